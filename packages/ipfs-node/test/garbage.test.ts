@@ -7,6 +7,7 @@ import * as dagCbor from '@ipld/dag-cbor'
 import { ClassicLevel } from 'classic-level'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it, vi } from 'vitest'
 
 import { BlockFiles } from '../src/blocks/block-files.ts'
@@ -273,20 +274,33 @@ it('reports no write as successful after a failed write to a database', async ()
 })
 
 describe('CidSet', () => {
-  it('keeps 50 000 CIDs, and distinguishes codecs', () => {
-    const set = new CidSet()
-    const cids = Array.from({ length: 50_000 }, (_, index) => {
-      const digest = new Uint8Array(32)
-      new DataView(digest.buffer).setUint32(0, Math.imul(index, 2_654_435_761))
-      digest[12] = index
-      return CID.createV1(0x55, { code: 0x12, size: 32, digest, bytes: digest })
-    })
-    expect(cids.every((cid) => set.add(cid))).toBe(true)
-    expect(cids.some((cid) => set.add(cid))).toBe(false)
-    expect(set.size).toBe(50_000)
-    const [first] = cids as [CID]
-    expect(set.add(CID.createV1(0x70, first.multihash))).toBe(true)
-    expect(set.hasBlock(first.multihash.digest)).toBe(true)
-    expect(set.hasBlock(new Uint8Array(32).fill(7))).toBe(false)
+  it('agrees with a plain set for CIDs that differ in one place only', () => {
+    const cid = fc
+      .record({
+        codec: fc.constantFrom(0x55, 0x70, 0x71, 0x78, 0x85),
+        hash: fc.constantFrom(0x00, 0x12, 0x16),
+        length: fc.constantFrom(0, 20, 31, 32),
+        differsAt: fc.constantFrom(0, 15, 16, 30, 99),
+        isVersion0: fc.boolean(),
+      })
+      .map(({ codec, hash, length, differsAt, isVersion0 }) => {
+        const digest = Uint8Array.from({ length }, (_, at) => Number(at === differsAt))
+        const canBeVersion0 = codec === 0x70 && hash === 0x12 && length === 32
+        return CID.create(isVersion0 && canBeVersion0 ? 0 : 1, codec, Digest.create(hash, digest))
+      })
+    fc.assert(
+      fc.property(fc.array(cid, { minLength: 100, maxLength: 400 }), (cids) => {
+        const set = new CidSet()
+        const texts = new Set<string>()
+        const blocks = new Set<string>()
+        for (const each of cids) {
+          expect(set.hasBlock(each.multihash)).toBe(blocks.has(each.multihash.bytes.join()))
+          expect(set.add(each)).toBe(!texts.has(each.toString()))
+          texts.add(each.toString())
+          blocks.add(each.multihash.bytes.join())
+        }
+      }),
+      { numRuns: 30 },
+    )
   })
 })

@@ -16,7 +16,7 @@ import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { NodeError } from '../errors.ts'
 import { BlockDisk } from './block-disk.ts'
 import type { BlockDiskInit, Usage } from './block-disk.ts'
-import { CidSet } from './cid-set.ts'
+import { CidSet, multihashKey } from './cid-set.ts'
 import { WriteGuard } from './write-guard.ts'
 import { IDENTITY, isBlockOf } from './codecs.ts'
 
@@ -37,7 +37,7 @@ export class BlockStore {
   readonly #disk: BlockDisk
   readonly #transfers = new Set<Transfer>()
   readonly #onPut: (cid: CID) => void
-  /** Running deletions, by digest. */
+  /** Running deletions, by multihash. */
   readonly #deleting = new Map<string, Promise<void>>()
   #collection: { readonly done: Promise<void>; readonly ended: Set<Transfer> } | undefined
 
@@ -65,7 +65,7 @@ export class BlockStore {
   begin(): Transfer {
     const transfer = new Transfer({
       disk: this.#disk,
-      deletion: (cid) => this.#deleting.get(keyOf(cid.multihash)),
+      deletion: (cid) => this.#deleting.get(multihashKey(cid.multihash)),
       onPut: this.#onPut,
       onEnd: () => {
         this.#transfers.delete(transfer)
@@ -106,7 +106,7 @@ export class BlockStore {
     try {
       const pinned = await mark()
       for await (const multihash of this.#disk.list()) {
-        const deletion = !pinned.hasBlock(multihash.digest) && this.#deleteUnlessUsed(multihash)
+        const deletion = !pinned.hasBlock(multihash) && this.#deleteUnlessUsed(multihash)
         if (deletion && deletions.push(deletion) === MAX_DELETIONS) yield* await Promise.all(deletions.splice(0))
       }
       yield* await Promise.all(deletions.splice(0))
@@ -119,10 +119,9 @@ export class BlockStore {
 
   /** Runs without a pause until all transfers can see the deletion. */
   #deleteUnlessUsed(multihash: MultihashDigest): Promise<MultihashDigest> | false {
-    const { digest } = multihash
-    for (const transfer of this.#transfers) if (transfer.blocks.hasBlock(digest)) return false
-    for (const transfer of this.#collection?.ended ?? []) if (transfer.blocks.hasBlock(digest)) return false
-    const key = keyOf(multihash)
+    for (const transfer of this.#transfers) if (transfer.blocks.hasBlock(multihash)) return false
+    for (const transfer of this.#collection?.ended ?? []) if (transfer.blocks.hasBlock(multihash)) return false
+    const key = multihashKey(multihash)
     const deletion = this.#disk.delete(multihash)
     const known = deletion.catch(() => {}).finally(() => this.#deleting.delete(key))
     this.#deleting.set(key, known)
@@ -138,7 +137,7 @@ interface TransferInit {
 }
 
 export class Transfer {
-  /** The blocks that this transfer has read and written. Each needs about 30 bytes. */
+  /** The blocks that this transfer has read and written. */
   readonly blocks = new CidSet()
   readonly #init: TransferInit
   readonly #writes = new Set<Promise<void>>()
@@ -211,8 +210,4 @@ async function readChecked(disk: BlockDisk, cid: CID): Promise<Uint8Array | unde
     throw new NodeError(`block ${cid.toString()} cannot be read; check the disk of the IPFS node`, { cause })
   }
   return bytes !== undefined && isBlockOf(cid, bytes) ? bytes : undefined
-}
-
-function keyOf(multihash: MultihashDigest): string {
-  return Buffer.from(multihash.digest).toString('latin1')
 }

@@ -7,7 +7,6 @@ import * as dagPb from '@ipld/dag-pb'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
 import type { HashName } from '@pinset/interface'
-import { createUnsafe } from 'multiformats/block'
 import { CID } from 'multiformats/cid'
 import * as json from 'multiformats/codecs/json'
 import type { BlockCodec } from 'multiformats/codecs/interface'
@@ -22,7 +21,6 @@ export const DAG_PB = dagPb.code
 
 export type Codec = BlockCodec<number, unknown>
 const CODECS = new Map<number, Codec>([raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]))
-export const KNOWN_CODECS: readonly number[] = [...CODECS.keys()]
 
 /** The hash functions that this node can compute, with their names in the table of multicodecs. */
 const HASHES = new Map<number, { readonly name: HashName; readonly digest: (bytes: Uint8Array) => Uint8Array }>([
@@ -48,10 +46,17 @@ export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
     )
   try {
     if (codec.code === DAG_PB) return dagPb.decode(bytes).Links.map((link) => link.Hash)
-    return [...createUnsafe({ cid, bytes, codec }).links()].map(([, link]) => link)
+    return [...linksIn(codec.decode(bytes))]
   } catch (cause) {
     throw new NodeError(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
   }
+}
+
+/** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */
+function* linksIn(value: unknown): Generator<CID> {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
+  if ('asCID' in value && value.asCID === value) yield value as CID
+  else for (const each of Object.values(value)) yield* linksIn(each)
 }
 
 /** @throws {NodeError} when this node cannot check the hash of the block. */
