@@ -12,8 +12,9 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   storage: ['interface', 'raft'],
   transport: ['interface', 'raft'],
   consensus: ['interface', 'raft'],
-  ipfs: ['interface'],
-  'ipfs-node': ['interface'],
+  dag: [],
+  ipfs: ['interface', 'dag'],
+  'ipfs-node': ['interface', 'dag'],
   endpoints: ['interface'],
   config: ['interface'],
   client: ['interface', 'endpoints'],
@@ -32,7 +33,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'api',
     'dashboard',
   ],
-  cli: ['interface', 'endpoints', 'config', 'peer', 'api', 'client', 'dashboard'],
+  cli: ['interface', 'dag', 'endpoints', 'config', 'peer', 'api', 'client', 'dashboard'],
 }
 /** These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic. */
 const WITHOUT_NODE = new Set(['interface', 'raft', 'endpoints', 'client', 'dashboard'])

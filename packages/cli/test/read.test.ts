@@ -3,7 +3,10 @@ import { DEFAULT_PIN_OPTIONS, entriesFromSource } from '@pinset/interface'
 import { pack } from 'it-tar'
 import type { TarImportCandidate } from 'it-tar'
 import { CID } from 'multiformats/cid'
+import { once } from 'node:events'
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -258,6 +261,24 @@ describe('unpack.ts', () => {
       yield whole.subarray(0, 1500)
     })()
     await expect(unpack(short, join(directory, 'x'), options)).rejects.toThrow(/ended early/)
+    expect(await readdir(directory)).toEqual([])
+  })
+})
+
+describe('pinset get behind a proxy that ends a broken response without an error', () => {
+  it.each([
+    ['car', (body: Buffer) => body.length - 1],
+    ['unixfs', (body: Buffer) => body.length - 1024],
+  ])('fails and writes nothing (%s)', async (format, lengthOf) => {
+    await using proxy = createServer(async ({ url = '' }, response) => {
+      const body = Buffer.from(await (await fetch(`${fixture.url}${url}`)).arrayBuffer())
+      response.end(url.includes('format=') ? body.subarray(0, lengthOf(body)) : body)
+    })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    const api = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
+
+    const ran = await pinset(['get', root, '--format', format, '-o', join(directory, 'out'), '--api', api])
+    expect(ran).toMatchObject({ code: 1, stderr: expect.stringContaining('the download broke off') as string })
     expect(await readdir(directory)).toEqual([])
   })
 })

@@ -158,30 +158,34 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
     await fc.assert(property, { numRuns: Number(process.env['PINSET_RUNS'] ?? 25) })
   }, 600_000)
 
-  it.skipIf(!hasKubo)('are kept and exported as by Kubo', async () => {
-    await using daemon = await TestKubo.start()
-    const both = [await nodes.start(), new TestNode(await daemon.url(), '')]
-    const property = fc.asyncProperty(pinsets, async (pinset) => {
-      const roots = rootsOf(pinset)
-      const [ours, kubos] = await Promise.all(
-        both.map(async (node) => {
-          await collect(node)
-          await importBlocks(node, pinset.blocks)
-          const archives: string[] = []
-          try {
-            for (const { root, isRecursive } of roots)
-              await node.one(`pin/add?arg=${root.cid}&recursive=${isRecursive}`)
-            const deleted = await collect(node)
-            for (const { root, isRecursive } of roots)
-              if (isRecursive) archives.push((await node.bytes(`dag/export?arg=${root.cid}`)).toString('hex'))
-            return { deleted, archives }
-          } finally {
-            for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid}`)
-          }
-        }),
-      )
-      expect(ours).toEqual(kubos)
-    })
-    await fc.assert(property, { numRuns: Number(process.env['PINSET_RUNS'] ?? 15) })
-  }, 600_000)
+  it.skipIf(!hasKubo)(
+    'are kept and exported as by Kubo',
+    async () => {
+      await using daemon = await TestKubo.start()
+      const both = [await nodes.start(), new TestNode(await daemon.url(), '')]
+      const property = fc.asyncProperty(pinsets, async (pinset) => {
+        const roots = rootsOf(pinset)
+        const [ours, kubos] = await Promise.all(
+          both.map(async (node) => {
+            await collect(node)
+            await importBlocks(node, pinset.blocks)
+            const archives: string[] = []
+            try {
+              for (const { root, isRecursive } of roots)
+                await node.one(`pin/add?arg=${root.cid}&recursive=${isRecursive}`)
+              const deleted = await collect(node)
+              for (const { root, isRecursive } of roots)
+                if (isRecursive) archives.push((await node.bytes(`dag/export?arg=${root.cid}`)).toString('hex'))
+              return { deleted, archives }
+            } finally {
+              for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid}`)
+            }
+          }),
+        )
+        expect(ours).toEqual(kubos)
+      })
+      await fc.assert(property, { numRuns: Number(process.env['PINSET_RUNS'] ?? 15) })
+    },
+    600_000,
+  )
 })

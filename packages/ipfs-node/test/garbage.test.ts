@@ -4,16 +4,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import * as dagCbor from '@ipld/dag-cbor'
+import { blockLinks, CidSet } from '@pinset/dag'
 import { ClassicLevel } from 'classic-level'
 import * as fc from 'fast-check'
-import { CID } from 'multiformats/cid'
-import * as Digest from 'multiformats/hashes/digest'
+import type { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
 import { BlockFiles } from '../src/blocks/block-files.ts'
 import { BlockStore } from '../src/blocks/block-store.ts'
-import { CidSet } from '../src/blocks/cid-set.ts'
-import { blockLinks, cidOf } from '../src/blocks/codecs.ts'
+import { cidOf } from '../src/blocks/codecs.ts'
 import { WriteGuard } from '../src/blocks/write-guard.ts'
 import { NodeError } from '../src/errors.ts'
 import type { Exchange } from '../src/exchange/exchange.ts'
@@ -271,36 +270,4 @@ it('reports no write as successful after a failed write to a database', async ()
   await expect(writes[1]).rejects.toBe(full)
   await expect(guard.write(() => Promise.reject(new Error('not called')))).rejects.toBe(full)
   expect(failures).toEqual([full])
-})
-
-describe('CidSet', () => {
-  it('agrees with a plain set for CIDs that differ in one place only', () => {
-    const cid = fc
-      .record({
-        codec: fc.constantFrom(0x55, 0x70, 0x71, 0x78, 0x85),
-        hash: fc.constantFrom(0x00, 0x12, 0x16),
-        length: fc.constantFrom(0, 20, 31, 32),
-        differsAt: fc.constantFrom(0, 15, 16, 30, 99),
-        isVersion0: fc.boolean(),
-      })
-      .map(({ codec, hash, length, differsAt, isVersion0 }) => {
-        const digest = Uint8Array.from({ length }, (_, at) => Number(at === differsAt))
-        const canBeVersion0 = codec === 0x70 && hash === 0x12 && length === 32
-        return CID.create(isVersion0 && canBeVersion0 ? 0 : 1, codec, Digest.create(hash, digest))
-      })
-    fc.assert(
-      fc.property(fc.array(cid, { minLength: 100, maxLength: 400 }), (cids) => {
-        const set = new CidSet()
-        const texts = new Set<string>()
-        const blocks = new Set<string>()
-        for (const each of cids) {
-          expect(set.hasBlock(each.multihash)).toBe(blocks.has(each.multihash.bytes.join()))
-          expect(set.add(each)).toBe(!texts.has(each.toString()))
-          texts.add(each.toString())
-          blocks.add(each.multihash.bytes.join())
-        }
-      }),
-      { numRuns: 30 },
-    )
-  })
 })

@@ -16,8 +16,9 @@ async function blockFiles({ directory }: TestNode): Promise<string[]> {
   return names.filter((name) => /^[0-9a-f]{2}\/[0-9a-f]+$/u.test(name)).map((name) => join(directory, 'blocks', name))
 }
 
+/** Without the last message, which says that the check is complete. */
 const messages = async (node: TestNode, query = ''): Promise<string[]> =>
-  (await node.lines<{ Msg?: string }>(`repo/verify?heal=true${query}`)).flatMap(({ Msg }) => Msg ?? [])
+  (await node.lines<{ Msg?: string }>(`repo/verify?heal=true${query}`)).flatMap(({ Msg }) => Msg ?? []).slice(0, -1)
 
 describe('repo/verify', () => {
   it('finds damaged and missing blocks of pins, and fetches them from other nodes', async () => {

@@ -1,5 +1,8 @@
 /** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, `kubo-uploads.ts` adds content. */
-import { MAX_GARBAGE_LISTED, MAX_NEIGHBOURS_LISTED, messageOf, NotFoundError } from '@pinset/interface'
+import { buffer } from 'node:stream/consumers'
+
+import { checkCarIsComplete, checkTarIsComplete } from '@pinset/dag'
+import { IpfsError, MAX_GARBAGE_LISTED, MAX_NEIGHBOURS_LISTED, messageOf, NotFoundError } from '@pinset/interface'
 import type {
   AbortOptions,
   AddedEntry,
@@ -50,7 +53,8 @@ const CONNECT_MS = 15_000
 const GARBAGE_MS = 24 * 3_600_000
 /** The oldest Kubo that returns the names of single pins. */
 const OLDEST_KUBO_MINOR = 38
-const GET_COMMANDS = { tar: 'get', car: 'dag/export', raw: 'block/get' } as const
+/** An identity CID: a directory with one empty file. It is listed after the wanted directory, so its entry marks the end of the response. */
+const END_OF_LIST = 'bafyaaeysbufaiakvaaabea3fnzsbqaakaieac'
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 const LINK_KINDS: Readonly<Record<number, IpfsLink['kind']>> = {
@@ -150,18 +154,30 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
         ...(offset === undefined ? {} : { offset }),
         ...(length === undefined ? {} : { length }),
       },
+      hasExactLength: true,
       ...this.#patience(options),
     })
   }
 
-  get(cid: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
-    const command = GET_COMMANDS[options.format ?? 'tar']
-    return this.#rpc.bytes(command, { query: { arg: pathOf(cid, options) }, ...this.#patience(options) })
+  async *get(cid: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
+    const call = { query: { arg: pathOf(cid, options) }, ...this.#patience(options) }
+    const { format = 'tar' } = options
+    if (format === 'raw') return yield await this.#block(call)
+    const [command, check] = format === 'car' ? ['dag/export', checkCarIsComplete] : ['get', checkTarIsComplete]
+    yield* check(this.#rpc.bytes(command, call), (cause) => this.#rpc.incomplete(command, cause))
+  }
+
+  async #block(call: RpcCall): Promise<Uint8Array> {
+    const { Size } = await this.#rpc.value<{ readonly Size: number }>('block/stat', call)
+    const block = await buffer(this.#rpc.bytes('block/get', call))
+    if (block.byteLength !== Size) throw this.#rpc.incomplete('block/get')
+    return block
   }
 
   async *list(cid: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
     const objects = this.#rpc.values<{
       readonly Objects: readonly {
+        readonly Hash: string
         readonly Links: readonly {
           readonly Name: string
           readonly Hash: string
@@ -169,14 +185,18 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
           readonly Type: number
         }[]
       }[]
-    }>('ls', { query: { arg: pathOf(cid, options), stream: true }, ...this.#patience(options) })
+    }>('ls', { query: { arg: [pathOf(cid, options), END_OF_LIST], stream: true }, ...this.#patience(options) })
+    let isComplete = false
     for await (const { Objects } of objects) {
+      isComplete ||= Objects.some(({ Hash }) => Hash === END_OF_LIST)
+      if (isComplete) continue
       for (const { Name, Hash, Size, Type } of Objects.flatMap(({ Links }) => Links)) {
         if (Name === '') continue // this is a part of a file
         const kind = LINK_KINDS[Type] ?? 'unknown'
         yield { name: Name, cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0 }
       }
     }
+    if (!isComplete) throw this.#rpc.incomplete('ls')
   }
 
   async resolve(path: string, options: AbortOptions = {}): Promise<CID> {
@@ -219,15 +239,24 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const before = await usedBytes()
     const cids: CID[] = []
     let blocks = 0
-    const lines = this.#rpc.values<{ readonly Key?: { readonly '/': string } }>('repo/gc', {
+    const lines = this.#rpc.values<{ readonly Key?: { readonly '/': string }; readonly Error?: string }>('repo/gc', {
+      query: { 'stream-errors': true },
       silenceMs: GARBAGE_MS,
       signal: options.signal,
     })
-    for await (const { Key } of lines) {
-      if (Key === undefined) continue
-      blocks += 1
-      if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.parse(Key['/']))
+    let failure: string | undefined
+    try {
+      for await (const { Key, Error: error } of lines) {
+        failure ??= error
+        if (Key === undefined) continue
+        blocks += 1
+        if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.parse(Key['/']))
+      }
+    } catch (err) {
+      // Kubo's last error only says that there were errors.
+      if (failure === undefined) throw err
     }
+    if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
     // Uploads during the collection make this number too small.
     return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
   }
@@ -236,6 +265,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const lost: CID[] = []
     let blocks = 0
     let repaired = 0
+    let isComplete = false
     const lines = this.#rpc.values<{ readonly Msg?: string; readonly Progress?: number }>('repo/verify', {
       query: { arg: cids.map(String), heal: true },
       silenceMs: this.#stallMs,
@@ -244,6 +274,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     try {
       for await (const { Msg = '', Progress = 0 } of lines) {
         blocks = Math.max(blocks, Progress)
+        isComplete ||= Msg.startsWith('verify complete')
         const [, cid = '', result = ''] = /^block (\S+) was corrupt.*, (healed|failed to .*)$/su.exec(Msg) ?? []
         if (result === 'healed') repaired += 1
         else if (cid !== '' && lost.length < MAX_GARBAGE_LISTED) lost.push(CID.parse(cid))
@@ -252,6 +283,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       // Kubo ends with an error if some blocks are lost.
       if (!/verify complete/u.test(messageOf(err))) throw err
     }
+    if (!isComplete && lost.length === 0) throw this.#rpc.incomplete('repo/verify')
     return { blocks, repaired, lost }
   }
 

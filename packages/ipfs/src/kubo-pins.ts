@@ -198,7 +198,8 @@ export class KuboPins {
           if (answer !== undefined) answer.pin = { mode, name: Name }
           count += 1
         }
-        if (count < open.length) throw new IpfsError('The IPFS node did not list all the pins that it was asked for.')
+        // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused it.
+        if (count === 0) throw this.#rpc.incomplete('pin/ls')
       } catch (err) {
         if (!/is not pinned/.test(messageOf(err))) throw err
         count += 1

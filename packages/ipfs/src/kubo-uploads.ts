@@ -93,6 +93,7 @@ export class KuboUploads {
       yield { path, cid: CID.parse(Hash), contentBytes: sizes.get(path) ?? 0, dagBytes: Number(Size) }
       sizes.delete(path)
     }
+    if (upload.directory === undefined) throw this.#rpc.incomplete('add')
     await this.#uploaded(upload, options)
   }
 
@@ -134,7 +135,7 @@ export class KuboUploads {
     for await (const { path, content } of entries) {
       if (content === undefined) throw new InvalidRequestError(`${path} is a directory; give the CAR files in it`)
       const { root, holder, bytes } = await openCar(path, content)
-      let dagBytes = 0
+      let dagBytes: number | undefined
       const lines = this.#rpc.values<{
         readonly Root?: { readonly PinErrorMsg: string }
         readonly Stats?: { readonly BlockBytesCount: number }
@@ -148,8 +149,9 @@ export class KuboUploads {
       for await (const { Root, Stats } of lines) {
         if (Root !== undefined && Root.PinErrorMsg !== '')
           throw new InvalidRequestError(`the content of ${path} cannot be pinned: ${Root.PinErrorMsg}`)
-        dagBytes += Stats?.BlockBytesCount ?? 0
+        dagBytes ??= Stats?.BlockBytesCount
       }
+      if (dagBytes === undefined) throw this.#rpc.incomplete('dag/import')
       await this.#rpc.value('pin/add', {
         query: { arg: holder.toString(), name },
         silenceMs: this.#answerMs,

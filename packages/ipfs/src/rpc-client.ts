@@ -1,7 +1,8 @@
 /**
  * Calls Kubo's RPC API: `POST /api/v0/<command>`, over HTTP or a Unix socket.
  *
- * This uses `node:http` and not `fetch`, because Kubo reports an error after the first line of an answer in an HTTP trailer.
+ * This uses `node:http` and not `fetch`, because Kubo reports an error after the first line of an answer in an HTTP trailer. A proxy such as
+ * nginx drops trailers. So each caller of a streaming command also checks that the response is complete, and throws `incomplete` if it is not.
  */
 import { once } from 'node:events'
 import { Agent, request as httpRequest } from 'node:http'
@@ -36,6 +37,8 @@ export interface RpcCall {
   readonly silenceMs: number
   /** A possible reason for the silence, added to the error message. */
   readonly silenceHint?: string
+  /** True if the header `X-Content-Length` is the exact length of the response. */
+  readonly hasExactLength?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
@@ -132,7 +135,7 @@ export class RpcClient {
   /** For answers with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
-    { query = {}, body, silenceMs, silenceHint = 'Does the node still work?', signal }: RpcCall,
+    { query = {}, body, silenceMs, silenceHint = 'Does the node still work?', hasExactLength, signal }: RpcCall,
   ): AsyncGenerator<Buffer> {
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()
@@ -158,9 +161,14 @@ export class RpcClient {
         void pipeline(upload(silence.sent(body.bytes), end), request).catch(() => {})
       ;[response] = await answered
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
-      yield* silence.received(response as AsyncIterable<Buffer>)
+      let missingBytes = hasExactLength === true ? Number(response.headers['x-content-length'] ?? 0) : 0
+      for await (const chunk of silence.received(response as AsyncIterable<Buffer>)) {
+        missingBytes -= chunk.byteLength
+        yield chunk
+      }
       const error = response.trailers['x-stream-error']
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
+      if (missingBytes > 0) throw this.incomplete(command)
     } catch (err) {
       if (ending !== undefined) throw ending.reason
       throw isConnectionError(err) ? this.#unreachable(err) : err
@@ -170,6 +178,11 @@ export class RpcClient {
       signal?.removeEventListener('abort', abort)
       if (response?.complete !== true || !request.writableFinished) request.destroy()
     }
+  }
+
+  /** The error for a response that ended too early, without a reason. */
+  incomplete(command: string, cause?: unknown): IpfsError {
+    return new IpfsError(`${this.#name(command)} broke off. The log of the IPFS node may say why.`, { cause })
   }
 
   async #refusal(command: string, response: IncomingMessage): Promise<Error> {

@@ -88,12 +88,18 @@ async function download(
     received += bytes
     report(received)
   }
-  const archive = client.archive(cid, {
+  const chunks = client.archive(cid, {
     path,
     format: isCar ? 'car' : 'tar',
     onSize: (bytes) => report(received, bytes),
     signal: context.signal,
   })
+  // Load the codecs only for a download, so that other commands start faster.
+  const { checkCarIsComplete, checkTarIsComplete } = await import('@pinset/dag')
+  const archive = (isCar ? checkCarIsComplete : checkTarIsComplete)(
+    chunks,
+    (cause) => new CommandError('the download broke off; run the command again', { cause }),
+  )
   const onSkip = (link: string): void => context.note(`left out ${link}: it is a symbolic link`)
   const onInterrupt = (): void => context.note(`stopped; nothing was written to ${target}`)
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })

@@ -10,13 +10,13 @@
  * - If a transfer ends during a garbage collection, its blocks stay until the next one, because the collector may not know the new pin.
  * - `get` also returns blocks that another transfer still writes. `settle` then waits for that write too.
  */
+import { CidSet, multihashKey } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
 import { NodeError } from '../errors.ts'
 import { BlockDisk } from './block-disk.ts'
 import type { BlockDiskInit, Usage } from './block-disk.ts'
-import { CidSet, multihashKey } from './cid-set.ts'
 import { WriteGuard } from './write-guard.ts'
 import { IDENTITY, isBlockOf } from './codecs.ts'
 

@@ -1,15 +1,12 @@
-/** Finds the links in blocks, and computes hashes. */
+/** Computes and checks the hashes of blocks. */
 import { hash } from 'node:crypto'
 
-import * as dagCbor from '@ipld/dag-cbor'
-import * as dagJson from '@ipld/dag-json'
 import * as dagPb from '@ipld/dag-pb'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
+import { type Codec, CODECS } from '@pinset/dag'
 import type { HashName } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
-import * as json from 'multiformats/codecs/json'
-import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
@@ -18,9 +15,6 @@ import { NodeError } from '../errors.ts'
 
 export const RAW = raw.code
 export const DAG_PB = dagPb.code
-
-export type Codec = BlockCodec<number, unknown>
-const CODECS = new Map<number, Codec>([raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]))
 
 /** The hash functions that this node can compute, with their names in the table of multicodecs. */
 const HASHES = new Map<number, { readonly name: HashName; readonly digest: (bytes: Uint8Array) => Uint8Array }>([
@@ -35,29 +29,6 @@ const HASHES = new Map<number, { readonly name: HashName; readonly digest: (byte
 export const IDENTITY = 0x00
 /** The same limit as in Kubo. Anybody could make another block with the same short hash. */
 const MIN_DIGEST_BYTES = 20
-
-/** @throws {NodeError} when the codec is unknown, or the block is damaged. */
-export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
-  if (cid.code === RAW) return []
-  const codec = CODECS.get(cid.code)
-  if (codec === undefined)
-    throw new NodeError(
-      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
-    )
-  try {
-    if (codec.code === DAG_PB) return dagPb.decode(bytes).Links.map((link) => link.Hash)
-    return [...linksIn(codec.decode(bytes))]
-  } catch (cause) {
-    throw new NodeError(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
-  }
-}
-
-/** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */
-function* linksIn(value: unknown): Generator<CID> {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
-  if ('asCID' in value && value.asCID === value) yield value as CID
-  else for (const each of Object.values(value)) yield* linksIn(each)
-}
 
 /** @throws {NodeError} when this node cannot check the hash of the block. */
 export function checkHash(cid: CID): void {

@@ -1,9 +1,9 @@
 /** `block/*` and `dag/*`. */
 import { CarBlockIterator, CarBufferWriter } from '@ipld/car'
+import { blockLinks, CidSet, type Codec } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
-import { CidSet } from '../blocks/cid-set.ts'
-import { blockLinks, cidOf, type Codec, codecOf, isBlockOf } from '../blocks/codecs.ts'
+import { cidOf, codecOf, isBlockOf } from '../blocks/codecs.ts'
 import { Reader } from '../content/reader.ts'
 import { NodeError, toError } from '../errors.ts'
 import { varints } from '../exchange/keys.ts'

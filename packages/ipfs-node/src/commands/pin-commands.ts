@@ -190,6 +190,7 @@ async function* verify(node: IpfsNode, { args, options, signal }: Call): AsyncGe
     yield* damaged.splice(0)
     yield { Progress: blocks }
   }
+  yield { Msg: 'verify complete' }
 }
 
 async function resolveAll(node: IpfsNode, paths: readonly string[], signal: AbortSignal): Promise<CID[]> {

@@ -1,9 +1,8 @@
 /**
  * Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an error, no more blocks are visited.
  */
+import type { CidSet } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
-
-import type { CidSet } from '../blocks/cid-set.ts'
 
 export interface DagWalkInit {
   readonly root: CID

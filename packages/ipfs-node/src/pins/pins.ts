@@ -5,12 +5,12 @@
  * - If a pinned block is missing or damaged, it is fetched again. If no node has it, nothing is deleted, because the blocks below it are unknown.
  * - If a pin is removed while it gets a new name, it stays removed, because its blocks may already be deleted.
  */
+import { blockLinks, CidSet } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
 import type { BlockStore } from '../blocks/block-store.ts'
-import { CidSet } from '../blocks/cid-set.ts'
-import { blockLinks, RAW } from '../blocks/codecs.ts'
+import { RAW } from '../blocks/codecs.ts'
 import { Places } from '../blocks/places.ts'
 import { walkDag } from '../content/walk-dag.ts'
 import { NodeError } from '../errors.ts'

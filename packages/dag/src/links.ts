@@ -1,0 +1,41 @@
+/** Finds the links in blocks. */
+import * as dagCbor from '@ipld/dag-cbor'
+import * as dagJson from '@ipld/dag-json'
+import * as dagPb from '@ipld/dag-pb'
+import type { CID } from 'multiformats/cid'
+import type { BlockCodec } from 'multiformats/codecs/interface'
+import * as json from 'multiformats/codecs/json'
+import * as raw from 'multiformats/codecs/raw'
+
+export type Codec = BlockCodec<number, unknown>
+
+/** The codecs that Pinset can decode, by their code in the table of multicodecs. */
+export const CODECS: ReadonlyMap<number, Codec> = new Map(
+  [raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]),
+)
+
+/**
+ * The CIDs that a block links to, in the order of the block.
+ *
+ * @throws {Error} when the codec is not in `CODECS`, or the block is not valid.
+ */
+export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
+  if (cid.code === raw.code) return []
+  const codec = CODECS.get(cid.code)
+  if (codec === undefined)
+    throw new Error(
+      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
+    )
+  try {
+    return [...linksIn(codec.decode(bytes))]
+  } catch (cause) {
+    throw new Error(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
+  }
+}
+
+/** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */
+function* linksIn(value: unknown): Generator<CID> {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
+  if ('asCID' in value && value.asCID === value) yield value as CID
+  else for (const each of Object.values(value)) yield* linksIn(each)
+}
