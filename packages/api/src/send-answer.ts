@@ -10,6 +10,7 @@
  * - If a client does not read, the source waits. After `slowReaderMs` the connection is closed. The source is always closed.
  * - During a long upload, the peer sends empty lines, because clients give up after some minutes of silence. Behind a proxy, the answer begins after
  *   the upload, because nginx stops sending an upload when its answer begins.
+ * - No cache may keep a response, unless its endpoint allows it. A caching proxy does not check tokens.
  * - Long answers take turns, in short time slices.
  */
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
@@ -75,7 +76,7 @@ function sendEmpty(response: ServerResponse, status: number, headers: AnswerHead
 }
 
 function begin(response: ServerResponse, status: number, headers: AnswerHeaders): void {
-  response.writeHead(status, { 'x-content-type-options': 'nosniff', ...headers })
+  response.writeHead(status, { 'x-content-type-options': 'nosniff', 'cache-control': 'no-store', ...headers })
 }
 
 /**
@@ -129,7 +130,6 @@ function eventsFraming({ idOf }: Answer & { readonly kind: 'events' }, { toJson 
   return {
     headers: {
       'content-type': 'text/event-stream',
-      'cache-control': 'no-store',
       // A proxy such as nginx must not hold events back.
       'x-accel-buffering': 'no',
       // Otherwise the stop of the peer waits for this connection.

@@ -46,6 +46,15 @@ describe('every endpoint', async () => {
     expect(() => readAll(endpoint, answer.text)).not.toThrow()
   })
 
+  it.each(ENDPOINTS)('%s forbids shared caches to keep its response', async (_name, endpoint) => {
+    await prepareForSamples(cluster)
+    const sample = await sampleRequest(endpoint)
+    for (const path of [sample.path, `${sample.path.replace(/\?.*/u, '')}?format=car`]) {
+      const { headers } = await ask({ ...sample, path })
+      expect(headers['cache-control'], path).toMatch(/^(?:private|no-store)\b/u)
+    }
+  })
+
   it.each(ENDPOINTS)('%s takes every declared option', async (_name, endpoint) => {
     await prepareForSamples(cluster)
     const answer = await ask(await sampleRequest(endpoint, true))

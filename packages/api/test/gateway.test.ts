@@ -149,7 +149,7 @@ describe('GET /ipfs: files and web pages', () => {
   it('lets browsers keep a file for ever', async () => {
     const { headers } = await get(`${root}/holiday/film.mp4`, {}, 'HEAD')
     expect(headers).toMatchObject({
-      'cache-control': 'public, max-age=29030400, immutable',
+      'cache-control': 'private, max-age=29030400, immutable',
       vary: 'accept',
       'accept-ranges': 'bytes',
       'content-length': '600000',

@@ -48,7 +48,7 @@ describe('GET /signed: what a link shows', () => {
     for (const path of ['', '/', '/site', '/site/', '/cat.svg', '?format=car']) {
       const { headers } = await get(`${link(root)}${path}`)
       expect(headers['referrer-policy'], path).toBe('no-referrer')
-      expect(headers['cache-control'], path).toMatch(/^(?:private|no-cache)/u)
+      expect(headers['cache-control'], path).toMatch(/^(?:private|no-store)/u)
       expect(headers['x-ipfs-path'] ?? '', path).not.toContain('signed')
     }
   })

@@ -49,7 +49,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         yield { ...entry, allocations: [], ...pinned }
       }
     }
-    const headers = { 'x-chunked-output': '1', 'cache-control': 'no-cache' }
+    const headers = { 'x-chunked-output': '1' }
     return query['stream-channels'] === false
       ? { kind: 'array', headers, items: add() }
       : { kind: 'lines', headers, items: add(), heartbeat: true }

@@ -19,7 +19,8 @@ import { SAMPLE_BYTES, typeOfContent, typeOfName } from '../gateway/content-type
 import { directoryPage, PAGE_VERSION } from '../gateway/directory-page.ts'
 import { isSite, siteAddressOf } from '../gateway/site-address.ts'
 
-const FOREVER = 'public, max-age=29030400, immutable'
+/** Private, because a shared cache would give the content to clients without a token (RFC 9111, section 3.5). */
+const FOREVER = 'private, max-age=29030400, immutable'
 const SANDBOX = 'sandbox allow-scripts allow-popups allow-popups-to-escape-sandbox allow-downloads'
 /** The answer depends on the header `Accept`: it may be an archive or a redirect. */
 const VARY = { vary: 'accept' }
@@ -42,9 +43,8 @@ export async function file(call: GatewayCall, { cluster: { content } }: Endpoint
 /** Always in a sandbox, because the address of a site has no signature. */
 export async function signedFile(call: GatewayCall, { cluster }: EndpointContext): Promise<Answer<never>> {
   const answer = await contentAt(call, cluster.content, contentPathFrom(call.raw.url ?? ''))
-  const cache = answer.headers?.['cache-control']?.replace('public', 'private') ?? 'no-cache'
-  // Other servers must not learn the address: browsers must not tell them, and caches must not keep it.
-  return { ...answer, headers: { ...answer.headers, 'referrer-policy': 'no-referrer', 'cache-control': cache } }
+  // Browsers must not tell the address to other servers.
+  return { ...answer, headers: { ...answer.headers, 'referrer-policy': 'no-referrer' } }
 }
 
 async function contentAt(call: GatewayCall, content: IpfsContent, target: ContentPath): Promise<Answer<never>> {
@@ -62,7 +62,7 @@ async function contentAt(call: GatewayCall, content: IpfsContent, target: Conten
   const { filename: folderName, ...query } = call.query
   if (index?.kind === 'file') return await fileAt({ ...call, query }, content, index, 'index.html')
   const etag = `"DirIndex-${PAGE_VERSION}-${found.cid.toString()}"`
-  const headers = { ...VARY, etag, 'cache-control': 'no-cache', 'x-ipfs-path': url }
+  const headers = { ...VARY, etag, 'cache-control': 'private, no-cache', 'x-ipfs-path': url }
   if (isKnown(call.headers, etag)) return { kind: 'empty', status: 304, headers }
   return {
     kind: 'bytes',

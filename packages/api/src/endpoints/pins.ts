@@ -29,7 +29,6 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
     return {
       kind: 'lines',
-      headers: { 'cache-control': 'no-cache' },
       items: pinList(
         cluster,
         options,

@@ -7,8 +7,15 @@ import { API_PATH } from './commands.ts'
 
 /** The node needs them to read the request, and to refuse web pages. It must not see the credentials of the cluster. */
 const REQUEST_HEADERS = ['content-type', 'content-length', 'content-disposition', 'origin', 'referer', 'user-agent']
-/** They belong to the connection between the peer and the node. */
-const CONNECTION_HEADERS = new Set(['connection', 'keep-alive', 'transfer-encoding', 'upgrade', 'proxy-authenticate'])
+/** They belong to the connection between the peer and the node. The node also does not know that its response needed a token. */
+const DROPPED_HEADERS = new Set([
+  'cache-control',
+  'connection',
+  'keep-alive',
+  'transfer-encoding',
+  'upgrade',
+  'proxy-authenticate',
+])
 
 /** @param command - the command and its options. @default those of the request */
 export async function askNode(
@@ -30,6 +37,6 @@ export async function askNode(
 
 /** The answer of the node, for the client. */
 export function answerOf({ status, headers, bytes, trailers }: IpfsAnswer): Answer & { readonly kind: 'bytes' } {
-  const kept = Object.entries(headers).filter(([name]) => !CONNECTION_HEADERS.has(name))
+  const kept = Object.entries(headers).filter(([name]) => !DROPPED_HEADERS.has(name))
   return { kind: 'bytes', status, headers: Object.fromEntries(kept), chunks: bytes, trailers }
 }
