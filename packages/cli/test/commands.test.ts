@@ -60,7 +60,9 @@ describe('commands/cluster.ts', () => {
 describe('commands/ipfs.ts', () => {
   it('ipfs gc reports the freed space of each peer', async () => {
     cluster.peersDown = [PEERS[1]]
-    expect((await pinset(['ipfs', 'gc'])).stdout).toBe(
+    const ran = await pinset(['ipfs', 'gc'])
+    expect(ran).toMatchObject({ code: 2, stderr: expect.stringContaining('some peers could not') as string })
+    expect(ran.stdout).toBe(
       'p0: deleted 1,200 blocks, freed 31.0 MB\np1: ERROR: the peer does not answer\np2: deleted 1,200 blocks, freed 31.0 MB\n',
     )
     const [local] = jsonLines(await pinset(['ipfs', 'gc', '--local', '--json']))

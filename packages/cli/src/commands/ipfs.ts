@@ -4,6 +4,7 @@ import { GARBAGE } from '@pinset/endpoints'
 import { Command } from 'commander'
 
 import { example } from '../arguments.ts'
+import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { byName, visible } from '../format.ts'
 
@@ -18,6 +19,13 @@ export function ipfsCommand(context: Context): Command {
       const client = await context.client()
       const peers = await client.collectGarbage({ signal: context.signal, ...(local === undefined ? {} : { local }) })
       await context.print(peers, GARBAGE.write, garbageText)
+      if (peers.some(({ error }) => error !== ''))
+        throw new CommandError(
+          'some peers could not delete their garbage; solve the errors above, and run the command again',
+          {
+            exitCode: EXIT.refused,
+          },
+        )
     })
   return new Command('ipfs').description('Manage the IPFS nodes').addCommand(example(gc, 'pinset ipfs gc'))
 }
