@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 
 import { type Config, effectiveConfig, type Environment, newConfigFile, writeConfigFile } from '@pinset/config'
 import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
@@ -76,6 +76,9 @@ export interface InitializedPeer {
 /** The files of a peer, in the order in which they are moved to their final place. */
 const PIECES = ['cluster.key', 'invitation', 'identity.json', 'consensus', 'config.json'] as const
 const BUILDING = '.initialising'
+/** Entries that a new volume or share may have: from ext4, ZFS, Btrfs, NetApp, Synology, QNAP, macOS and Windows. */
+const VOLUME_ENTRY =
+  /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
 
 /** @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer. */
 export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
@@ -153,17 +156,37 @@ async function clear(
   { force, keepsContent }: { readonly force: boolean; readonly keepsContent: boolean },
 ): Promise<string | null> {
   await rm(join(directory.path, BUILDING), { recursive: true, force: true })
-  const there = (await readdir(directory.path)).filter((name) => name !== 'lock' && !name.startsWith('replaced-'))
+  // `ipfs` may be a second volume that is still empty.
+  const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
+  const there = (await namesIn(directory.path)).filter((name) => name !== 'lock' && !(name === 'ipfs' && isIpfsEmpty))
   if (there.length === 0) return null
   if (!force) throw occupied(directory, there)
   const aside = join(directory.path, `replaced-${randomUUID()}`)
   await mkdir(aside, { mode: 0o700 })
   // Move config.json first. A directory without this file contains no peer.
   for (const name of there.toSorted((a, b) => Number(b === 'config.json') - Number(a === 'config.json'))) {
-    if (name !== 'ipfs' || !keepsContent) await rename(join(directory.path, name), join(aside, name))
+    if (name !== 'ipfs' || !keepsContent) await moveAside(join(directory.path, name), aside)
   }
   await syncDirectory(directory.path)
   return aside
+}
+
+/** The entries of a directory, without those of the file system and of an earlier `force`. */
+async function namesIn(path: string): Promise<string[]> {
+  return (await readdir(path)).filter((name) => !VOLUME_ENTRY.test(name) && !name.startsWith('replaced-'))
+}
+
+async function moveAside(path: string, aside: string): Promise<void> {
+  try {
+    await rename(path, join(aside, basename(path)))
+  } catch (error) {
+    if (!isErrno(error, 'EBUSY')) throw error
+    // A mount point cannot move. Its files go into a directory on the same volume.
+    const inside = join(path, basename(aside))
+    await mkdir(inside, { mode: 0o700 })
+    for (const name of await namesIn(path)) await rename(join(path, name), join(inside, name))
+    await syncDirectory(path)
+  }
 }
 
 function occupied({ path }: DataDirectory, there: readonly string[]): InvalidRequestError {

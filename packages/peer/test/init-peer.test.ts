@@ -52,6 +52,22 @@ describe('init-peer.ts', () => {
     expect((await stat(join(root, 'a', 'consensus'))).mode & 0o777).toBe(0o700)
   })
 
+  it.each([['lost+found'], ['@eaDir', '.snapshot'], ['lost+found', 'ipfs/lost+found']])(
+    'initPeer() takes a new volume with %s, and never moves these entries',
+    async (...names) => {
+      const directory = join(root, 'a')
+      for (const name of names) await mkdir(join(directory, name), { recursive: true })
+      expect((await found(directory)).movedAside).toBeNull()
+      await found(directory, { force: true })
+      for (const name of names) expect((await stat(join(directory, name))).isDirectory()).toBe(true)
+    },
+  )
+
+  it('initPeer() refuses a directory with the content of another peer', async () => {
+    await mkdir(join(root, 'a', 'ipfs', 'blocks'), { recursive: true })
+    await expect(found(join(root, 'a'))).rejects.toThrow('is not empty (ipfs)')
+  })
+
   it('initPeer() names the path below which it cannot create a directory', async () => {
     await writeFile(join(root, 'file'), '')
     await expect(found(join(root, 'file', 'x', 'y'))).rejects.toThrow(join(root, 'file'))
