@@ -1,12 +1,14 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { noTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
-import { cidOf, must, pinset, until } from './harness.ts'
+import { cidOf, must, PINSET, pinset, until } from './harness.ts'
+import { blocksOf } from './pages.ts'
 
 const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'local-cluster.ts')
 const START_TIMEOUT_MS = 120_000
@@ -18,8 +20,8 @@ describe('local-cluster', () => {
   let stdout = ''
   let stderr = ''
 
-  async function start(): Promise<ChildProcess> {
-    const child = spawn(process.execPath, [SCRIPT, '--data', data, '--ports', 'any'], {
+  async function start(directory = data): Promise<ChildProcess> {
+    const child = spawn(process.execPath, [SCRIPT, '--data', directory, '--ports', 'any'], {
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     stdout = ''
@@ -36,6 +38,7 @@ describe('local-cluster', () => {
   }
 
   async function stop(child: ChildProcess): Promise<number | null> {
+    if (child.exitCode !== null) return child.exitCode
     const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
     child.kill('SIGINT')
     return ended
@@ -75,6 +78,25 @@ describe('local-cluster', () => {
     await until('npm start explains how to restart the killed peer', () => Promise.resolve(stderr.includes(command)))
     expect(await pinset(['pin', 'rm', cid, '--data', join(data, 'peer-3')])).toMatchObject({ code: 0 })
     expect(await stop(again)).toBe(0)
+  })
+
+  it('runs the commands on the first screen of README.md', async () => {
+    const home = join(data, 'clone')
+    const [, startDave = '', changes = ''] = blocksOf('README.md').map(({ text }) =>
+      text.replaceAll(/939[46]/gu, '0').replaceAll('npx pinset', `'${process.execPath}' '${PINSET}'`),
+    )
+    const cluster = await start(join(home, '.pinset'))
+    onTestFinished(async () => void (await stop(cluster)))
+    const dave = spawn('sh', ['-ec', startDave.replace(/\n(?=.* start )/u, '\nexec ')], { cwd: home })
+    onTestFinished(async () => void (await stop(dave)))
+    await until('dave is ready', async () => existsSync(join(home, '.pinset', 'dave', 'run.json')))
+
+    const { stdout, stderr } = await promisify(execFile)('sh', ['-ec', changes], { cwd: home })
+    expect(stderr).toContain('hello: pinned on 3 of 3 peers')
+    expect(stdout).toMatch(/dave/u)
+    const peer = ['--data', join(home, '.pinset', 'peer-2')]
+    await until('dave is removed', async () => !(await must(['peers', 'ls', ...peer])).includes('dave'))
+    expect(await must(['pin', 'ls', ...peer])).toBe('')
   })
 
   it.skipIf(noTerminal !== null)('closing the terminal window stops the peers of npm start', async () => {
