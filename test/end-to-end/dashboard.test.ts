@@ -151,6 +151,29 @@ describe.skipIf(EXECUTABLE === null)(
       await page.getByText(`${leader.name} is back`).waitFor()
     })
 
+    it('is red while a pin is only on a machine without a vote that is off', async () => {
+      const attic = cluster.peers.find((each) => each !== peer) as TestPeer
+      const thesis = join(cluster.directoryOf('files'), 'thesis')
+      mkdirSync(join(thesis, '..'), { recursive: true })
+      writeFileSync(thesis, 'the only copy')
+      await attic.must('add', thesis, '--replication', '1', '--allocations', attic.name, '--wait')
+      await peer.must('peers', 'vote', attic.name, 'off')
+      await attic.stop()
+
+      await heading('1 pin has no reachable copy').waitFor()
+      await page.getByText(`Start ${attic.name} again.`).waitFor()
+      await page.getByRole('button', { name: 'Show which' }).click()
+      await row('cat.txt').waitFor({ state: 'detached' })
+      await row('thesis').waitFor()
+      await expectAccessible(page)
+      expect(await peer.must('status')).toMatch(/^thesis\t\w+\t0 of 1\t/mu)
+
+      await attic.start()
+      await heading('Everything has all of its copies').waitFor()
+      await peer.must('peers', 'vote', attic.name, 'on')
+      await peer.must('rm', 'thesis')
+    })
+
     it('fits on a phone, and says how to go on when its own peer stops', async () => {
       await page.setViewportSize({ width: 390, height: 844 })
       await row('cat.txt').waitFor()

@@ -166,7 +166,9 @@ describe('endpoints/cluster.ts', () => {
         .sort(),
     )
     expect(Object.keys((answer['members'] as object[])[0] ?? {}).sort()).toEqual(
-      'peerId name suffrage wanted addresses reachable matchIndex appliedIndex answeredAtMs'.split(' ').sort(),
+      'peerId name suffrage wanted addresses reachable matchIndex appliedIndex answeredAtMs allocatedPins'
+        .split(' ')
+        .sort(),
     )
     expect(answer['quorum']).toEqual({ size: 2, reachable: 3, tolerates: 1 })
   })

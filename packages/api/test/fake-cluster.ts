@@ -28,6 +28,7 @@ import type {
   PeerInfo,
   PeerLinks,
   PeerVerification,
+  CopyCounts,
   PinsetAgreement,
   ReadOptions,
   RebalancePlan,
@@ -316,6 +317,11 @@ export class FakeCluster extends FakeContent implements Cluster {
       if (this.peersDown.includes(peerId)) return { ...peer, blocks: 0, error: 'the peer does not answer' }
       return index === 1 ? { ...peer, repaired: 2, lost } : peer
     })
+  }
+
+  async copies(): Promise<CopyCounts> {
+    await this.enter('copies', {})
+    return { unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, isExact: true }
   }
 
   async verify(): Promise<PinsetAgreement> {

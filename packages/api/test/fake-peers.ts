@@ -44,6 +44,7 @@ export function clusterStatusOf(peerIds: readonly PeerId[], revision: number): C
       matchIndex: revision,
       appliedIndex: revision,
       answeredAtMs: null,
+      allocatedPins: 0,
     })),
     quorum: { size: 2, reachable: 3, tolerates: 1 },
     replication: { min: -1, max: -1 },

@@ -26,6 +26,8 @@ interface Row {
   readonly cid: string
   readonly pinnedOn: string
   readonly detail: string
+  /** False if no peer that answers has a complete copy. */
+  readonly hasCopy: boolean
   readonly state: (typeof STATES)[number]
   /** Names of the peers that do not answer. */
   readonly silent: readonly string[]
@@ -44,7 +46,7 @@ const FAILED: ReadonlySet<string> = new Set(['pin_error', 'unpin_error'])
 export async function printStatusList(
   context: Context,
   infos: AsyncIterable<GlobalPinInfo>,
-  { nothing, removing }: { readonly nothing: string; readonly removing: boolean },
+  { nothing, removing, isLocal }: { readonly nothing: string; readonly removing: boolean; readonly isLocal: boolean },
 ): Promise<void> {
   const rows: Row[] = []
   for await (const info of infos) rows.push(rowOf(info))
@@ -54,7 +56,7 @@ export async function printStatusList(
     .sort(byName)
     .map(({ name, cid, pinnedOn, detail }) => [name, cid, pinnedOn, detail])
   if (cells.length > 0) await context.printTable(COLUMNS, cells)
-  context.note(summary(rows))
+  context.note(summary(rows, isLocal))
 }
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
@@ -120,6 +122,7 @@ function rowOf(info: GlobalPinInfo): Row {
     pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
     detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
     state: hasFailed ? 'failed' : isRemoving ? 'being removed' : done >= all ? 'complete' : 'incomplete',
+    hasCopy: isRemoving || done > 0,
     silent: silent.map(nameOf),
   }
 }
@@ -158,14 +161,17 @@ function fetchedText(peers: readonly PinInfo[]): string {
   return arrived.bytes === 0 ? '' : `${arrivedText(arrived)} fetched`
 }
 
-/** For example `204 pins: 203 complete, 1 incomplete; bob does not answer`. */
-function summary(rows: readonly Row[]): string {
+/** For example `204 pins: 203 complete, 1 incomplete; 1 pin has no reachable copy; bob does not answer`. */
+function summary(rows: readonly Row[], isLocal: boolean): string {
   const counts = STATES.map((state) => ({ state, count: rows.filter((row) => row.state === state).length }))
     .filter(({ count }) => count > 0)
     .map(({ state, count }) => `${count} ${state}`)
   const silent = [...new Set(rows.flatMap((row) => row.silent))]
+  const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
   return [
     `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
+    // With --local, the other peers were not asked.
+    ...(lacking > 0 && !isLocal ? [`${lacking === 1 ? '1 pin has' : `${lacking} pins have`} no reachable copy`] : []),
     ...silent.map((name) => `${name} does not answer`),
     ...(rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
   ].join('; ')

@@ -5,7 +5,7 @@
  * because that peer tries again.
  */
 import type { PinsetClient } from '@pinset/client'
-import { type GlobalPinInfo, mayBeAway, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
+import { type GlobalPinInfo, isSpare, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
@@ -63,7 +63,7 @@ export async function waitForStatus(
 }
 
 /**
- * Waits until every peer has every pin, including peers that do not answer. Peers without a vote may be away.
+ * Waits until every peer has every pin, including peers that do not answer. Peers without a vote and without allocated pins may be away.
  *
  * @param idleMs - ends the wait with an error when nothing has arrived for this time.
  */
@@ -71,7 +71,7 @@ export async function waitForAll(context: Context, client: PinsetClient, idleMs 
   const { signal } = context
   const report = lineReporter(context)
   const { members } = await client.cluster({ signal })
-  const mayMiss = new Set(members.filter(mayBeAway).map(({ peerId }) => peerId))
+  const mayMiss = new Set(members.filter(isSpare).map(({ peerId }) => peerId))
   let progress = ''
   let arrived = { pins: -1, bytes: 0 }
   let arrivedAtMs = 0

@@ -20,7 +20,7 @@ describe('commands/status.ts', () => {
     expect(await pinset(['status'])).toEqual({
       code: 0,
       stdout: `photos\t${other}\t3 of 3\t\n\t${text}\t0 of 3\tp0: no space left; p1: no space left; p2: no space left\n`,
-      stderr: '2 pins: 1 complete, 1 failed; see `pinset status NAME`\n',
+      stderr: '2 pins: 1 complete, 1 failed; 1 pin has no reachable copy; see `pinset status NAME`\n',
     })
     expect((await pinset(['status', other, text])).stdout).toMatch(
       new RegExp(`^${other} \\| photos:[^]*\n${text}:\n.*PIN_ERROR: no space left \\|`),

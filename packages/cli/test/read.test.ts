@@ -270,10 +270,11 @@ describe('pinset get behind a proxy that ends a broken response without an error
     ['car', (body: Buffer) => body.length - 1],
     ['unixfs', (body: Buffer) => body.length - 1024],
   ])('fails and writes nothing (%s)', async (format, lengthOf) => {
-    await using proxy = createServer(async ({ url = '' }, response) => {
+    const forward = async (url: string): Promise<Buffer> => {
       const body = Buffer.from(await (await fetch(`${fixture.url}${url}`)).arrayBuffer())
-      response.end(url.includes('format=') ? body.subarray(0, lengthOf(body)) : body)
-    })
+      return url.includes('format=') ? body.subarray(0, lengthOf(body)) : body
+    }
+    await using proxy = createServer(({ url = '' }, response) => void forward(url).then((body) => response.end(body)))
     await once(proxy.listen(0, '127.0.0.1'), 'listening')
     const api = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
 

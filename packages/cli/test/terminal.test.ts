@@ -145,7 +145,8 @@ describe('a terminal window', () => {
         `backup of t…  ${broken.slice(0, 15)}…  0 of 3     p0: no space lef…`,
         `photos2       ${photos2.slice(0, 15)}…  3 of 3`,
         `photos10      ${photos10.slice(0, 15)}…  3 of 3`,
-        '3 pins: 2 complete, 1 failed; see `pinset status NAME`',
+        '3 pins: 2 complete, 1 failed; 1 pin has no reachable copy;',
+        'see `pinset status NAME`',
       ].join('\n'),
     )
   })
@@ -256,7 +257,7 @@ describe('a terminal window', () => {
 
     expect((await terminal.run('pinset status')).split('\n').slice(1)).toEqual([
       expect.stringMatching(/^photos .* 0 of 1 +p0 does not answer$/u),
-      '1 pin: 1 incomplete; p0 does not answer',
+      '1 pin: 1 incomplete; 1 pin has no reachable copy; p0 does not answer',
     ])
     expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual([
       'p0    does not answer  2026-01-01 00:00:00',

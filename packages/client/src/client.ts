@@ -23,6 +23,7 @@ import type {
   PinListProgress,
   PinOptions,
   PinRecord,
+  CopyCounts,
   PinsetAgreement,
   ReadOptions,
   RebalancePlan,
@@ -155,6 +156,8 @@ export interface ClusterCalls {
   rebalance(options?: AbortOptions & { readonly dryRun?: boolean }): Promise<RebalancePlan>
   /** Asks all members whether they have the same pinset. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
+  /** Counts the pins that lack copies. Only complete copies on members that answer count. */
+  copies(options?: AbortOptions): Promise<CopyCounts>
   cluster(options?: AbortOptions): Promise<ClusterStatus>
   /** Sets how many peers hold the pins that have no replication factors of their own. Existing pins do not change. */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>

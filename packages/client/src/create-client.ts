@@ -70,6 +70,7 @@ function clusterCalls(http: Http): ClusterCalls {
     rebalance: async ({ dryRun = false, signal } = {}) =>
       (await http.call(REST.rebalance, { query: { 'dry-run': dryRun }, signal })).value,
     verify: async ({ signal } = {}) => (await http.call(REST.verify, { signal })).value,
+    copies: async ({ signal } = {}) => (await http.call(REST.copies, { signal })).value,
     cluster: async ({ signal } = {}) => (await http.call(REST.cluster, { signal })).value,
     setReplication: async ({ min, max }, { signal } = {}) =>
       committed((await http.call(REST.setReplication, { query: { min, max }, signal })).headers),

@@ -41,6 +41,7 @@ export function clusterStatus(replica: Replica): ClusterStatus {
       appliedIndex:
         peerId === replica.peerId ? meta.appliedIndex : (replica.memberAnswers.get(peerId)?.appliedIndex ?? null),
       answeredAtMs: replica.memberAnswers.get(peerId)?.timeMs ?? null,
+      allocatedPins: meta.holders.find((holder) => holder.peerId === peerId)?.pins ?? 0,
     })),
     quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
     replication,

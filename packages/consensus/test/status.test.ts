@@ -12,6 +12,7 @@ function statusOf(leader: string | null, reachable: readonly string[]): ClusterS
     matchIndex: null,
     appliedIndex: null,
     answeredAtMs: null,
+    allocatedPins: 0,
   }))
   return {
     relation: 'member',

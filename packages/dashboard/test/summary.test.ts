@@ -1,4 +1,4 @@
-import type { ClusterStatus, MemberStatus, PeerId, PeerInfo, PinCounts } from '@pinset/interface'
+import type { ClusterStatus, CopyCounts, MemberStatus, PeerId, PeerInfo, PinCounts } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { summaryOf } from '../src/page/summary.ts'
@@ -6,6 +6,7 @@ import { summaryOf } from '../src/page/summary.ts'
 interface Machine {
   readonly off?: boolean
   readonly hasNoVote?: boolean
+  readonly allocatedPins?: number
   readonly answeredAtMs?: number
   /** The machine answers the others, but not the question what it has. */
   readonly silent?: boolean
@@ -18,7 +19,7 @@ interface Machine {
 }
 
 /** The sentences for a cluster of these machines, seen from the first one. */
-function said(machines: Readonly<Record<string, Machine>>): string[] {
+function said(machines: Readonly<Record<string, Machine>>, lacking: Partial<CopyCounts> = {}): string[] {
   const entries = Object.entries(machines)
   const reachable = entries.filter(([, { off }]) => off !== true).length
   const size = Math.floor(entries.length / 2) + 1
@@ -28,14 +29,15 @@ function said(machines: Readonly<Record<string, Machine>>): string[] {
     haltedReason: null,
     leader: entries[0]?.[0],
     members: entries.map(
-      ([name, { off = false, hasNoVote = false, answeredAtMs = null }]) =>
+      ([name, { off = false, hasNoVote = false, answeredAtMs = null, allocatedPins = 0 }]) =>
         ({
           peerId: name,
           name,
-          suffrage: 'voter',
+          suffrage: hasNoVote ? 'learner' : 'voter',
           wanted: hasNoVote ? 'learner' : 'voter',
           reachable: !off,
           answeredAtMs,
+          allocatedPins,
         }) as unknown as MemberStatus,
     ),
     replication: { min: -1, max: -1 },
@@ -49,7 +51,8 @@ function said(machines: Readonly<Record<string, Machine>>): string[] {
     const info = { pins: silent ? null : counts, ipfs: ipfsError === '' ? {} : null, ipfsError, storage, error: '' }
     return [name as PeerId, info as PeerInfo] as const
   })
-  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers) })
+  const copies = { unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, isExact: true, ...lacking }
+  const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies })
   return [tone, title, detail]
 }
 
@@ -66,6 +69,37 @@ describe('the sentence at the top', () => {
     expect(said({ nas: {}, attic: {}, office: {}, laptop: { off: true, hasNoVote: true } })[1]).toBe(
       'Everything is on 3 of 3 machines',
     )
+  })
+
+  const spread = { pins: { pinned: 11, remote: 1 } }
+
+  it.each([true, false])('is red while a pin is only on a machine that is off (no vote: %s)', (hasNoVote) => {
+    const attic = { off: true, hasNoVote, allocatedPins: 1 }
+    expect(said({ nas: spread, office: spread, attic }, { withoutCopy: 1, unreachable: 1 })).toEqual([
+      'problem',
+      '1 pin has no reachable copy',
+      'It is kept only on machines that do not answer. Start attic again.',
+    ])
+  })
+
+  it('warns about a machine without a vote if one of the copies of a pin is allocated to it', () => {
+    const attic = { off: true, hasNoVote: true, allocatedPins: 1 }
+    expect(said({ nas: {}, office: spread, attic }).slice(0, 2)).toEqual(['warning', 'attic does not answer'])
+  })
+
+  it('names the machine that is away when no other machine has the content', () => {
+    const searching = { pins: { pinned: 11, pinning: 1 } }
+    const machines = { nas: searching, office: searching, laptop: { off: true, hasNoVote: true } }
+    expect(said(machines, { withoutCopy: 1 })).toEqual([
+      'warning',
+      'Looking for the content of 1 pin',
+      'No machine that answers has it yet. It may be on laptop. Open the pin to see what you can do.',
+    ])
+  })
+
+  it('counts pins, not machines, when each machine lacks another pin', () => {
+    const lacksOne = { pins: { pinned: 11, pinning: 1 } }
+    expect(said({ nas: lacksOne, attic: lacksOne }, { unfinished: 2 })[1]).toBe('Copying 2 pins to all machines')
   })
 
   it('says where new files are kept when nothing is pinned', () => {
@@ -136,9 +170,9 @@ describe('the sentence at the top', () => {
       'Looking for the content of 1 pin',
       'No machine has it yet. Open the pin to see what you can do.',
     ]
-    expect(said({ nas: searching, attic: searching, office: searching })).toEqual(expected)
-    expect(said({ nas: searching, attic: failed, office: searching })).toEqual(expected)
-    expect(said({ nas: failed, attic: failed, office: failed })).toEqual(expected)
+    expect(said({ nas: searching, attic: searching, office: searching }, { withoutCopy: 1 })).toEqual(expected)
+    expect(said({ nas: searching, attic: failed, office: searching }, { withoutCopy: 1 })).toEqual(expected)
+    expect(said({ nas: failed, attic: failed, office: failed }, { withoutCopy: 1 })).toEqual(expected)
   })
 
   it('warns before a disk is full', () => {

@@ -15,6 +15,7 @@ import type {
   PinInfo,
   PinProgress,
   PinRequest,
+  CopyCounts,
   PinsetAgreement,
   Traffic,
 } from '@pinset/interface'
@@ -326,6 +327,15 @@ export const PINSET_AGREEMENT = object<PinsetAgreement>({
       pinset: oneOf(['same', 'different', 'behind', 'unreachable']),
     }),
   ),
+})
+
+/** Addition. */
+export const COPY_COUNTS = object<CopyCounts>({
+  unfinished: integer,
+  failed: integer,
+  withoutCopy: integer,
+  unreachable: integer,
+  isExact: boolean,
 })
 
 /** Addition: an entry of a directory. */

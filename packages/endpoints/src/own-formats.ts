@@ -98,6 +98,7 @@ const MEMBERS = list(
     matchIndex: orNull(integer),
     appliedIndex: orNull(integer),
     answeredAtMs: orNull(integer),
+    allocatedPins: integer,
   }),
 )
 

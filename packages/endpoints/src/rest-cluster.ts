@@ -1,7 +1,7 @@
 /** The endpoints for peers, their cluster and its users. */
 import type { PeerId } from '@pinset/interface'
 import { bytes, EMPTY, events, get, json, lines, post, remove } from './declare.ts'
-import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, PEER, PINSET_AGREEMENT, TRAFFIC } from './formats.ts'
+import { ALERT, CONNECT_GRAPH, COPY_COUNTS, MONITOR_METRIC, PEER, PINSET_AGREEMENT, TRAFFIC } from './formats.ts'
 import {
   ADDED_USER,
   CLUSTER_STATUS,
@@ -112,6 +112,12 @@ export const CLUSTER = {
     summary: 'Whether all members have the same pinset',
     scope: 'read',
     answer: json(PINSET_AGREEMENT),
+  }),
+  copies: get({
+    path: '/cluster/copies',
+    summary: 'How many pins lack copies, and how many have no copy that can be reached',
+    scope: 'read',
+    answer: json(COPY_COUNTS),
   }),
   setReplication: post({
     path: '/cluster/replication',

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from './consensus.ts'
+import type { ClusterStatus, MemberStatus } from './consensus.ts'
 import type { Member } from './peer.ts'
 
 /** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
@@ -28,7 +28,12 @@ export function haltedText(reason: string): string {
   )
 }
 
-/** Whether a peer may be off for weeks, so that nobody has to wait for it or warn about it: a peer without a vote. */
+/** Whether a peer may be off for weeks, so that it gets only pins that a user allocates to it: a peer without a vote. */
 export function mayBeAway({ wanted }: Pick<Member, 'wanted'>): boolean {
   return wanted === 'learner'
+}
+
+/** Whether nobody has to wait for a member or warn about it: it may be away, and no pin is allocated to it. */
+export function isSpare(member: Pick<MemberStatus, 'wanted' | 'allocatedPins'>): boolean {
+  return mayBeAway(member) && member.allocatedPins === 0
 }

@@ -17,7 +17,7 @@ import type {
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from './options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from './peer.ts'
 import type { PinOptions, PinRequest } from './pin.ts'
-import type { GlobalPinInfo, PinCounts, PinStatus } from './status.ts'
+import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from './status.ts'
 import type { Users } from './user.ts'
 
 export interface PeerInfo {
@@ -252,6 +252,8 @@ export interface ClusterPins {
   verifyContent(cids: readonly CID[], options?: AbortOptions): Promise<readonly PeerVerification[]>
   /** Asks all members whether they have the same pinset. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
+  /** Counts the pins that lack copies. Asks all members that are reachable. */
+  copies(options?: AbortOptions): Promise<CopyCounts>
 }
 
 /** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */

@@ -125,6 +125,8 @@ export interface MemberStatus {
   readonly appliedIndex: number | null
   /** When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this peer. */
   readonly answeredAtMs: number | null
+  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
+  readonly allocatedPins: number
 }
 
 /** The state of consensus as this peer sees it. Reads only memory. */

@@ -1,5 +1,5 @@
 /** Types, errors and interfaces that all packages share. Nothing here does I/O. */
-export { absenceText, haltedText, mayBeAway } from './absence.ts'
+export { absenceText, haltedText, isSpare, mayBeAway } from './absence.ts'
 export * from './add-source.ts'
 export type * from './admission.ts'
 export * from './amounts.ts'

@@ -38,6 +38,20 @@ export interface PinCounts {
   readonly arrivingTotalBytes?: number
 }
 
+/** How many pins lack copies. Only complete copies on members that answer count. Each number counts pins, not copies. */
+export interface CopyCounts {
+  /** Pins that at least one member that answers still has to fetch. */
+  readonly unfinished: number
+  /** Pins whose last attempt has failed on at least one member. */
+  readonly failed: number
+  /** Pins without any complete copy. */
+  readonly withoutCopy: number
+  /** Of the pins without a copy: those that are allocated only to peers that do not answer, or whose IPFS nodes do not answer. */
+  readonly unreachable: number
+  /** False if there were too many pins to look at. Then the true numbers may be higher. */
+  readonly isExact: boolean
+}
+
 /** The status of one pin on one peer. */
 export interface PinInfo {
   readonly peerId: PeerId

@@ -14,7 +14,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { bytesOf, must } from '../../ipfs/test/samples.ts'
+import { bytesOf, collect as toArray, must } from '../../ipfs/test/samples.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
 const IDENTITY = 0x00
@@ -137,19 +137,20 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
       const dags = roots.map(({ root, isRecursive }) => reachable(isRecursive ? root : { ...root, links: [] }))
       const pinned = hashes(dags.flatMap((dag) => [...dag.values()]))
 
-      for (const { root, isRecursive } of roots) await node.one(`pin/add?arg=${root.cid}&recursive=${isRecursive}`)
+      for (const { root, isRecursive } of roots)
+        await node.one(`pin/add?arg=${root.cid.toString()}&recursive=${isRecursive}`)
       expect((await node.one('repo/stat'))['NumObjects']).toBe(pinned.size)
 
       await importBlocks(node, pinset.blocks)
-      expect(await collect(node)).toEqual(hashes(pinset.blocks).difference(pinned))
+      expect(await collect(node)).toEqual(new Set([...hashes(pinset.blocks)].filter((each) => !pinned.has(each))))
 
       for (const [at, { root, isRecursive }] of roots.entries()) {
         const dag = must(dags[at])
-        const lines = await node.lines<{ Progress?: number }>(`repo/verify?heal=true&arg=${root.cid}`)
+        const lines = await node.lines<{ Progress?: number }>(`repo/verify?heal=true&arg=${root.cid.toString()}`)
         expect(Math.max(...lines.map(({ Progress = 0 }) => Progress))).toBe(dag.size)
         if (!isRecursive) continue
-        const car = await CarBlockIterator.fromBytes(await node.bytes(`dag/export?arg=${root.cid}`))
-        const exported = (await Array.fromAsync(car)).filter(isStored)
+        const car = await CarBlockIterator.fromBytes(await node.bytes(`dag/export?arg=${root.cid.toString()}`))
+        const exported = (await toArray(car)).filter(isStored)
         expect(exported.map(({ cid, bytes }) => [cid.toString(), Buffer.from(bytes)])).toEqual(
           [...dag.values()].filter(isStored).map(({ cid, bytes }) => [cid.toString(), Buffer.from(bytes)]),
         )
@@ -172,13 +173,14 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
             const archives: string[] = []
             try {
               for (const { root, isRecursive } of roots)
-                await node.one(`pin/add?arg=${root.cid}&recursive=${isRecursive}`)
+                await node.one(`pin/add?arg=${root.cid.toString()}&recursive=${isRecursive}`)
               const deleted = await collect(node)
               for (const { root, isRecursive } of roots)
-                if (isRecursive) archives.push((await node.bytes(`dag/export?arg=${root.cid}`)).toString('hex'))
+                if (isRecursive)
+                  archives.push((await node.bytes(`dag/export?arg=${root.cid.toString()}`)).toString('hex'))
               return { deleted, archives }
             } finally {
-              for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid}`)
+              for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid.toString()}`)
             }
           }),
         )

@@ -1,6 +1,6 @@
 /** Kubo reports a late error only in a trailer. A proxy such as nginx drops trailers, and then a response that broke off looks complete. */
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, request } from 'node:http'
+import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 
@@ -34,7 +34,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
   beforeAll(async () => {
     const nodes = resources.adopt(new TestNodes(), (each) => each.close())
     const url = kind === 'Kubo' ? await resources.use(await TestKubo.start()).url() : (await nodes.start()).url
-    const proxy = createServer(async (incoming, outgoing) => {
+    const forward = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
       const { method, headers, url: path = '' } = incoming
       const [response] = (await once(incoming.pipe(request(url + path, { method, headers })), 'response')) as [
         IncomingMessage,
@@ -44,7 +44,8 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
       if (isCut) whole = body
       const { trailer: _trailer, 'content-length': _length, ...kept } = response.headers
       outgoing.writeHead(response.statusCode ?? 502, kept).end(isCut ? body.subarray(0, cut.bytes) : body)
-    })
+    }
+    const proxy = createServer((incoming, outgoing) => void forward(incoming, outgoing))
     await once(resources.use(proxy).listen(0, '127.0.0.1'), 'listening')
     const api = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
     ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })

@@ -4,7 +4,8 @@
  * - It reads the pinset in pages, so memory does not grow with the pinset.
  * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
  * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
+ *   is left out instead, unless the pin is allocated to it.
  */
 import { isHolder, mayBeAway } from '@pinset/interface'
 import type {
@@ -84,7 +85,12 @@ export class PinStatusReader {
   all(filter: StatusFilter = {}): AsyncIterable<GlobalPinInfo> {
     const { members } = this.#components.consensus.peers().membership
     const asked = filter.local === true ? members.filter(({ peerId }) => peerId === this.#ownPeerId) : members
-    return new Listing(this.#components, asked, filter).infos()
+    return this.on(asked, filter)
+  }
+
+  /** The status on these members only. */
+  on(members: readonly Member[], filter: StatusFilter): AsyncIterable<GlobalPinInfo> {
+    return new Listing(this.#components, members, filter).infos()
   }
 }
 
@@ -206,7 +212,7 @@ class Listing {
       peers: this.#members.flatMap((member, at): PinInfo | [] => {
         const { peerId, name } = member
         const found = answers[at]?.[row]
-        if (found === undefined && mayBeAway(member)) return []
+        if (found === undefined && mayBeAway(member) && record?.pin.allocations.includes(peerId) !== true) return []
         const answer = found ?? unanswered(this.#failed.get(peerId), nowMs)
         // A member that is behind does not know the pin yet.
         if (answer.status !== 'unpinned' || record === undefined) return answerToPinInfo(answer, peerId, name)

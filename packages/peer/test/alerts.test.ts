@@ -30,12 +30,15 @@ describe('alerts.ts', () => {
     expect(alerts.list().at(-1)).toEqual({ peerId: BOB, triggeredMs: 2999 })
   })
 
-  it('does not report a peer without a vote, which may be switched off', () => {
+  it.each([
+    [0, []],
+    [1, [BOB]],
+  ])('reports a peer without a vote only if pins are allocated to it (%i)', (allocatedPins, expected) => {
     const alerts = new Alerts()
     for (const reachable of [true, false]) {
-      const members = [{ peerId: BOB, reachable, wanted: 'learner' }]
+      const members = [{ peerId: BOB, reachable, wanted: 'learner', allocatedPins }]
       alerts.observe({ peerId: SELF, members } as unknown as ClusterStatus, 1)
     }
-    expect(alerts.list()).toEqual([])
+    expect(alerts.list().map(({ peerId }) => peerId)).toEqual(expected)
   })
 })

@@ -89,6 +89,7 @@ describe('metricsText()', () => {
     matchIndex: null,
     appliedIndex: 5,
     answeredAtMs: null,
+    allocatedPins: 0,
     ...changes,
   })
 

@@ -28,6 +28,10 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
     return { kind: 'json', value: await cluster.verify({ signal }) }
   },
 
+  async copies({ signal }, { cluster }) {
+    return { kind: 'json', value: await cluster.copies({ signal }) }
+  },
+
   async setReplication({ query, signal }, { cluster }) {
     const { min = query.max, max = min } = query
     if (min === undefined || max === undefined)

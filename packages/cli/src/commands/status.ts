@@ -1,5 +1,5 @@
 /** `pinset status` and `pinset retry`. */
-import { type GlobalPinInfo, mayBeAway, nameOf } from '@pinset/interface'
+import { type GlobalPinInfo, isSpare, nameOf } from '@pinset/interface'
 import { PIN_STATUS, STATUS_FILTER, type StatusWord } from '@pinset/endpoints'
 import { Command, InvalidArgumentError } from 'commander'
 
@@ -56,9 +56,13 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     ...(cids.length === 0 ? {} : { cids }),
   })
   const isFiltered = flags.filter !== undefined
-  const silent = members.filter((member) => !member.reachable && !mayBeAway(member)).map(nameOf)
+  const silent = members.filter((member) => !member.reachable && !isSpare(member)).map(nameOf)
   const nothing = ['no pin has this status', ...silent.map((name) => `${name} does not answer`)].join('; ')
-  await printAll(context, all, { nothing: isFiltered ? nothing : NOTHING_PINNED, removing: isFiltered })
+  await printAll(context, all, {
+    nothing: isFiltered ? nothing : NOTHING_PINNED,
+    removing: isFiltered,
+    isLocal: flags.local === true,
+  })
 }
 
 /** @param name - `ipfs-cluster-ctl` calls it `recover`. */
@@ -75,7 +79,11 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
       const { signal } = context
       const options = { signal, ...(flags.local === undefined ? {} : { local: flags.local }) }
       if (what === undefined)
-        return await printAll(context, client.recoverAll(options), { nothing: 'no pin has failed', removing: true })
+        return await printAll(context, client.recoverAll(options), {
+          nothing: 'no pin has failed',
+          removing: true,
+          isLocal: flags.local === true,
+        })
       const info = await client.recover(await findCid(client, what, { signal }), options)
       return await printStatus(context, info)
     })

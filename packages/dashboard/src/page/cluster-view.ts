@@ -1,6 +1,6 @@
 /** What this page knows about the cluster and its machines. */
 import { follow, type PinsetClient } from '@pinset/client'
-import type { ClusterEvent, ClusterStatus, PeerId, PeerInfo } from '@pinset/interface'
+import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '@pinset/interface'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
 import { together } from './together.ts'
@@ -15,6 +15,7 @@ export class ClusterView {
   readonly #client: PinsetClient
   readonly #status = signal<ClusterStatus | null>(null)
   readonly #peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
+  readonly #copies = signal<CopyCounts | null>(null)
   readonly #contact = signal<Contact>('connecting')
 
   constructor(client: PinsetClient) {
@@ -28,6 +29,11 @@ export class ClusterView {
   /** What each member says about itself. */
   get peers(): ReadonlySignal<ReadonlyMap<PeerId, PeerInfo>> {
     return this.#peers
+  }
+
+  /** Null: not known yet. */
+  get copies(): ReadonlySignal<CopyCounts | null> {
+    return this.#copies
   }
 
   get contact(): ReadonlySignal<Contact> {
@@ -56,6 +62,14 @@ export class ClusterView {
 
   async #readPeers(signal: AbortSignal): Promise<void> {
     await this.#readStatus(signal)
+    await Promise.all([this.#readCopies(signal), this.#readInfos(signal)])
+  }
+
+  async #readCopies(signal: AbortSignal): Promise<void> {
+    this.#copies.value = await this.#client.copies({ signal })
+  }
+
+  async #readInfos(signal: AbortSignal): Promise<void> {
     for await (const peer of this.#client.peers({ signal }))
       this.#peers.value = new Map([...this.#peers.value, [peer.id, peer]])
   }

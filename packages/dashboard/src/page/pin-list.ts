@@ -21,7 +21,7 @@ export type ListedPin = Pick<Pin, 'cid' | 'name' | 'allocations' | 'timestampMs'
 
 export type Filter =
   | { readonly kind: 'everything' }
-  | { readonly kind: 'incomplete' }
+  | { readonly kind: 'incomplete'; readonly onlyWithoutCopy?: boolean }
   /** Pins with this text in their name, or with this CID. */
   | { readonly kind: 'text'; readonly text: string }
 
@@ -162,7 +162,7 @@ export class PinList {
   async *#page(after: Cid | undefined, signal: AbortSignal): AsyncGenerator<ListedPin> {
     const filter = this.#filter.value
     if (filter.kind === 'incomplete') {
-      if (after === undefined) yield* this.#incomplete(signal)
+      if (after === undefined) yield* this.#incomplete(filter.onlyWithoutCopy === true, signal)
       return
     }
     const address = filter.kind === 'text' ? ipfsAddressIn(filter.text) : null
@@ -179,9 +179,10 @@ export class PinList {
   }
 
   /** The first of these pins. The API has no pages of them. */
-  async *#incomplete(signal: AbortSignal): AsyncGenerator<ListedPin> {
+  async *#incomplete(onlyWithoutCopy: boolean, signal: AbortSignal): AsyncGenerator<ListedPin> {
     let count = 0
     for await (const info of this.#client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
+      if (onlyWithoutCopy && info.peers.some(({ status }) => status === 'pinned')) continue
       yield { ...info, timestampMs: info.createdMs }
       count += 1
       if (count === MAX_INCOMPLETE) return

@@ -1,6 +1,7 @@
 /** The sentence at the top of the page: is everything safe, and if not, what should the person do? */
 import {
   type ClusterStatus,
+  type CopyCounts,
   type IpfsStorage,
   type MemberStatus,
   type PeerId,
@@ -9,7 +10,7 @@ import {
   absenceText,
   bytesText,
   countText,
-  mayBeAway,
+  isSpare,
   nameOf,
 } from '@pinset/interface'
 
@@ -31,20 +32,22 @@ export interface Known {
   readonly status: ClusterStatus
   /** What each member says about itself. `pins` is null if it does not answer. */
   readonly peers: ReadonlyMap<PeerId, PeerInfo>
+  /** Null: not known yet. */
+  readonly copies: CopyCounts | null
 }
 
-export function summaryOf({ status: { members, ...rest }, peers }: Known): Summary {
-  // Nobody waits for a machine that may be off.
-  const status = { ...rest, members: byName(members.filter((member) => member.reachable || !mayBeAway(member))) }
+export function summaryOf({ status: { members, ...rest }, peers, copies }: Known): Summary {
+  const status = { ...rest, members: byName(members.filter((member) => member.reachable || !isSpare(member))) }
   const off = status.members.filter(({ reachable }) => !reachable)
   const held = heldPins(status, peers)
   return (
     blocked(status) ??
-    (off.length > 0 ? missingMachines(status, off, held) : null) ??
+    unreachablePins(status, peers, copies) ??
+    (off.length > 0 ? missingMachines(status, off, held, copies) : null) ??
     (status.leader === null ? ELECTION : null) ??
     silent(status, peers) ??
     almostFull(status, peers) ??
-    incomplete(status, held) ??
+    (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
     complete(status, held)
   )
 }
@@ -78,6 +81,20 @@ export function blocked(status: ClusterStatus): Summary | null {
     `Only ${quorum.reachable} of ${voters.length} machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
       `Start ${oneOf(missing)} again. You can still open what this machine has. If the others are lost for good, see \`pinset cluster recover --help\`.`,
   )
+}
+
+/** The case that some pins are only on machines that do not answer. */
+function unreachablePins({ members }: ClusterStatus, peers: Known['peers'], copies: Known['copies']): Summary | null {
+  if (copies === null || copies.unreachable === 0) return null
+  const isOne = copies.unreachable === 1
+  const needed = members.filter(({ peerId, reachable }) => !reachable || peers.get(peerId)?.ipfs === null)
+  const advice = needed.map((member) => (member.reachable ? `the IPFS node of ${nameOf(member)}` : nameOf(member)))
+  return {
+    tone: 'problem',
+    title: `${copies.isExact ? '' : 'At least '}${countText(copies.unreachable, 'pin')} ${isOne ? 'has' : 'have'} no reachable copy`,
+    detail: `${isOne ? 'It is' : 'They are'} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${allOf(advice)} again.`}`,
+    isAboutPins: true,
+  }
 }
 
 /** The case that nobody knows what some machine has. */
@@ -165,6 +182,7 @@ function missingMachines(
   { members, quorum }: ClusterStatus,
   off: readonly MemberStatus[],
   { count, isSpread, machines }: HeldPins,
+  copies: Known['copies'],
 ): Summary {
   const names = allOf(off.map(nameOf))
   const isOne = off.length === 1
@@ -172,6 +190,11 @@ function missingMachines(
   const left = members.length - off.length
   const isKnown = count > 0 && machines.length === left
   const isComplete = isKnown && !isSpread && machines.every(({ missing }) => missing === 0)
+  const withoutCopy = copies?.withoutCopy ?? 0
+  const rest =
+    withoutCopy === 0
+      ? 'The others go on.'
+      : `The other machines have no complete copy of ${countText(withoutCopy, 'pin')}.`
   return {
     tone: 'warning',
     title:
@@ -179,33 +202,41 @@ function missingMachines(
         ? `${names} ${isOne ? 'does' : 'do'} not answer`
         : `${names} has not answered since ${timeText(sinceMs)}`,
     detail: [
-      isComplete ? `Everything is still on ${countText(left, 'machine')}.` : 'The others go on.',
+      isComplete ? `Everything is still on ${countText(left, 'machine')}.` : rest,
       `Start ${names} again, and ${isOne ? 'it catches up by itself' : 'they catch up by themselves'}.`,
       // A full disk stops a peer, but not its process.
       `If Pinset is running there, its log says what is wrong.`,
-      ...(quorum.tolerates === 0 ? ['If another machine stops before that, nothing can be added or removed.'] : []),
+      ...(quorum.tolerates === 0 && off.some(({ suffrage }) => suffrage === 'voter')
+        ? ['If another machine stops before that, nothing can be added or removed.']
+        : []),
     ].join(' '),
   }
 }
 
 /** The case that some pins are not everywhere where they should be. */
-function incomplete({ members }: ClusterStatus, { machines }: HeldPins): Summary | null {
+function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, copies: CopyCounts): Summary | null {
   const waiting = machines.filter(({ missing }) => missing > 0)
   if (waiting.length === 0) return null
   const bytes = waiting.reduce((sum, each) => sum + each.bytes, 0)
-  const count = Math.max(...waiting.map(({ missing }) => missing))
+  // Different machines may lack different pins. `copies` knows that, but stops counting at a limit.
+  const count = Math.max(copies.unfinished, ...waiting.map(({ missing }) => missing))
   const pins = countText(count, 'pin')
   // The machines search for a long time, fail and search again. For a person, this is one state.
-  if (bytes === 0 && waiting.length === members.length)
+  if (bytes === 0 && copies.withoutCopy > 0) {
+    const isOne = copies.withoutCopy === 1
+    const away = members.filter(({ reachable }) => !reachable).map(nameOf)
     return {
-      tone: 'busy',
-      title: `Looking for the content of ${pins}`,
-      detail: `No machine has ${count === 1 ? 'it' : 'all of it'} yet. Open ${count === 1 ? 'the pin' : 'one of the pins'} to see what you can do.`,
+      tone: away.length === 0 ? 'busy' : 'warning',
+      title: `Looking for the content of ${copies.isExact ? countText(copies.withoutCopy, 'pin') : pins}`,
+      detail:
+        `No machine ${away.length === 0 ? '' : 'that answers '}has ${isOne ? 'it' : 'all of it'} yet. ` +
+        `${away.length === 0 ? '' : `It may be on ${oneOf(away)}. `}Open ${isOne ? 'the pin' : 'one of the pins'} to see what you can do.`,
       isAboutPins: true,
     }
+  }
   const failing = machines.filter(({ failed }) => failed > 0)
   if (failing.length > 0) {
-    const failed = Math.max(...failing.map((each) => each.failed))
+    const failed = Math.max(copies.failed, ...failing.map((each) => each.failed))
     const isRestComplete = machines.every((each) => each.missing === each.failed)
     return {
       tone: 'warning',

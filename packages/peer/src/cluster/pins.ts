@@ -12,6 +12,7 @@ import {
   type RpcMethod,
 } from '@pinset/interface'
 
+import { countCopies } from '../count-copies.ts'
 import { compareMembers } from '../members/agreement.ts'
 import { askMembers } from '../members/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../peer-rpc.ts'
@@ -80,6 +81,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
     verifyContent: (cids, options) =>
       askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [] }, options),
+    copies: (options) => countCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }
 }

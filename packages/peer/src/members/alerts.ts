@@ -1,5 +1,5 @@
 /** Remembers when other members stopped answering. */
-import { type Alert, type ClusterStatus, mayBeAway, type PeerId } from '@pinset/interface'
+import { type Alert, type ClusterStatus, isSpare, type PeerId } from '@pinset/interface'
 
 const MAX_ALERTS = 1000
 
@@ -12,7 +12,7 @@ export class Alerts {
   observe({ members, peerId: self }: ClusterStatus, nowMs: number): void {
     for (const member of members) {
       const { peerId, reachable } = member
-      if (!reachable && peerId !== self && this.#answering.has(peerId) && !mayBeAway(member))
+      if (!reachable && peerId !== self && this.#answering.has(peerId) && !isSpare(member))
         this.#alerts.push({ peerId, triggeredMs: nowMs })
     }
     this.#answering = new Set(members.filter(({ reachable }) => reachable).map(({ peerId }) => peerId))

@@ -5,7 +5,7 @@
  */
 import { statfs } from 'node:fs/promises'
 
-import { mayBeAway } from '@pinset/interface'
+import { isSpare } from '@pinset/interface'
 import type {
   AbortOptions,
   BackupStatus,
@@ -92,11 +92,11 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_quorum_size: ['Number of voters that are needed for a decision.', ({ status }) => status.quorum.size],
   pinset_member_reachable: [
-    '1 if this peer hears the member. A peer without a vote may be off, and is missing here then.',
+    '1 if this peer hears the member. A peer without a vote and without allocated pins may be off, and is missing here then.',
     ({ status }) =>
       status.members.map((member) => [
         labelsOf(member),
-        !member.reachable && mayBeAway(member) ? null : member.reachable,
+        !member.reachable && isSpare(member) ? null : member.reachable,
       ]),
   ],
   pinset_member_applied_index: [

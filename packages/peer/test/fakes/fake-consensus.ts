@@ -227,7 +227,13 @@ export class FakeConsensus implements Consensus {
   }
 
   status(): ClusterStatus {
-    const progress = { reachable: true, matchIndex: this.#revision, appliedIndex: this.#revision, answeredAtMs: null }
+    const progress = {
+      allocatedPins: 0,
+      reachable: true,
+      matchIndex: this.#revision,
+      appliedIndex: this.#revision,
+      answeredAtMs: null,
+    }
     const members = this.members.map((member) => ({ ...member, ...progress }))
     const status: Partial<ClusterStatus> = {
       members,

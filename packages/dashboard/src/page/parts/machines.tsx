@@ -62,7 +62,7 @@ function Machine({ member, status, info }: MachineProps): JSX.Element {
         <StateMark mark={mark} size={18} /> {text}
       </p>
       {member.reachable ? <Disk info={info} /> : canWrite && !mayBeAway(member) && <GoneForGood member={member} />}
-      {mayBeAway(member) && <p class="disk">No vote: the others do not wait for this machine</p>}
+      {mayBeAway(member) && <p class="disk">No vote: changes do not wait for this machine</p>}
     </li>
   )
 }

@@ -120,7 +120,11 @@ function Headline(): JSX.Element {
         <p>
           {withCode(summary.detail)}{' '}
           {summary.isAboutPins === true && pins.filter.value.kind !== 'incomplete' && (
-            <button type="button" class="link" onClick={() => pins.find({ kind: 'incomplete' })}>
+            <button
+              type="button"
+              class="link"
+              onClick={() => pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })}
+            >
               Show which
             </button>
           )}
@@ -144,7 +148,7 @@ function useSummary(): Summary {
     }
   }
   if (status === null) return CONNECTING
-  return summaryOf({ status, peers: cluster.peers.value })
+  return summaryOf({ status, peers: cluster.peers.value, copies: cluster.copies.value })
 }
 
 function Nothing(): JSX.Element {
