@@ -23,12 +23,25 @@ interface License {
   readonly text?: string
 }
 
+/** The build finds only the licenses of npm packages. */
+const BOXO: License = {
+  name: 'boxo',
+  version: '0.42.1',
+  identifier: 'Apache-2.0 OR MIT',
+  text: `Pinset contains the table of numbers from chunker/buzhash.go of https://github.com/ipfs/boxo.
+
+Copyright (c) the authors and contributors of boxo. The texts of both licenses are in LICENSE-APACHE and LICENSE-MIT.`,
+}
+
 /** One file for the licenses of both builds. */
 function writeLicenses(): void {
   const lists = [page, bundle].map((directory) => join(directory, 'licenses.json'))
   const licenses = lists.flatMap((path) => JSON.parse(readFileSync(path, 'utf8')) as License[])
   const texts = new Map(
-    licenses.map(({ name, version, identifier, text = NO_TEXT }) => [`${name} ${version} (${identifier})`, text]),
+    [...licenses, BOXO].map(({ name, version, identifier, text = NO_TEXT }) => [
+      `${name} ${version} (${identifier})`,
+      text,
+    ]),
   )
   const sections = [...texts].toSorted(([one], [other]) => one.localeCompare(other))
   writeFileSync(

@@ -58,6 +58,7 @@ describe.skipIf(!canMakeImage() || !canMakeMachines())('on a fresh machine', () 
     const installed = image.run(
       'cd /usr/local/lib/node_modules/pinset; ls LICENSE-MIT bundle/LICENSES.md; ls node_modules; du -sm .',
     )
+    expect(image.run('cat /usr/local/lib/node_modules/pinset/bundle/LICENSES.md')).toContain('## boxo ')
     expect(installed.split('\n').length).toBeLessThan(30)
     expect(Number(/^(\d+)\t\.$/mu.exec(installed)?.[1])).toBeLessThan(30)
   })

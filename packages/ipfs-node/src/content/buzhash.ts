@@ -9,7 +9,12 @@ const MAX_BYTES = 512 * 1024
 const MASK = 2 ** 17 - 1
 const WINDOW_BYTES = 32
 
-/** A number for each byte: 256 numbers of 32 bits. They decide where blocks end, so they never change. */
+/**
+ * A number for each byte: 256 numbers of 32 bits, little-endian, in base64. They decide where blocks end, so they must be the numbers of Kubo.
+ *
+ * Source: `bytehash` in `chunker/buzhash.go` of boxo 0.42.1 (https://github.com/ipfs/boxo). Copyright (c) its authors and contributors, licensed under
+ * Apache-2.0 OR MIT. `packages/cli/vite.config.ts` puts this notice into the package.
+ */
 const NUMBERS = numbersOf(
   [
     '1ec2YgubJxCCgYFyFGVS3D0e1C/I+H53hVLugzc2jywanAQvkZffVx8VB5IYSFSbWPbudGDKKCAa2XECfliuJ1/6+ezNcW4jLoo69IAzsQsskVee22yiiXE9',

@@ -6,6 +6,7 @@
  */
 import type { Chunker } from '@pinset/interface'
 
+/** The polynomial of Kubo: `IpfsRabinPoly` in `chunker/rabin.go` of boxo. */
 const POLYNOMIAL = 17_437_180_132_763_653n
 const DEGREE = 53n
 const WINDOW_BYTES = 16
