@@ -103,7 +103,7 @@ export class HttpListener implements Api {
     const { tls } = init
     this.#server =
       tls === null ? createServer(options, answer) : createSecureServer({ ...options, ...readCertificate(tls) }, answer)
-    // Some versions of Node drop all headers after this count. Then a client could hide that it came through a proxy. Their size is limited.
+    // `guard.ts` needs all headers. Their total size is limited.
     this.#server.maxHeadersCount = 0
     this.#server.on('connection', (socket) => this.#connections.add(socket))
     this.#server.on('clientError', (error, socket) =>

@@ -265,8 +265,8 @@ async function withinOrNull<Value>(promise: Promise<Value>, milliseconds: number
 }
 
 /**
- * Joins the texts of one turn of the event loop, because a write takes longer than most items. `raw.cork()` would be wrong here: afterwards, Node may emit
- * no `drain`.
+ * Joins the texts of one turn of the event loop, because a write takes longer than most items. Do not use `raw.cork()` for this: responses
+ * have stalled with it.
  */
 function joining(
   raw: ServerResponse,

@@ -1,6 +1,7 @@
 import { silentLogger } from '@pinset/interface'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { Agent, request as httpRequest } from 'node:http'
+import { Agent, request as httpRequest, type Server } from 'node:http'
 import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
@@ -228,10 +229,6 @@ describe('guard.ts', () => {
     ['of Caddy', { host: 'localhost', 'x-forwarded-for': '203.0.113.7', 'x-forwarded-proto': 'https' }],
     ['of a proxy that follows RFC 7239', { host: 'localhost', forwarded: 'for=203.0.113.7' }],
     ['of a cache', { host: 'localhost', via: '1.1 cache' }],
-    [
-      'of a proxy that adds its header after many others',
-      { host: 'localhost', ...Object.fromEntries(Array.from({ length: 2100 }, (_, n) => [`a${n}`, ''])), via: '1.1 a' },
-    ],
   ])('a request %s needs a token', async (_, headers) => {
     await using fixture = await startApi({ hostNames: ['nas'] })
     const { cluster, url } = fixture
@@ -243,6 +240,17 @@ describe('guard.ts', () => {
     expect(cluster.calls.map(({ method }) => method)).toEqual(['addUser'])
     const authorization = 'Bearer token-of-alice'
     expect((await send(`${url}/id`, { headers: { ...headers, authorization } })).status).toBe(200)
+  })
+
+  it('the server is set to pass on all headers', async () => {
+    await using fixture = await startApi()
+    const limits: (number | null)[] = []
+    const onRequest = (message: unknown): void =>
+      void limits.push((message as { server: Server }).server.maxHeadersCount)
+    subscribe('http.server.request.start', onRequest)
+    await send(`${fixture.url}/id`).finally(() => unsubscribe('http.server.request.start', onRequest))
+
+    expect(limits).toEqual([0])
   })
 
   it.each(['1.0', '0.9', '2.0'])('a request with HTTP/%s, as nginx may send it, needs a token', async (version) => {

@@ -1,8 +1,7 @@
 /**
  * Reads multipart/form-data as a stream of parts (RFC 7578, RFC 2046 §5.1).
  *
- * Uploads may have a million small files. The usual libraries read ahead without a limit if the parts are small, and keep every part until the
- * request ends. This module keeps at most one chunk of the source and the headers of one part.
+ * The usual libraries do not limit their memory. This module keeps at most one chunk of the source and the headers of one part.
  *
  * - A part must be read before the next part. The rest of an unread part is skipped.
  * - An upload without its closing boundary is refused as incomplete.

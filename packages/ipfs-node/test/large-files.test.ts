@@ -8,18 +8,21 @@ import { correctProtobufNumbers } from '../src/content/protobuf-numbers.ts'
 correctProtobufNumbers()
 
 const LEAF = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4')
-const GIB = 2 ** 30
+/** The smallest and the largest number of each length in bits. */
+const SIZES = Array.from({ length: 53 }, (_, bits) => [2 ** bits, 2 ** (bits + 1) - 1]).flat()
 
 describe('a block of a large file', () => {
-  it.each([1, 2 * GIB - 1, 2 * GIB, 3 * GIB, 4 * GIB - 1, 4 * GIB, 2 ** 45])('tells a size of %i bytes', (bytes) => {
-    const file = new UnixFS({ type: 'file', blockSizes: [BigInt(bytes)] })
-    const block = dagPb.encode({ Data: file.marshal(), Links: [{ Hash: LEAF, Name: '', Tsize: bytes }] })
-    const { Data = new Uint8Array(), Links } = dagPb.decode(block)
-    const read = UnixFS.unmarshal(Data)
-    expect({ file: read.fileSize(), parts: read.blockSizes, link: Links[0]?.Tsize }).toEqual({
-      file: BigInt(bytes),
-      parts: [BigInt(bytes)],
-      link: bytes,
-    })
+  it('tells the size of the file, whatever it is', () => {
+    for (const bytes of SIZES) {
+      const file = new UnixFS({ type: 'file', blockSizes: [BigInt(bytes)] })
+      const block = dagPb.encode({ Data: file.marshal(), Links: [{ Hash: LEAF, Name: '', Tsize: bytes }] })
+      const { Data = new Uint8Array(), Links } = dagPb.decode(block)
+      const read = UnixFS.unmarshal(Data)
+      expect({ file: read.fileSize(), parts: read.blockSizes, link: Links[0]?.Tsize }).toEqual({
+        file: BigInt(bytes),
+        parts: [BigInt(bytes)],
+        link: bytes,
+      })
+    }
   })
 })

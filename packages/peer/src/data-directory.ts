@@ -44,7 +44,7 @@ export function dataDirectory(path: string): DataDirectory {
 
 /** Creates a directory and its parents. @throws {InvalidRequestError} with the path and what to do. */
 export async function makeDirectory(path: string): Promise<void> {
-  // Create one directory at a time. With `recursive`, Node never ends if a parent answers ENOENT, as /proc does.
+  // Create one directory at a time. The recursive `mkdir` of Node.js has hung instead of failing.
   const missing: string[] = []
   for (let each = resolve(path); !(await isThere(each)); each = dirname(each)) missing.push(each)
   for (const each of missing.toReversed()) {

@@ -73,12 +73,10 @@ describe('init-peer.ts', () => {
     await expect(found(join(root, 'file', 'x', 'y'))).rejects.toThrow(join(root, 'file'))
   })
 
-  it.runIf(process.platform === 'linux')(
-    'initPeer() ends if the system reports each new directory as missing',
-    async () => {
-      await expect(found('/proc/pinset/x')).rejects.toThrow(/cannot write to \/proc\/pinset: /)
-    },
-  )
+  it('initPeer() creates one directory at a time, and names the first that it cannot create', async () => {
+    const tooLong = join(root, 'a', 'b'.repeat(300))
+    await expect(found(join(tooLong, 'c'))).rejects.toThrow(`cannot write to ${tooLong}: `)
+  })
 
   it('initPeer() with force returns the id of the replaced peer', async () => {
     const first = await found(join(root, 'a'))

@@ -117,7 +117,7 @@ async function openDatabases({ environment, clusterFile }: Place, setAside: stri
     return store
   }
   try {
-    // The start reads the whole log, and LevelDB may end the process when it reads damaged data. So check the data first.
+    // The start reads the whole log, and LevelDB does not check what it reads. So check the data first.
     const logStore = await openPart(LOG_NAME, { checkData: true })
     await checkFormat(logStore, 'pinset-log', logStore.path)
     const roots = await readRoots(logStore)

@@ -1,7 +1,7 @@
 /**
  * Reads a range of a UnixFS file in order.
  *
- * It reads at most `READ_AHEAD` blocks ahead of the consumer. `ipfs-unixfs-exporter` would read the whole file into memory if its consumer is slow.
+ * It reads at most `READ_AHEAD` blocks ahead of the consumer. `ipfs-unixfs-exporter` has no such limit.
  */
 import { decode as decodeDagPb } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'

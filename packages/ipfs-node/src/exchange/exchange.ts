@@ -1,7 +1,7 @@
 /**
  * Exchanges blocks with all connected nodes that support Bitswap 1.2.0.
  *
- * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and reads all blocks that a peer wants into one message.
+ * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'

@@ -1,8 +1,7 @@
 /**
  * Databases in a directory, with LevelDB.
  *
- * LevelDB drops damaged writes without an error, and ends the process when it reads some kinds of damage. So the files are checked before LevelDB
- * opens them.
+ * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before LevelDB opens them.
  */
 import type { FileHandle } from 'node:fs/promises'
 import { access, mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'

@@ -1,8 +1,8 @@
 /**
  * Compares LevelDB's tables with their checksums. LevelDB can do this, but classic-level has no setting for it.
  *
- * With a damaged table, LevelDB may return old data or end the process. The parts that every read uses are checked before a database is opened:
- * footer, index and filters. The data is checked later, while the database is in use.
+ * LevelDB has returned old data and has crashed without this check. A quick check runs before a database is opened. The data blocks take longer, so
+ * they are checked while the database is in use.
  */
 import type { FileHandle } from 'node:fs/promises'
 import { open } from 'node:fs/promises'

@@ -5,12 +5,13 @@ import { CorruptError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { LevelEnvironment } from '../../src/index.ts'
-import { MalformedError } from '../../src/level/encoding.ts'
+import { MalformedError, storedChecksumOf } from '../../src/level/encoding.ts'
 import { parseManifest, readManifest } from '../../src/level/manifest.ts'
 import { checkTables } from '../../src/level/table.ts'
 import { temporaryDirectory } from '../support/storages.ts'
 
 const ALL = { data: true }
+const FOOTER_BYTES = 48
 
 function flip(bytes: Uint8Array, at: number, bits: number) {
   bytes[at] = (bytes[at] ?? 0) ^ bits
@@ -58,6 +59,18 @@ const tableIn = async (directory: string) =>
 const manifestOf = async (directory: string) =>
   join(directory, (await readFile(join(directory, 'CURRENT'), 'latin1')).trim())
 
+/** The offsets of all checksums in a table, found without its index: each block is followed by its checksum. */
+function checksumOffsets(table: Buffer): number[] {
+  const offsets: number[] = []
+  for (let start = 0, at = 1; at + 4 <= table.length - FOOTER_BYTES; at++) {
+    if (table.readUInt32LE(at) !== storedChecksumOf(table, start, at)) continue
+    offsets.push(at)
+    start = at + 4
+    at = start
+  }
+  return offsets
+}
+
 describe('readManifest', () => {
   it('lists the tables in the directory with their sizes', async () => {
     const directory = await closedDatabase()
@@ -97,31 +110,35 @@ describe('checkTables', () => {
     await expect(checkTables(directory, ALL)).resolves.toBeUndefined()
   })
 
-  it('finds a damaged key', async () => {
+  it('compares the checksum of every block, and of the data blocks only if asked', async () => {
     const directory = await closedDatabase()
     const path = await tableIn(directory)
     const content = await readFile(path)
-    flip(content, 1, 1) // The length of the first key.
-    await writeFile(path, content)
-    await expect(checkTables(directory, ALL)).rejects.toThrow(`${path} is damaged: a wrong checksum of the data block`)
+    const offsets = checksumOffsets(content)
+    expect(offsets.length).toBeGreaterThan(5)
+    expect(offsets.at(-1), 'the blocks cover every byte before the footer').toBe(content.length - FOOTER_BYTES - 4)
+    const foundQuickly: number[] = []
+    for (const at of offsets) {
+      const changed = Buffer.from(content)
+      flip(changed, at, 1)
+      await writeFile(path, changed)
+      await expect(checkTables(directory, ALL), `byte ${at}`).rejects.toThrow(`${path} is damaged: a wrong checksum`)
+      await checkTables(directory, { data: false }).catch(() => foundQuickly.push(at))
+    }
+    // The last three blocks have no data.
+    expect(foundQuickly).toEqual(offsets.slice(-3))
   })
 
-  it('finds every damaged byte after the data, except in unused parts, without reading the data', async () => {
+  it.each([
+    ['is none', FOOTER_BYTES - 1, 'no footer of a table'],
+    ['names a block beyond the end', 2, 'beyond the end'],
+  ])('finds a footer that %s', async (_, at, message) => {
     const directory = await closedDatabase()
     const path = await tableIn(directory)
     const content = await readFile(path)
-    const behind = Math.max(...[0, 1].map((round) => content.lastIndexOf(Buffer.alloc(300, round)))) + 400
-    const passed: number[] = []
-    for (let at = behind; at < content.length; at++) {
-      const changed = Buffer.from(content)
-      flip(changed, at, 1 << (at % 8))
-      await writeFile(path, changed)
-      const result = await checkTables(directory, { data: false }).catch((err: unknown) => err)
-      if (!(result instanceof CorruptError)) passed.push(at)
-    }
-    // 40 bytes of the footer hold two places of 3–4 bytes; the rest is zero and read by nobody.
-    expect(content.length - behind).toBeGreaterThan(200)
-    expect(passed.every((at) => at >= content.length - 48 && at < content.length - 8 && content[at] === 0)).toBe(true)
+    flip(content, content.length - FOOTER_BYTES + at, 0x40)
+    await writeFile(path, content)
+    await expect(checkTables(directory, { data: false })).rejects.toThrow(message)
   })
 
   it('finds a table that is shorter than the manifest says', async () => {
