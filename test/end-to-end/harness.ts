@@ -40,6 +40,7 @@ export interface ClusterJson {
   readonly appliedIndex: number
   readonly head: string
   readonly stateDigest: string
+  readonly membershipIndex: number
   readonly members: readonly {
     readonly peerId: string
     readonly name: string
@@ -136,10 +137,10 @@ export class TestPeer {
   }
 
   /** Runs `pinset start`. Resolves when the peer is ready. */
-  async start(): Promise<void> {
+  async start(env: Readonly<Record<string, string>> = {}): Promise<void> {
     const child = this.host.spawn(process.execPath, [this.program, 'start', '--data', this.directory], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, PINSET_LOG: 'info' },
+      env: { ...process.env, PINSET_LOG: 'info', ...env },
     })
     this.#child = child
     child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.#stderr += text))

@@ -6,6 +6,8 @@ import { describe, expect, it } from 'vitest'
 import { expectAllHold, streamOfPins } from './acknowledged-pins.ts'
 import { cidOf, PinsetCluster, type TestPeer, until } from './harness.ts'
 
+const NODE_OPTIONS = `--import=${new URL('./kill-after-rename.mjs', import.meta.url).href}`
+
 /** Changes one byte in the middle of the newest file of the Raft log. */
 function flipByte({ directory }: TestPeer): void {
   const log = join(directory, 'consensus', 'log')
@@ -24,18 +26,23 @@ describe('fault: a byte of the Raft log changes while a peer is stopped (N=3, fo
   it('the peer gets a new database and all pins, and votes again, even if it is killed several times on the way', async () => {
     await using cluster = await PinsetCluster.of(3)
     const follower = await cluster.follower()
-    const stream = streamOfPins(await cluster.leader(), 'damage')
+    const leader = await cluster.leader()
+    const stream = streamOfPins(leader, 'damage')
     await until('pins are acknowledged', async () => stream.acknowledged.length >= 100)
     await follower.must('cluster', 'new-secret')
     await follower.stop()
     flipByte(follower)
-    // Each start runs a little longer.
-    for (let lifeMs = 100; lifeMs < 2400; lifeMs += 550) {
-      const starting = follower.start().catch(() => {})
-      await new Promise((resolve) => setTimeout(resolve, lifeMs))
-      await follower.kill()
-      await starting
+    // The peer chooses a new storage id, moves the old database away, and creates a new database. It dies after each step.
+    for (const KILL_AFTER_RENAME of ['cluster.json', 'consensus.set-aside', 'consensus']) {
+      await expect(follower.start({ NODE_OPTIONS, KILL_AFTER_RENAME })).rejects.toThrow('ended with SIGKILL')
     }
+    const { membershipIndex } = await leader.cluster()
+    await follower.start()
+    await until(
+      'the leader begins to replace the member',
+      async () => (await leader.cluster()).membershipIndex > membershipIndex,
+    )
+    await follower.kill()
     await follower.start()
     await cluster.allVoters(3)
     await stream.stop()

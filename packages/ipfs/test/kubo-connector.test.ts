@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -305,25 +306,26 @@ describe('KuboConnector with a node that misbehaves', () => {
   })
 
   it('cat() reads from the node only as fast as its caller', async () => {
-    const isFull = Promise.withResolvers<void>()
-    let sent = 0
+    const mebibyte = Buffer.alloc(1 << 20)
+    const sentMebibytes: number[] = []
     const ipfs = await nodeThat((_, response) => {
-      const send = (): void => {
-        do sent += 1
-        while (response.write(Buffer.alloc(1 << 20)))
-        const waiting = setTimeout(() => isFull.resolve(), 200)
-        response.once('drain', () => {
-          clearTimeout(waiting)
-          send()
-        })
+      const download = sentMebibytes.push(0) - 1
+      const content = function* (): Generator<Buffer> {
+        for (let count = 1; count <= 256; count += 1) {
+          sentMebibytes[download] = count
+          yield mebibyte
+        }
       }
-      send()
+      Readable.from(content(), { objectMode: false }).pipe(response)
     })
-    const bytes = ipfs.cat(MISSING)
-    await bytes.next()
-    await isFull.promise
-    expect(sent).toBeLessThan(64)
-    await bytes.return(undefined)
+    const paused = ipfs.cat(MISSING)
+    await paused.next()
+    // Both downloads share the event loop. Without backpressure, the first would advance as fast as the second.
+    for await (const _ of ipfs.cat(MISSING));
+
+    expect(sentMebibytes[1]).toBe(256)
+    expect(sentMebibytes[0]).toBeLessThan(64)
+    await paused.return(undefined)
   })
 
   it('explains that an address does not belong to an IPFS node', async () => {
