@@ -8,14 +8,14 @@ import { join } from 'node:path'
 
 import { chromium } from 'playwright-core'
 
-import { browserPath } from '../test/end-to-end/browser.ts'
 import { bytesOf, TestCluster } from '../test/end-to-end/harness.ts'
+import { findBrowser } from '../test/tools.ts'
 
 const TARGET = join(import.meta.dirname, '..', 'docs', 'images')
 const MAX_BYTES = 100_000
 const FILES = ['Letters', 'Tax 2026', 'Recipes', 'Diploma.pdf', 'Wedding', 'Holiday in Norway']
 
-const executablePath = browserPath()
+const executablePath = findBrowser()
 if (executablePath === null) throw new Error('Chromium is missing; install it, for example with: apt install chromium')
 await using cluster = new TestCluster()
 const nas = await cluster.add(['--name', 'nas'])

@@ -6,10 +6,10 @@ import axe from 'axe-core'
 import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { browserPath } from './browser.ts'
+import { findBrowser } from '../tools.ts'
 import { TestCluster, type TestPeer } from './harness.ts'
 
-const EXECUTABLE = browserPath()
+const EXECUTABLE = findBrowser()
 
 describe.skipIf(EXECUTABLE === null)(
   `the web page${EXECUTABLE === null ? ' (skipped: chromium is missing)' : ''}`,

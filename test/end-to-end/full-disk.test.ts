@@ -5,6 +5,7 @@ import { join } from 'node:path'
 
 import { describe, expect, it } from 'vitest'
 
+import { checkAbility, hasTools, isRoot } from '../tools.ts'
 import { type Host, ipfsNodeOf, pinset, TestCluster, TestPeer, until } from './harness.ts'
 
 const MEGABYTE = 1 << 20
@@ -13,13 +14,14 @@ const DISK_MEGABYTES = 64 + 50
 const FILE_BYTES = 15 * MEGABYTE
 
 /** With this, only the command and its children see the mount. */
-const UNSHARE = ['--mount', ...(process.getuid?.() === 0 ? [] : ['--map-root-user'])]
+const UNSHARE = ['--mount', ...(isRoot ? [] : ['--map-root-user'])]
 
 const { status, stderr } = spawnSync('unshare', [...UNSHARE, 'mount', '-t', 'tmpfs', 'tmpfs', '/mnt'], {
   encoding: 'utf8',
 })
-const canMount = status === 0
-if (!canMount) console.warn(`full disk: skipped, this computer cannot mount a small file system: ${stderr?.trim()}`)
+const canMount =
+  hasTools('unshare', 'mount') &&
+  checkAbility('full disk', status === 0, `this computer cannot mount a small file system: ${stderr.trim()}`)
 
 /** Runs a command that sees a new small disk at this path. */
 function spawnOnDisk(

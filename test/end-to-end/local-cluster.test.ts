@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
-import { noTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
+import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'
 import { cidOf, must, PINSET, pinset, until } from './harness.ts'
 import { blocksOf } from './pages.ts'
 
@@ -99,7 +99,7 @@ describe('local-cluster', () => {
     expect(await must(['pin', 'ls', ...peer])).toBe('')
   })
 
-  it.skipIf(noTerminal !== null)('closing the terminal window stops the peers of npm start', async () => {
+  it.skipIf(!hasTerminal)('closing the terminal window stops the peers of npm start', async () => {
     await using terminal = await TestTerminal.open({ columns: 200 })
     const directory = join(data, 'window')
     terminal.type(`node ${SCRIPT} --data ${directory} --peers 1 --ports any\r`)
@@ -113,7 +113,7 @@ describe('local-cluster', () => {
     // The peer has stopped cleanly, because a killed peer leaves its run.json.
     expect(existsSync(runFile)).toBe(false)
   })
-  it.skipIf(noTerminal !== null)('closing the terminal window stops `pinset start` cleanly', async () => {
+  it.skipIf(!hasTerminal)('closing the terminal window stops `pinset start` cleanly', async () => {
     const directory = join(data, 'alone')
     await must(['init', '--data', directory, '--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0'])
     await using terminal = await TestTerminal.open({ columns: 200 })

@@ -1,14 +1,15 @@
-/** A real Prometheus that scrapes peers, with the alerts in `monitoring`. Tests that need it are skipped if it is not installed. */
+/** A real Prometheus that scrapes peers, with the alerts in `monitoring`. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
+import { hasTools } from '../tools.ts'
+
 const MONITORING = join(import.meta.dirname, '..', '..', 'monitoring')
 
-export const hasPrometheus = spawnSync('prometheus', ['--version']).status === 0
-if (!hasPrometheus) process.stdout.write('prometheus is not installed: skipped, the tests of the metrics\n')
+export const hasPrometheus = hasTools('prometheus', 'promtool')
 
 function read(name: string): string {
   return readFileSync(join(MONITORING, name), 'utf8')

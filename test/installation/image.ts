@@ -6,6 +6,7 @@ import { copyFileSync, cpSync, mkdirSync, readFileSync, realpathSync, symlinkSyn
 import { basename, join } from 'node:path'
 
 import { until } from '../end-to-end/harness.ts'
+import { checkAbility, hasTools, isRoot } from '../tools.ts'
 
 /** The home directories of all machines are beside each other. */
 const SCP = '#!/bin/sh\ncp "$1" "../${2%:}/"\n'
@@ -14,10 +15,9 @@ const REPOSITORY = join(import.meta.dirname, '..', '..')
 
 /** Checks whether this computer can make the image. If not, prints the reason in one line. */
 export function canMakeImage(): boolean {
-  const found = ['apt-get', 'mmdebstrap', 'systemd-nspawn'].map((program) => `command -v ${program}`).join(' && ')
-  const { status } = spawnSync('sh', ['-c', `[ "$(id -u)" = 0 ] && ${found}`])
-  if (status !== 0) console.warn('installation: skipped, needs root, apt-get, mmdebstrap and systemd-nspawn')
-  return status === 0
+  return (
+    checkAbility('installation', isRoot, 'needs root') && hasTools('apt-get', 'mmdebstrap', 'pgrep', 'systemd-nspawn')
+  )
 }
 
 /** Makes the package as for a release. @returns its path. */
@@ -104,7 +104,7 @@ export class RunningMachine implements AsyncDisposable {
       return machine
     }
     await machine[Symbol.asyncDispose]()
-    console.warn('systemd: skipped, it cannot run on this computer')
+    checkAbility('systemd', false, 'it cannot run on this computer')
     return undefined
   }
 

@@ -8,11 +8,12 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
 
-/** Where `build.sh` puts the program. */
-const BINARY = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'pinset', 'kubo-0.43.0')
+import { checkTool } from '../tools.ts'
 
-export const hasKubo = existsSync(BINARY)
-if (!hasKubo) console.warn('Tests with Kubo are skipped: run test/kubo/build.sh once, which needs Go.')
+/** Where `build.sh` puts the program. */
+const BINARY = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'kubo-0.43.0')
+
+export const hasKubo = checkTool('Kubo', existsSync(BINARY), 'run test/kubo/build.sh once, which needs Go')
 
 /** Runs the command line of Kubo with the API of another program, such as `http://127.0.0.1:9095`. */
 export function ipfs(api: string, ...args: readonly string[]): ChildProcessWithoutNullStreams {

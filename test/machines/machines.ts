@@ -12,6 +12,7 @@ import { chmodSync, chownSync, mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 import { type Host, TestCluster, TestPeer } from '../end-to-end/harness.ts'
+import { checkAbility, hasTools, isRoot } from '../tools.ts'
 
 const NOBODY = 65_534
 const REQUEST_AGENT = join(import.meta.dirname, 'request-agent.ts')
@@ -51,13 +52,11 @@ const TRY_EVERYTHING = `
 
 /** Checks whether this computer can run the tests. If not, prints the reason in one line. */
 export function canMakeMachines(): boolean {
-  const { status, stderr, error } = spawnSync('sh', ['-ec', TRY_EVERYTHING, 'sh', uniqueName()], { encoding: 'utf8' })
-  if (status === 0) return true
-  const reason = error?.message ?? stderr.trim().split('\n')[0]
-  console.warn(
-    `three machines: skipped, this computer cannot make network namespaces (needs root, ip and nft): ${reason}`,
-  )
-  return false
+  if (!checkAbility('three machines', isRoot, 'needs root') || !hasTools('ip', 'nft', 'setpriv', 'unshare'))
+    return false
+  const { status, stderr } = spawnSync('sh', ['-ec', TRY_EVERYTHING, 'sh', uniqueName()], { encoding: 'utf8' })
+  const reason = `this computer cannot make network namespaces: ${stderr.trim().split('\n')[0]}`
+  return checkAbility('three machines', status === 0, reason)
 }
 
 /** A machine. Commands run on it, and requests are sent from it, so they also reach its loopback addresses. */

@@ -1,5 +1,5 @@
 /** A hostile pinned web page cannot use the API, although both have the same address. Pages of allowed origins can. */
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
@@ -11,14 +11,12 @@ import { join } from 'node:path'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { findBrowser } from '../../../test/tools.ts'
 import { startApi } from './api-fixture.ts'
 import { cidOf } from './fake-cluster.ts'
 import { startGateway } from './gateway-fixture.ts'
 
-const BROWSER = ['chromium', 'chromium-browser', 'google-chrome'].find(
-  (name) => spawnSync(name, ['--version']).error === undefined,
-)
-const SKIPPED = BROWSER === undefined ? ' (skipped: chromium is missing)' : ''
+const BROWSER = findBrowser()
 
 /** Opens a page. The page sends its result to `report` by loading an address there. */
 async function readReport(url: string, report: Server): Promise<string> {
@@ -68,7 +66,7 @@ const ATTACKS = `
   }
   Promise.all(attempts).then((answers) => (new Image().src = 'REPORT/' + encodeURIComponent(answers.join(''))))`
 
-describe.skipIf(BROWSER === undefined)(`a pinned web page in a browser${SKIPPED}`, { timeout: 60_000 }, () => {
+describe.skipIf(BROWSER === null)('a pinned web page in a browser', { timeout: 60_000 }, () => {
   it.each([
     ['127.0.0.1', 'runs in a sandbox', 'null', 'refused'],
     [
@@ -118,7 +116,7 @@ const APP = `
     tried(async () => (await fetch('API/version', { credentials: 'omit' })).status),
   ]).then((answers) => (new Image().src = 'REPORT/' + answers.join()))`
 
-describe.skipIf(BROWSER === undefined)(`the web page of another program${SKIPPED}`, { timeout: 60_000 }, () => {
+describe.skipIf(BROWSER === null)('the web page of another program', { timeout: 60_000 }, () => {
   it.each([
     ['can use the API with a token if its origin is allowed', true, '/2,200,401'],
     ['cannot use the API if its origin is not allowed', false, '/refused,refused,refused'],

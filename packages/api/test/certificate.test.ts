@@ -1,6 +1,6 @@
 /** The API with TLS. Needs `openssl` to make certificates. */
 import { silentLogger } from '@pinset/interface'
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { request } from 'node:https'
 import { tmpdir } from 'node:os'
@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import type { PeerCertificate, TLSSocket } from 'node:tls'
 import { afterAll, describe, expect, it } from 'vitest'
 
+import { hasTools } from '../../../test/tools.ts'
 import { createApi } from '../src/index.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
-const hasOpenssl = spawnSync('openssl', ['version']).error === undefined
 const directory = await mkdtemp(join(tmpdir(), 'pinset-tls-'))
 afterAll(() => rm(directory, { recursive: true, force: true }))
 
@@ -40,7 +40,7 @@ async function ask(url: string): Promise<{ readonly name: unknown; readonly stat
   })
 }
 
-describe.skipIf(!hasOpenssl)(`the API with TLS${hasOpenssl ? '' : ' (skipped: openssl is missing)'}`, () => {
+describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
   it('uses a renewed certificate without a restart, and keeps the old one while the new files are wrong', async () => {
     await makeCertificate('first')
     const reasons: unknown[] = []

@@ -28,13 +28,17 @@ import { watchCommand } from './commands/watch.ts'
 import { CommandError } from './command-error.ts'
 import type { Context, GlobalOptions } from './context.ts'
 
+const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
+  version: string
+}
+
 /** `onUsageError` gets the messages of commander about a wrong command line. */
 export function createProgram(context: Context, onUsageError: (text: string) => void): Command {
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
   const program = new Command('pinset')
     .description('Keep your files alive on several machines.')
-    .version(ownVersion(), '-V, --version', 'print the version of this program')
+    .version(VERSION, '-V, --version', 'print the version of this program')
     .option('--data <dir>', 'data directory of the peer (env PINSET_PATH, default ~/.pinset)')
     .option(
       '--api <url>',
@@ -120,11 +124,4 @@ function inheriting(command: Command, parent: Command): Command {
   command.copyInheritedSettings(parent)
   for (const child of command.commands) inheriting(child, command)
   return command
-}
-
-function ownVersion(): string {
-  const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
-    version: string
-  }
-  return version
 }

@@ -11,24 +11,13 @@ import { afterAll, describe, expect, it } from 'vitest'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
 import { cidOf } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines } from './cli-fixture.ts'
+import { against, jsonLines, withoutRoot } from './cli-fixture.ts'
 
 const fixture = await startSharedApi()
 const { cluster } = fixture
 const pinset = against(fixture)
 const directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
 afterAll(() => rm(directory, { recursive: true, force: true }))
-
-/** Root can read every file, so the function runs as another user. */
-async function withoutRoot<Value>(run: () => Promise<Value>): Promise<Value> {
-  if (process.geteuid?.() !== 0) return await run()
-  process.seteuid?.(65_534)
-  try {
-    return await run()
-  } finally {
-    process.seteuid?.(0)
-  }
-}
 
 describe('commands/add.ts', () => {
   it('add sends files and directories and prints like ipfs-cluster-ctl, and cat returns the same bytes', async () => {
@@ -111,42 +100,39 @@ describe('commands/add.ts', () => {
     expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['pictures', 'best.jpg'])
   })
 
-  it('add of a folder with unreadable files adds the others, names the missing ones, and ends with 1', async () => {
-    const tree = await mkdtemp(join(tmpdir(), 'pinset-unreadable-'))
-    await chmod(tree, 0o755)
-    await mkdir(join(tree, 'private'))
-    for (const name of ['a.jpg', 'b.jpg', 'private/c.jpg']) await writeFile(join(tree, name), name)
-    for (const name of ['b.jpg', 'private']) await chmod(join(tree, name), 0)
-    const ran = await withoutRoot(() => pinset(['add', '--name', 'photos', tree]))
-    await rm(tree, { recursive: true })
+  it('add of a folder with unreadable files adds the others, names the missing ones, and ends with 1', () =>
+    withoutRoot(async (tree) => {
+      await mkdir(join(tree, 'private'))
+      for (const name of ['a.jpg', 'b.jpg', 'private/c.jpg']) await writeFile(join(tree, name), name)
+      for (const name of ['b.jpg', 'private']) await chmod(join(tree, name), 0)
+      const ran = await pinset(['add', '--name', 'photos', tree])
+      await chmod(join(tree, 'private'), 0o700)
 
-    expect(ran.code).toBe(1)
-    expect(ran.stdout).toMatch(/^added \S+ [^/]+\/a\.jpg\nadded \S+ [^/]+\n$/)
-    expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
-      'cannot read tree/b.jpg: no permission to read it\n' +
-        'cannot read tree/private: no permission to read it\n' +
-        "added 1 file, 5 B; `pinset status 'photos (incomplete)'` shows which peers have it\n" +
-        "pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again, and run `pinset rm 'photos (incomplete)'`\n",
-    )
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['photos (incomplete)'])
-  })
+      expect(ran.code).toBe(1)
+      expect(ran.stdout).toMatch(/^added \S+ [^/]+\/a\.jpg\nadded \S+ [^/]+\n$/)
+      expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
+        'cannot read tree/b.jpg: no permission to read it\n' +
+          'cannot read tree/private: no permission to read it\n' +
+          "added 1 file, 5 B; `pinset status 'photos (incomplete)'` shows which peers have it\n" +
+          "pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again, and run `pinset rm 'photos (incomplete)'`\n",
+      )
+      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['photos (incomplete)'])
+    }))
 
-  it('add of several files adds those that can be read, names the others, and ends with 1', async () => {
-    const tree = await mkdtemp(join(tmpdir(), 'pinset-unreadable-'))
-    await chmod(tree, 0o755)
-    const paths = ['a.jpg', 'b.jpg', 'c.jpg'].map((name) => join(tree, name))
-    for (const path of paths) await writeFile(path, path)
-    await chmod(join(tree, 'b.jpg'), 0)
-    const ran = await withoutRoot(() => pinset(['add', '-Q', ...paths]))
-    await rm(tree, { recursive: true })
+  it('add of several files adds those that can be read, names the others, and ends with 1', () =>
+    withoutRoot(async (tree) => {
+      const paths = ['a.jpg', 'b.jpg', 'c.jpg'].map((name) => join(tree, name))
+      for (const path of paths) await writeFile(path, path)
+      await chmod(join(tree, 'b.jpg'), 0)
+      const ran = await pinset(['add', '-Q', ...paths])
 
-    expect(ran.code).toBe(1)
-    expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
-      'cannot read tree/b.jpg: no permission to read it\n' +
-        'pinset: not everything was added, because 1 file or folder cannot be read; make it readable, then add everything again\n',
-    )
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
-  })
+      expect(ran.code).toBe(1)
+      expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
+        'cannot read tree/b.jpg: no permission to read it\n' +
+          'pinset: not everything was added, because 1 file or folder cannot be read; make it readable, then add everything again\n',
+      )
+      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
+    }))
 
   it('add goes on when somebody deletes a file meanwhile, and marks the pin', async () => {
     const tree = join(directory, 'busy')

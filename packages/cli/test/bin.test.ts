@@ -10,7 +10,6 @@ import { cidOf } from '../../api/test/fake-cluster.ts'
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 // Use the TypeScript sources instead of the build.
 const FROM_SOURCES = { NODE_OPTIONS: '--conditions=pinset-source' }
-const SYSTEM_NODE = '/usr/bin/node'
 
 interface Spawned {
   readonly code: number | null
@@ -18,9 +17,13 @@ interface Spawned {
   readonly stderr: string
 }
 
-function pinset(argv: readonly string[], env: Record<string, string>, node = process.execPath): Promise<Spawned> {
+function pinset(
+  argv: readonly string[],
+  env: Record<string, string>,
+  nodeOptions: readonly string[] = [],
+): Promise<Spawned> {
   return new Promise((resolve, reject) => {
-    const child = spawn(node, [BIN, ...argv], {
+    const child = spawn(process.execPath, [...nodeOptions, BIN, ...argv], {
       env: { PATH: process.env['PATH'] ?? '', HOME: '/nonexistent', ...env },
     })
     let stdout = ''
@@ -30,6 +33,18 @@ function pinset(argv: readonly string[], env: Record<string, string>, node = pro
     child.on('error', reject)
     child.on('close', (code) => resolve({ code, stdout, stderr }))
   })
+}
+
+/** The option of Node that runs this code before the program. */
+function preload(code: string): string {
+  return `--import=data:text/javascript,${encodeURIComponent(code)}`
+}
+
+/** Runs `pinset --version` with a Node that reports this version. Each process of Node prints "started". */
+function versionWithNode(version: string, env: Record<string, string> = {}): Promise<Spawned> {
+  const NODE_OPTIONS = `${FROM_SOURCES.NODE_OPTIONS} ${preload('console.log("started")')}`
+  const pretend = preload(`Object.defineProperty(process.versions, "node", { value: "${version}" })`)
+  return pinset(['--version'], { NODE_OPTIONS, ...env }, [pretend])
 }
 
 describe('bin/pinset.js', () => {
@@ -87,9 +102,19 @@ describe('bin/pinset.js', () => {
     })
   })
 
-  it.runIf(existsSync(SYSTEM_NODE))('restarts itself with a newer Node if its Node is too old', async () => {
-    const ran = await pinset(['--version'], FROM_SOURCES, SYSTEM_NODE)
+  it.each([
+    ['20.20.0', 'started\nstarted\n'],
+    ['22.18.0', 'started\nstarted\n'],
+    ['22.19.0', 'started\n'],
+  ])('restarts itself with the Node of the clone only if its Node is too old: %s', async (version, starts) => {
+    expect(await versionWithNode(version)).toEqual({ code: 0, stdout: `${starts}0.1.0\n`, stderr: '' })
+  })
 
-    expect(ran).toEqual({ code: 0, stdout: '0.1.0\n', stderr: '' })
+  it('names the Node that it needs if its Node is still too old after the restart', async () => {
+    expect(await versionWithNode('20.20.0', { PINSET_NODE: '18.0.0' })).toEqual({
+      code: 1,
+      stdout: 'started\n',
+      stderr: 'pinset: Node.js 20.20.0 is too old; Pinset needs 22.19 or newer (https://nodejs.org)\n',
+    })
   })
 })

@@ -1,9 +1,16 @@
 /** Runs commands in this process, with an API and a fake cluster. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
 import { PassThrough, Readable, Writable } from 'node:stream'
 
+import { isRoot } from '../../../test/tools.ts'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
 import type { Io, PeerModule } from '../src/index.ts'
 import { run } from '../src/index.ts'
+
+const NOBODY = 65_534
 
 export interface Ran {
   readonly code: number
@@ -71,6 +78,22 @@ async function unexpected(): Promise<never> {
 /** Runs commands with the API of the fixture. */
 export function against(fixture: ApiFixture): (argv: readonly string[], options?: RunOptions) => Promise<Ran> {
   return (argv, options = {}) => runCommand(argv, { ...options, env: { PINSET_API: fixture.url, ...options.env } })
+}
+
+/**
+ * Runs a test as a user for whom the permissions of files count, with an empty directory of this user. Root becomes `nobody` meanwhile.
+ *
+ * `nobody` may be unable to read the repository and the temporary directory of root. So the test must not load files from there.
+ */
+export async function withoutRoot(test: (directory: string) => Promise<void>): Promise<void> {
+  await using stack = new AsyncDisposableStack()
+  if (isRoot) {
+    process.seteuid?.(NOBODY)
+    stack.defer(() => process.seteuid?.(0))
+  }
+  const directory = await mkdtemp(join(isRoot ? '/tmp' : tmpdir(), 'pinset-user-'))
+  stack.defer(() => rm(directory, { recursive: true }))
+  await test(directory)
 }
 
 export function jsonLines(ran: Ran): Record<string, unknown>[] {

@@ -1,10 +1,14 @@
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { execFile, execFileSync } from 'node:child_process'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
+import { hasTools } from '../../../test/tools.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf } from '../../api/test/fake-cluster.ts'
 import { against, runCommand } from './cli-fixture.ts'
@@ -16,13 +20,26 @@ async function suggested(...words: readonly string[]): Promise<readonly string[]
   return stdout.split('\n').flatMap((line) => (line === '' ? [] : [line.split('\t')[0] ?? '']))
 }
 
-function has(shell: string): boolean {
-  try {
-    execFileSync(shell, ['--version'], { stdio: 'ignore' })
-    return true
-  } catch {
-    return false
-  }
+/** Runs a script with the command `pinset`, and without the settings of the user. */
+async function runInShell(shell: string, script: string): Promise<{ stdout: string; stderr: string }> {
+  const HOME = await mkdtemp(join(tmpdir(), 'pinset-shell-'))
+  onTestFinished(() => rm(HOME, { recursive: true }))
+  const pinset = `"${process.execPath}" "${BIN}"`
+  const define = shell === 'fish' ? `function pinset; ${pinset} $argv; end` : `pinset() { ${pinset} "$@"; }`
+  const env = { PATH: process.env['PATH'], HOME, NODE_OPTIONS: '--conditions=pinset-source' }
+  return await promisify(execFile)(shell, ['-c', `${define}\n${script}`], { env })
+}
+
+/** Each script prints what the shell offers for `pinset config api.tls`. */
+const COMPLETE_IN = {
+  bash: `eval "$(pinset completion bash)"
+    COMP_WORDS=(pinset config api.tls); COMP_CWORD=2; _pinset; printf "%s\\n" "\${COMPREPLY[@]}"`,
+  fish: `pinset completion fish | source
+    complete -C "pinset config api.tls" | string replace -r "\\t.*" ""`,
+  // zsh lists completions only in a terminal, so the script prints the list that `_describe` gets.
+  zsh: `eval "$(pinset completion zsh)"
+    _describe() { print -l -- \${\${(P)2}%%:*} }
+    words=(pinset config api.tls); CURRENT=3; $_comps[pinset]`,
 }
 
 describe('commands/completion.ts', () => {
@@ -51,24 +68,11 @@ describe('commands/completion.ts', () => {
     await expect.poll(() => names('peers', 'rm', '')).toContain(`${member?.name}\t`)
   })
 
-  it.each(
-    [
-      [
-        'bash',
-        'eval "$(pinset completion bash)"; COMP_WORDS=(pinset config api.tls); COMP_CWORD=2; _pinset; printf "%s\\n" "${COMPREPLY[@]}"',
-      ],
-      ['fish', 'pinset completion fish | source; complete -C "pinset config api.tls" | string replace -r "\\t.*" ""'],
-    ].filter(([shell = '']) => has(shell)),
-  )('the script works in %s', async (shell, script) => {
-    const define =
-      shell === 'fish'
-        ? `function pinset; "${process.execPath}" "${BIN}" $argv; end`
-        : `pinset() { "${process.execPath}" "${BIN}" "$@"; }`
-    const { stdout } = await promisify(execFile)(shell, ['-c', `${define}\n${script}`], {
-      env: { ...process.env, NODE_OPTIONS: '--conditions=pinset-source' },
+  for (const [shell, script] of Object.entries(COMPLETE_IN)) {
+    it.skipIf(!hasTools(shell))(`the script completes a setting in ${shell}`, async () => {
+      expect(await runInShell(shell, script)).toEqual({ stdout: 'api.tls.cert\napi.tls.key\n', stderr: '' })
     })
-    expect(stdout).toBe('api.tls.cert\napi.tls.key\n')
-  })
+  }
 
   it('the script for bash completes names with spaces, also after a quote', async () => {
     const { stdout: completion } = await runCommand(['completion', 'bash'])
@@ -77,14 +81,5 @@ describe('commands/completion.ts', () => {
       COMP_CWORD=2
       for word in my '"my'; do COMP_WORDS=(pinset rm "$word"); _pinset; echo "$COMPREPLY"; done`
     expect(execFileSync('bash', ['-c', script], { encoding: 'utf8' })).toBe('my\\ photos\nmy photos\n')
-  })
-
-  it.skipIf(!has('zsh'))('the script needs no other settings in zsh', async () => {
-    const script = `pinset() { "${process.execPath}" "${BIN}" "$@"; }
-      eval "$(pinset completion zsh)"; print $_comps[pinset]`
-    const { stdout, stderr } = await promisify(execFile)('zsh', ['-fc', script], {
-      env: { ...process.env, NODE_OPTIONS: '--conditions=pinset-source' },
-    })
-    expect({ stdout, stderr }).toEqual({ stdout: '_pinset\n', stderr: '' })
   })
 })

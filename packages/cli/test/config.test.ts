@@ -5,7 +5,7 @@ import process from 'node:process'
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { jsonLines, type Ran, runCommand, type RunOptions } from './cli-fixture.ts'
+import { jsonLines, type Ran, runCommand, type RunOptions, withoutRoot } from './cli-fixture.ts'
 
 let directory: string
 let path: string
@@ -82,9 +82,14 @@ describe('commands/config.ts', () => {
     expect((await config(['name'], { env: { PINSET_NAME: 'terminal' } })).stdout).toBe('service\n')
   })
 
-  it.runIf(process.getuid?.() !== 0)('says who can change a file of another user', async () => {
-    await chmod(directory, 0o500)
-    expect((await config(['name', 'bob'])).stderr).toContain('run the command as the user who owns the file')
-    await chmod(directory, 0o700)
-  })
+  it('says who can change a file that this user cannot write', () =>
+    withoutRoot(async (data) => {
+      await writeFile(join(data, 'config.json'), '{ "version": 2 }')
+      await chmod(data, 0o500)
+      const { code, stderr } = await runCommand(['config', '--data', data, 'name', 'bob'])
+      await chmod(data, 0o700)
+
+      expect(code).toBe(1)
+      expect(stderr).toMatch(/cannot write .*; run the command as the user who owns the file/)
+    }))
 })

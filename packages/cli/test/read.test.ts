@@ -9,15 +9,16 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
+import { isRoot } from '../../../test/tools.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
 import { bytesOf, collect } from '../../ipfs/test/samples.ts'
 import { unpack } from '../src/unpack.ts'
 import { against } from './cli-fixture.ts'
 import type { Ran, RunOptions } from './cli-fixture.ts'
-import { noTerminal, TestTerminal } from './terminal.ts'
+import { hasTerminal, TestTerminal } from './terminal.ts'
 
 const FILES: Readonly<Record<string, Uint8Array | string>> = {
   'one.jpg': bytesOf(600_000, 1),
@@ -135,6 +136,8 @@ describe('pinset get', () => {
     other.cluster.add = async function* (entries, options) {
       yield* other.ipfs.add(entriesFromSource(entries), options)
     }
+    const umask = process.umask(0o022)
+    onTestFinished(() => void process.umask(umask))
     const album = join(directory, 'album')
     await mkdir(join(album, 'empty'), { recursive: true })
     const kept = [
@@ -152,7 +155,7 @@ describe('pinset get', () => {
       await utimes(join(album, name), new Date(), new Date(year, 5))
     }
     // Only root can add a file that nobody may read.
-    if (process.getuid?.() !== 0) await chmod(join(album, 'locked'), 0o400)
+    if (!isRoot) await chmod(join(album, 'locked'), 0o400)
 
     expect(await against(other)(['add', album])).toMatchObject({ code: 0 })
     const copy = join(directory, 'copy')
@@ -196,7 +199,7 @@ describe('pinset get', () => {
     expect((await against(other)(['cat', 'photos/a b/ünï 100%+&#?.txt'])).stdout).toBe('odd')
   })
 
-  it.skipIf(noTerminal !== null)(
+  it.skipIf(!hasTerminal)(
     'shows its progress, and leaves no files behind after Ctrl-C',
     { timeout: 60_000 },
     async () => {

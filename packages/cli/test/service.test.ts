@@ -4,9 +4,10 @@ import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
+import { hasTools } from '../../../test/tools.ts'
 import { runCommand } from './cli-fixture.ts'
 
-const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
+const hasSystemd = hasTools('systemd-analyze')
 
 it('pinset service names this program, the user and the data directory', async () => {
   const { code, stdout } = await runCommand(['service', '--data', '/srv/all my "pins" 100%'])

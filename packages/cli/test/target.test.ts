@@ -4,11 +4,15 @@ import process from 'node:process'
 import { promisify } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
+import { checkAbility, isRoot } from '../../../test/tools.ts'
+
 const TARGET = join(import.meta.dirname, '..', 'src', 'target.ts')
 
 describe('target.ts', () => {
   // In a container, a user may have no entry in /etc/passwd. Only root can become such a user.
-  it.runIf(process.getuid?.() === 0)('names the options to use if the user has no home directory', async () => {
+  const canChangeUser = checkAbility('a user without a home directory', isRoot, 'needs root')
+
+  it.skipIf(!canChangeUser)('names the options to use if the user has no home directory', async () => {
     const code = `
       import { dataDirectoryOf } from ${JSON.stringify(TARGET)}
       delete process.env.HOME

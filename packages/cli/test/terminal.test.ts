@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { noTerminal, TestTerminal, TestWindow } from './terminal.ts'
+import { hasTerminal, TestTerminal, TestWindow } from './terminal.ts'
 import type { TerminalInit } from './terminal.ts'
 
 let fixture: ApiFixture
@@ -37,8 +37,6 @@ async function pin(name: string): Promise<string> {
   await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
   return cid.toString()
 }
-
-const SKIPPED = noTerminal === null ? '' : ` (skipped: ${noTerminal})`
 
 describe('a terminal window', () => {
   it('shows the CID after pinset add', async () => {
@@ -338,7 +336,7 @@ describe('a terminal window', () => {
   })
 })
 
-describe.skipIf(noTerminal !== null)(`a shell in a terminal${SKIPPED}`, { timeout: 60_000 }, () => {
+describe.skipIf(!hasTerminal)('a shell in a terminal', { timeout: 60_000 }, () => {
   it('shows whole lines if the terminal does not know its width', async () => {
     const cid = await pin('site')
     await using terminal = await openTerminal({ columns: 100 })

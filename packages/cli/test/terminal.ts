@@ -14,14 +14,15 @@ import { fileURLToPath } from 'node:url'
 
 import xterm from '@xterm/headless'
 
+import { checkTool } from '../../../test/tools.ts'
 import { run } from '../src/index.ts'
 
 const PROMPT = '$ '
 const TIMEOUT_MS = 50_000
 const BIN = fileURLToPath(new URL('../bin/pinset.js', import.meta.url))
 
-/** The reason why no terminal can be created here, or null. */
-export const noTerminal: string | null = hasScript() ? null : '`script` of util-linux is missing'
+/** Whether a `TestTerminal` can be created here. */
+export const hasTerminal = checkTool('`script` of util-linux', hasScript())
 
 export interface TerminalInit {
   readonly columns?: number
