@@ -1,0 +1,88 @@
+/** A peer between two servers of a real nginx: a cache in front of its API, and a proxy in front of its Kubo. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
+import { userInfo } from 'node:os'
+import { dirname, join } from 'node:path'
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { hasTools } from '../tools.ts'
+import { bytesOf, pinset, TestCluster, type TestPeer, until } from './harness.ts'
+
+const FILM = bytesOf('film', 3_000_000)
+
+describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of nginx', () => {
+  const resources = new AsyncDisposableStack()
+  let cluster: TestCluster
+  let kubo: TestKubo
+  let peer: TestPeer
+  let cid: string
+
+  /** @returns the path of the Unix socket at which nginx listens. */
+  async function startNginx(name: string, location: string): Promise<string> {
+    const path = join(cluster.directory, name)
+    const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+      (kind) => `${kind}_temp_path ${path}-tmp;`,
+    )
+    writeFileSync(
+      `${path}.conf`,
+      `user ${userInfo().username}; daemon off; master_process off; pid ${path}.pid; events {}
+      http {
+        access_log off; client_max_body_size 0; ${temporary.join(' ')}
+        proxy_cache_path ${path}-cache keys_zone=cache:1m;
+        server { listen unix:${path}.sock; location / { proxy_http_version 1.1; ${location} } }
+      }`,
+    )
+    const nginx = spawn('nginx', ['-c', `${path}.conf`, '-e', `${path}.log`], { stdio: 'ignore' })
+    const exited = once(nginx, 'exit')
+    resources.defer(async () => void (nginx.kill('SIGKILL') && (await exited)))
+    await until('nginx listens', async () => existsSync(`${path}.pid`))
+    return `${path}.sock`
+  }
+
+  beforeAll(async () => {
+    cluster = resources.use(new TestCluster())
+    kubo = resources.use(await TestKubo.start())
+    peer = await cluster.add(['--ipfs', await startNginx('kubo', `proxy_pass ${await kubo.url()};`)])
+    writeFileSync(join(cluster.directory, 'film'), FILM)
+    cid = (await peer.must('add', join(cluster.directory, 'film'), '--wait', '--quieter')).trim()
+  })
+  afterAll(() => resources.disposeAsync())
+
+  it('a cache gives nothing to a client without a token', async () => {
+    const socketPath = await startNginx(
+      'api',
+      `proxy_pass ${peer.runFile.api}; proxy_set_header X-Forwarded-For 192.0.2.1; proxy_cache cache; proxy_cache_valid 1h;`,
+    )
+    const authorization = `Bearer ${(await peer.must('users', 'add', 'alice')).trim()}`
+    for (const path of [`/ipfs/${cid}`, `/ipfs/${cid}?format=car`, `/allocations/${cid}`, '/peers']) {
+      const statuses = []
+      for (const headers of [{}, { authorization }, {}]) {
+        const [response] = (await once(get({ socketPath, path, headers }), 'response')) as [IncomingMessage]
+        await once(response.resume(), 'end')
+        statuses.push(response.statusCode)
+      }
+      expect(statuses, path).toEqual([401, 200, 401])
+    }
+  })
+
+  it('downloads fail if Kubo cannot read a block in the middle', async () => {
+    const output = (name: string): string[] => ['-o', join(cluster.directory, name), '--data', peer.directory]
+    expect(await pinset(['get', cid, '--format', 'car', ...output('whole.car')])).toMatchObject({ code: 0 })
+    const blocks = join(dirname(kubo.socket), 'blocks')
+    const lateBytes = Buffer.from(FILM.subarray(2_500_000, 2_500_064))
+    for (const name of readdirSync(blocks, { recursive: true, encoding: 'utf8' }))
+      if (name.endsWith('.data') && readFileSync(join(blocks, name)).includes(lateBytes))
+        writeFileSync(join(blocks, name), 'not a block')
+
+    for (const format of ['car', 'unixfs']) {
+      const { code } = await pinset(['get', cid, '--format', format, ...output(format)])
+      expect([format, code === 0, existsSync(join(cluster.directory, format))]).toEqual([format, false, false])
+    }
+    expect((await pinset(['cat', cid, '--data', peer.directory])).code).not.toBe(0)
+    expect(await pinset(['ipfs', 'gc', '--data', peer.directory])).toMatchObject({ code: 2 })
+  })
+})
