@@ -11,21 +11,17 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf, publicKe
 import { identify } from '@libp2p/identify'
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { kadDHT } from '@libp2p/kad-dht'
-import { noise } from '@libp2p/noise'
 import { ping } from '@libp2p/ping'
-import { tcp } from '@libp2p/tcp'
 import { isPrivate } from '@libp2p/utils'
-import { yamux } from '@libp2p/yamux'
 import { multiaddr } from '@multiformats/multiaddr'
-import { type Logger, PendingConnections } from '@pinset/interface'
+import type { Logger } from '@pinset/interface'
+import { createNode } from '@pinset/libp2p'
 import { ClassicLevel } from 'classic-level'
-import { createLibp2p } from 'libp2p'
 
 import { BlockStore } from './blocks/block-store.ts'
 import { WriteGuard } from './blocks/write-guard.ts'
 import { NodeError } from './errors.ts'
 import { Exchange } from './exchange/exchange.ts'
-import { fastCrypto } from './network/fast-crypto.ts'
 import { Announcer } from './network/announcer.ts'
 import { parsePeerAddress, Peering } from './network/peering.ts'
 import { Routing } from './network/routing.ts'
@@ -51,7 +47,8 @@ const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', 
   readonly version: string
 }
 const MAX_CONNECTIONS = 1000
-const MAX_PENDING_CONNECTIONS = 1000
+/** libp2p asks every node that connects to identify itself. Kubo responds with at most two messages of 8 KiB. */
+const MAX_STREAM_BYTES = new Map([['/ipfs/id/1.0.0', 17 << 10]])
 
 export interface NodeComponents {
   readonly logger: Logger
@@ -86,31 +83,16 @@ export async function openNode(
     await store.open()
     closers.push(() => store.close())
     const privateKey = await loadKey(db)
-    const pending = new PendingConnections({ max: MAX_PENDING_CONNECTIONS })
-    const libp2p = await createLibp2p({
+    const libp2p = await createNode({
       privateKey,
+      listen,
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
-      addresses: { listen: [...listen] },
-      transports: [tcp()],
-      connectionEncrypters: [noise({ crypto: fastCrypto })],
-      streamMuxers: [yamux()],
-      // A busy process answers pings late. `Exchange` closes dead connections instead.
-      connectionMonitor: { enabled: false },
-      connectionManager: {
-        maxConnections: MAX_CONNECTIONS,
-        inboundConnectionThreshold: MAX_CONNECTIONS,
-        maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
-      },
-      connectionGater: {
-        denyInboundConnection: (connection) => {
-          pending.add(connection)
-          return false
-        },
-      },
+      maxStreamBytes: MAX_STREAM_BYTES,
+      connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
-    }).catch(explainListenError)
+    })
     closers.push(() => libp2p.stop())
-    libp2p.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
+    await Promise.resolve(libp2p.start()).catch(explainListenError)
     const routing = new Routing({ libp2p, logger }, { servers, usesDht: dht.length > 0 })
     closers.push(() => routing.stop())
     const exchange = new Exchange({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
@@ -139,7 +121,7 @@ export async function openNode(
   }
 }
 
-/** The parent directory must exist. With `recursive`, Node.js never ends where no directory can be created, for example in `/proc`. */
+/** The parent directory must exist, because a recursive `mkdir` of Node.js can hang. */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { mode: 0o700 })

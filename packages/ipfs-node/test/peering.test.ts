@@ -1,9 +1,6 @@
-import { noise } from '@libp2p/noise'
 import type { Libp2p } from '@libp2p/interface'
-import { tcp } from '@libp2p/tcp'
-import { yamux } from '@libp2p/yamux'
 import { silentLogger } from '@pinset/interface'
-import { createLibp2p } from 'libp2p'
+import { createNode } from '@pinset/libp2p'
 import { expect, it, onTestFinished } from 'vitest'
 
 import { Peering } from '../src/network/peering.ts'
@@ -11,12 +8,8 @@ import { must } from '../../ipfs/test/samples.ts'
 import { until } from './test-nodes.ts'
 
 async function start(): Promise<Libp2p> {
-  const node = await createLibp2p({
-    addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
-    transports: [tcp()],
-    connectionEncrypters: [noise()],
-    streamMuxers: [yamux()],
-  })
+  const node = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0'] })
+  await node.start()
   onTestFinished(() => node.stop())
   return node
 }

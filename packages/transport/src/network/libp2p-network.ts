@@ -3,25 +3,20 @@
  *
  * libp2p does not dial, close, limit or check connections by itself here. `Links` and Raft do that.
  */
-import { tcp } from '@libp2p/tcp'
-import type { Connection, Libp2p, PrivateKey } from '@libp2p/interface'
+import type { Connection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { Multiaddr } from '@multiformats/multiaddr'
-import { type Logger, type MultiaddrText, type PeerId, PendingConnections } from '@pinset/interface'
-import { createLibp2p } from 'libp2p'
-import type { ServiceFactoryMap } from 'libp2p'
+import type { Logger, MultiaddrText, PeerId } from '@pinset/interface'
+import { createNode, type Node } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
 import { parsePeerMultiaddr } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
 import { dialFailure, listenFailure } from './dial-failure.ts'
 import type { FailedAddress } from './dial-failure.ts'
-import { createEncrypter, createMuxer } from './encrypter-and-muxer.ts'
 import { Libp2pByteStream } from './libp2p-stream.ts'
 import { PROTOCOLS } from './network.ts'
 import type { ByteStream, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
-import { limitNegotiation } from './negotiation.ts'
 
 export interface Libp2pNetworkInit {
   readonly privateKey: PrivateKey
@@ -32,38 +27,32 @@ export interface Libp2pNetworkInit {
   readonly maxPending: number
 }
 
-/** `PendingConnections` and `Links` limit the connections. libp2p cannot tell members from strangers. */
+/** `Links` limits the connections. libp2p cannot tell members from strangers. */
 const MAX_CONNECTIONS = Number.POSITIVE_INFINITY
 /** High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
 const MAX_STREAMS_PER_PROTOCOL = 64
 const CLOSE_TIMEOUT_MS = 1_000
-
-/** Parts of a libp2p node that it does not show. */
-interface Parts {
-  /** The addresses of all network interfaces. The list of libp2p contains public addresses only after other peers have confirmed them. */
-  addresses(): readonly Multiaddr[]
-  setSecrets(secrets: readonly Uint8Array[]): boolean
-}
-
-const services: ServiceFactoryMap<{ parts: Parts }> = {
-  parts: (components) => ({
-    addresses: () => components.transportManager.getAddrs(),
-    setSecrets: (secrets) => {
-      const encrypters = components.upgrader.getConnectionEncrypters()
-      const next = secrets.map((secret) => createEncrypter(components, secret))
-      if (next.map(({ protocol }) => protocol).join() === [...encrypters.keys()].join()) return false
-      encrypters.clear()
-      for (const encrypter of next) encrypters.set(encrypter.protocol, encrypter)
-      return true
-    },
-  }),
-}
+/** With the default of 16 MiB, yamux aborts a paused stream at 4 MiB, and a snapshot delays heartbeats by hundreds of milliseconds. */
+const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
   const notices = new NoticeLog(logger)
-  const pending = new PendingConnections({
-    max: init.maxPending,
-    onBroken: ({ host, address: remoteAddress }) =>
+  /** Addresses at which a TCP connection was made. */
+  const reached = new Set<string>()
+  const node = await createNode({
+    privateKey: init.privateKey,
+    listen: init.listen,
+    secrets: init.secrets,
+    streamWindowBytes: STREAM_WINDOW_BYTES,
+    maxPendingConnections: init.maxPending,
+    connectionManager: {
+      maxConnections: MAX_CONNECTIONS,
+      inboundConnectionThreshold: Number.POSITIVE_INFINITY,
+      reconnectRetries: 0,
+    },
+    peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
+    onDialed: (address) => reached.add(address.toString()),
+    onHandshakeFailed: ({ host, address: remoteAddress }) =>
       notices.warn(
         'inbound',
         `broken ${host}`,
@@ -71,79 +60,35 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
         { remoteAddress },
       ),
   })
-  /** Addresses at which a TCP connection was made. */
-  const reached = new Set<string>()
-  const node: Libp2p<{ parts: Parts }> = await createLibp2p({
-    start: false,
-    privateKey: init.privateKey,
-    addresses: { listen: [...init.listen] },
-    transports: [tcp()],
-    connectionEncrypters: init.secrets.map((secret) => (components) => createEncrypter(components, secret)),
-    streamMuxers: [createMuxer],
-    connectionGater: {
-      denyDialMultiaddr: (address) => isOwnAddress(address, node.services.parts.addresses()),
-      denyInboundConnection: (connection) => {
-        limitNegotiation(connection)
-        pending.add(connection)
-        return false
-      },
-      denyOutboundConnection: (_peer, connection) => {
-        limitNegotiation(connection)
-        reached.add(connection.remoteAddr.toString())
-        return false
-      },
-    },
-    connectionManager: {
-      maxConnections: MAX_CONNECTIONS,
-      inboundConnectionThreshold: Number.POSITIVE_INFINITY,
-      maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
-      reconnectRetries: 0,
-    },
-    connectionMonitor: { enabled: false },
-    peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
-    services,
-  })
-  return new Libp2pNetwork(node, { localPeer: peerIdOf(init.privateKey), announce: init.announce, pending, reached })
-}
-
-/** Do not dial an address of this peer. Many machines have the same addresses in their container networks. */
-function isOwnAddress(address: Multiaddr, listening: readonly Multiaddr[]): boolean {
-  const text = address.toString().replace(/\/p2p\/[^/]+$/, '')
-  return listening.some((own) => own.toString() === text)
+  return new Libp2pNetwork(node, { localPeer: peerIdOf(init.privateKey), announce: init.announce, reached })
 }
 
 class Libp2pNetwork implements Network {
   readonly localPeer: PeerId
-  readonly #node: Libp2p<{ parts: Parts }>
+  readonly #node: Node
   readonly #announce: readonly MultiaddrText[]
   readonly #links = new WeakMap<Connection, Libp2pLink>()
-  readonly #pending: PendingConnections
   readonly #reached: Set<string>
   #handler: NetworkHandler | null = null
   #ownAddresses: readonly MultiaddrText[] = []
 
   constructor(
-    node: Libp2p<{ parts: Parts }>,
+    node: Node,
     init: {
       readonly localPeer: PeerId
       readonly announce: readonly MultiaddrText[]
-      readonly pending: PendingConnections
       readonly reached: Set<string>
     },
   ) {
     this.#node = node
     this.localPeer = init.localPeer
     this.#announce = init.announce
-    this.#pending = init.pending
     this.#reached = init.reached
   }
 
   async start(handler: NetworkHandler): Promise<void> {
     this.#handler = handler
-    this.#node.addEventListener('connection:open', (event) => {
-      this.#pending.succeeded(event.detail.remoteAddr.toString())
-      this.#linkOf(event.detail)
-    })
+    this.#node.addEventListener('connection:open', (event) => void this.#linkOf(event.detail))
     this.#node.addEventListener('connection:close', (event) => this.#closed(event.detail))
     for (const protocol of Object.keys(PROTOCOLS) as Protocol[]) {
       await this.#node.handle(
@@ -183,7 +128,7 @@ class Libp2pNetwork implements Network {
   }
 
   setSecrets(secrets: readonly Uint8Array[]): boolean {
-    return this.#node.services.parts.setSecrets(secrets)
+    return this.#node.services.network.setSecrets(secrets)
   }
 
   parseAddress(text: string): PeerAddress {
@@ -192,7 +137,7 @@ class Libp2pNetwork implements Network {
   }
 
   listenAddresses(): readonly MultiaddrText[] {
-    const listening = this.#node.services.parts.addresses()
+    const listening = this.#node.services.network.addresses()
     const reachable = listening.filter((address) => !isLoopback(address))
     // Without a network only loopback addresses are left. Keep the previous addresses, which the other peers know.
     if (reachable.length > 0 || this.#ownAddresses.length === 0)

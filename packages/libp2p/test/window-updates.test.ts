@@ -1,7 +1,7 @@
 import type { MessageStream } from '@libp2p/interface'
 import { describe, expect, it } from 'vitest'
 
-import { holdWindowUpdates } from '../src/network/window-updates.ts'
+import { holdWindowUpdates } from '../src/patches/window-updates.ts'
 
 const WINDOW_BYTES = 1000
 const DATA = 0

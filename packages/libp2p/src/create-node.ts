@@ -1,0 +1,93 @@
+import type { Libp2p, PrivateKey, ServiceMap } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
+
+import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
+import { limitNegotiation } from './patches/read-limits.ts'
+import { PendingConnections } from './pending-connections.ts'
+
+export interface NodeInit<Services extends ServiceMap = ServiceMap>
+  extends MuxerInit, Pick<Libp2pOptions, 'connectionManager' | 'nodeInfo' | 'peerStore'> {
+  /** @default a new key */
+  readonly privateKey?: PrivateKey
+  /** Multiaddrs such as `/ip4/0.0.0.0/tcp/4001`. */
+  readonly listen: readonly string[]
+  /** Only nodes that know one of these secrets can connect. @default every node can connect */
+  readonly secrets?: readonly Uint8Array[]
+  /** Limit of inbound connections that are not encrypted yet. @default 1000 */
+  readonly maxPendingConnections?: number
+  readonly services?: ServiceFactoryMap<Services>
+  /** Called when an inbound connection has ended before it was encrypted. */
+  readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
+  /** Called when a dial has made its TCP connection, before the handshake. */
+  readonly onDialed?: (address: Multiaddr) => void
+}
+
+interface Network {
+  /** The addresses of all network interfaces on which the node listens, without a peer id. */
+  addresses(): readonly Multiaddr[]
+  /** Replaces the secrets for new connections. @returns false if they are the same as before. */
+  setSecrets(secrets: readonly Uint8Array[]): boolean
+}
+
+export type Node = Libp2p<{ network: Network }>
+
+const MAX_PENDING_CONNECTIONS = 1000
+
+/** Creates a libp2p node with TCP, noise and yamux. The caller starts and stops it. */
+export async function createNode<Services extends ServiceMap>(init: NodeInit<Services>): Promise<Node> {
+  const { privateKey, nodeInfo, peerStore, secrets = [undefined] } = init
+  const pending = new PendingConnections({
+    max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
+    onBroken: (remote) => init.onHandshakeFailed?.(remote),
+  })
+  const node: Node = await createLibp2p({
+    start: false,
+    ...(privateKey && { privateKey }),
+    ...(nodeInfo && { nodeInfo }),
+    ...(peerStore && { peerStore }),
+    addresses: { listen: [...init.listen] },
+    transports: [tcp()],
+    connectionEncrypters: secrets.map((secret) => (components) => createEncrypter(components, secret)),
+    streamMuxers: [() => createMuxer(init)],
+    connectionGater: {
+      // Many machines have the same addresses in their container networks.
+      denyDialMultiaddr: (address) =>
+        node.services.network.addresses().some((own) => own.toString() === withoutPeerId(address)),
+      denyInboundConnection: (connection) => {
+        limitNegotiation(connection)
+        pending.add(connection)
+        return false
+      },
+      denyOutboundConnection: (_peer, connection) => {
+        limitNegotiation(connection)
+        init.onDialed?.(connection.remoteAddr)
+        return false
+      },
+    },
+    // At its own limit, libp2p would refuse everybody. `PendingConnections` closes an old connection instead.
+    connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
+    // The monitor closes healthy connections whose pings wait behind other data.
+    connectionMonitor: { enabled: false },
+    services: { ...init.services, network },
+  })
+  node.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
+  return node
+}
+
+const network: ServiceFactoryMap<{ network: Network }>['network'] = (components) => ({
+  addresses: () => components.transportManager.getAddrs(),
+  setSecrets: (secrets) => {
+    const encrypters = components.upgrader.getConnectionEncrypters()
+    const next = secrets.map((secret) => createEncrypter(components, secret))
+    if (next.map(({ protocol }) => protocol).join() === [...encrypters.keys()].join()) return false
+    encrypters.clear()
+    for (const encrypter of next) encrypters.set(encrypter.protocol, encrypter)
+    return true
+  },
+})
+
+function withoutPeerId(address: Multiaddr): string {
+  return address.toString().replace(/\/p2p\/[^/]+$/, '')
+}

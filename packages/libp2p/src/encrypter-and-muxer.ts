@@ -1,0 +1,66 @@
+/** Noise and yamux, with their patches. */
+import { createHash } from 'node:crypto'
+
+import { noise } from '@chainsafe/libp2p-noise'
+import { yamux } from '@chainsafe/libp2p-yamux'
+import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
+
+import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'
+import { holdWindowUpdates } from './patches/window-updates.ts'
+
+type NoiseComponents = Parameters<ReturnType<typeof noise>>[0]
+
+export interface MuxerInit {
+  /** A fixed receive window for each stream, at least 256 KiB. @default grows from 256 KiB to 16 MiB */
+  readonly streamWindowBytes?: number
+  /** By protocol, how many bytes a stream may receive. A longer stream is aborted. @default no limit */
+  readonly maxStreamBytes?: ReadonlyMap<string, number>
+}
+
+/**
+ * With a secret, only nodes that know it can finish the handshake. The name of the protocol then contains a hash of the secret. So two nodes find out
+ * at once that their secrets differ, and a node can accept two secrets while the secret is changed.
+ */
+export function createEncrypter(components: NoiseComponents, secret?: Uint8Array): ConnectionEncrypter {
+  // Both sides mix the prologue into every authenticated message.
+  const encrypter = noise(secret === undefined ? {} : { prologueBytes: secret })(components)
+  if (secret !== undefined)
+    encrypter.protocol = `/noise/${createHash('sha256').update('name').update(secret).digest('hex').slice(0, 16)}`
+  for (const method of ['secureInbound', 'secureOutbound'] as const) {
+    const secure = encrypter[method].bind(encrypter)
+    encrypter[method] = async (connection, options) => {
+      endNegotiation(connection)
+      const secured = await secure(connection, options)
+      limitNegotiation(secured.connection) // of the muxer
+      return secured
+    }
+  }
+  return encrypter
+}
+
+export function createMuxer({ streamWindowBytes, maxStreamBytes }: MuxerInit = {}): StreamMuxerFactory {
+  const factory = yamux(
+    streamWindowBytes === undefined
+      ? {}
+      : { streamOptions: { initialStreamWindowSize: streamWindowBytes, maxStreamWindowSize: streamWindowBytes } },
+  )()
+  const createStreamMuxer = factory.createStreamMuxer.bind(factory)
+  factory.createStreamMuxer = (connection) => {
+    endNegotiation(connection)
+    if (streamWindowBytes !== undefined) holdWindowUpdates(connection, streamWindowBytes)
+    const muxer = createStreamMuxer(connection)
+    const onRemoteStream = muxer.onRemoteStream.bind(muxer)
+    const createStream = muxer.createStream.bind(muxer)
+    muxer.onRemoteStream = (stream) => {
+      limitNegotiation(stream, maxStreamBytes)
+      onRemoteStream(stream)
+    }
+    muxer.createStream = async (options) => {
+      const stream = await createStream(options)
+      limitNegotiation(stream, maxStreamBytes)
+      return stream
+    }
+    return muxer
+  }
+  return factory
+}

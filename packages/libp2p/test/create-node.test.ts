@@ -1,0 +1,69 @@
+import { once } from 'node:events'
+
+import { noise } from '@chainsafe/libp2p-noise'
+import { yamux } from '@chainsafe/libp2p-yamux'
+import type { Connection, Stream, StreamMuxer } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { createLibp2p } from 'libp2p'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+import { createNode, type Node, type NodeInit } from '../src/index.ts'
+
+const PROTOCOL = '/count/1'
+
+async function start(init: Partial<NodeInit> = {}): Promise<Node> {
+  const node = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0'], ...init })
+  onTestFinished(() => node.stop())
+  await node.start()
+  return node
+}
+
+/** Resolves with the bytes of the next stream, when there are so many. */
+async function receive(node: Node, bytes: number): Promise<{ readonly received: Promise<Buffer> }> {
+  const { promise, resolve } = Promise.withResolvers<Buffer>()
+  await node.handle(PROTOCOL, (stream) => {
+    let all = Buffer.alloc(0)
+    stream.addEventListener('message', ({ data }) => {
+      all = Buffer.concat([all, data.subarray()])
+      if (all.byteLength >= bytes) resolve(all)
+    })
+  })
+  return { received: promise }
+}
+
+describe('createNode', () => {
+  it('passes on a message that arrives together with the name of its protocol', async () => {
+    const [server, client] = [await start(), await start()]
+    const message = Buffer.from('an ordinary message '.repeat(1000))
+    const { received } = await receive(server, message.byteLength)
+    const { muxer } = (await client.dial(server.getMultiaddrs())) as Connection & { readonly muxer: StreamMuxer }
+    const names = ['/multistream/1.0.0\n', `${PROTOCOL}\n`].map((name) => String.fromCodePoint(name.length) + name)
+    const stream: Stream = await muxer.createStream()
+    stream.send(Buffer.concat([Buffer.from(names.join('')), message]))
+    expect((await received).equals(message)).toBe(true)
+  })
+
+  it('limits the negotiation of its own streams', async () => {
+    const server = await createLibp2p({
+      addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
+      transports: [tcp()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+    })
+    onTestFinished(() => server.stop())
+    const client = await start()
+    await server.handle(`/${'long'.repeat(100)}`, () => {})
+    await expect(client.dialProtocol(server.getMultiaddrs(), server.getProtocols())).rejects.toThrow(/too long/)
+  })
+
+  it('aborts a stream that is longer than the limit of its protocol', async () => {
+    const [server, client] = [await start({ maxStreamBytes: new Map([[PROTOCOL, 5]]) }), await start()]
+    const { received } = await receive(server, 5)
+    const stream = await client.dialProtocol(server.getMultiaddrs(), PROTOCOL)
+    stream.send(Buffer.from('hello'))
+    await received
+    stream.send(Buffer.from('!'))
+    await once(stream, 'close')
+    expect(stream.status).toBe('reset')
+  })
+})
