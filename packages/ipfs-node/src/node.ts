@@ -47,6 +47,8 @@ const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', 
   readonly version: string
 }
 const MAX_CONNECTIONS = 1000
+/** More than two pauses between pings. */
+const IDLE_TIMEOUT_MS = 75_000
 /** libp2p asks every node that connects to identify itself. Kubo responds with at most two messages of 8 KiB. */
 const MAX_STREAM_BYTES = new Map([['/ipfs/id/1.0.0', 17 << 10]])
 
@@ -88,16 +90,18 @@ export async function openNode(
       listen,
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
       maxStreamBytes: MAX_STREAM_BYTES,
+      idleTimeoutMs: IDLE_TIMEOUT_MS,
+      onData: (id) => exchange.heard(id),
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
     })
     closers.push(() => libp2p.stop())
-    await Promise.resolve(libp2p.start()).catch(explainListenError)
     const routing = new Routing({ libp2p, logger }, { servers, usesDht: dht.length > 0 })
     closers.push(() => routing.stop())
     const exchange = new Exchange({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
     await exchange.start()
     closers.push(() => exchange.stop(new Error('the IPFS node is stopping')))
+    await Promise.resolve(libp2p.start()).catch(explainListenError)
     const peering = new Peering({ libp2p, logger })
     closers.push(() => peering.stop())
     for (const text of dht) {

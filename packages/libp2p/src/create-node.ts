@@ -1,4 +1,4 @@
-import type { Libp2p, PrivateKey, ServiceMap } from '@libp2p/interface'
+import type { Libp2p, MultiaddrConnection, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
@@ -17,9 +17,13 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
   readonly secrets?: readonly Uint8Array[]
   /** Limit of inbound connections that are not encrypted yet. @default 1000 */
   readonly maxPendingConnections?: number
+  /** A connection is aborted after this time without data from the other node. Yamux pings every 30 s. @default no limit */
+  readonly idleTimeoutMs?: number
   readonly services?: ServiceFactoryMap<Services>
   /** Called when an inbound connection has ended before it was encrypted. */
   readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
+  /** Called whenever bytes arrive from a connected node, even if they are only a part of a message. */
+  readonly onData?: (peer: PeerId) => void
   /** Called when a dial has made its TCP connection, before the handshake. */
   readonly onDialed?: (address: Multiaddr) => void
 }
@@ -42,12 +46,23 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
     onBroken: (remote) => init.onHandshakeFailed?.(remote),
   })
+  const watch = (peer: PeerId, connection: MultiaddrConnection): false => {
+    const { idleTimeoutMs, onData } = init
+    if (idleTimeoutMs !== undefined) abortWhenIdle(connection, idleTimeoutMs)
+    if (onData !== undefined) connection.addEventListener('message', () => onData(peer))
+    return false
+  }
   const node: Node = await createLibp2p({
     start: false,
     ...(privateKey && { privateKey }),
     ...(nodeInfo && { nodeInfo }),
     ...(peerStore && { peerStore }),
-    addresses: { listen: [...init.listen] },
+    addresses: {
+      listen: [...init.listen],
+      // By itself, libp2p hides public addresses until other nodes have confirmed them.
+      announceFilter: () =>
+        node.services.network.addresses().map((address) => address.encapsulate(`/p2p/${node.peerId.toString()}`)),
+    },
     transports: [tcp()],
     connectionEncrypters: secrets.map((secret) => (components) => createEncrypter(components, secret)),
     streamMuxers: [() => createMuxer(init)],
@@ -65,6 +80,8 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
         init.onDialed?.(connection.remoteAddr)
         return false
       },
+      denyInboundUpgradedConnection: watch,
+      denyOutboundUpgradedConnection: watch,
     },
     // At its own limit, libp2p would refuse everybody. `PendingConnections` closes an old connection instead.
     connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
@@ -87,6 +104,13 @@ const network: ServiceFactoryMap<{ network: Network }>['network'] = (components)
     return true
   },
 })
+
+/** The idle timeout of TCP does not find a dead connection, because it also counts the bytes that this node sends. */
+function abortWhenIdle(connection: MultiaddrConnection, timeoutMs: number): void {
+  const timer = setTimeout(() => connection.abort(new Error('the other node sends nothing')), timeoutMs).unref()
+  connection.addEventListener('message', () => timer.refresh())
+  connection.addEventListener('close', () => clearTimeout(timer))
+}
 
 function withoutPeerId(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, '')

@@ -4,10 +4,12 @@ import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Connection, Stream, StreamMuxer } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
+import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { createNode, type Node, type NodeInit } from '../src/index.ts'
+import { stallingProxy } from './tcp-proxy.ts'
 
 const PROTOCOL = '/count/1'
 
@@ -54,6 +56,21 @@ describe('createNode', () => {
     const client = await start()
     await server.handle(`/${'long'.repeat(100)}`, () => {})
     await expect(client.dialProtocol(server.getMultiaddrs(), server.getProtocols())).rejects.toThrow(/too long/)
+  })
+
+  it('reports the first bytes of a long message, and aborts the connection when the rest does not arrive', async () => {
+    let reports = 0
+    const [server, client] = [await start(), await start({ idleTimeoutMs: 1_000, onData: () => (reports += 1) })]
+    await server.handle(PROTOCOL, (stream) =>
+      stream.addEventListener('message', () => stream.send(new Uint8Array(200_000))),
+    )
+    const proxy = await stallingProxy(String(server.getMultiaddrs()[0]), 100_000)
+    const stream = await client.dialProtocol(multiaddr(proxy.address), PROTOCOL)
+    const before = reports
+    stream.send(Buffer.from('hello'))
+    await once(client, 'connection:close')
+    expect(stream.readBufferLength).toBe(0)
+    expect(reports).toBeGreaterThan(before)
   })
 
   it('aborts a stream that is longer than the limit of its protocol', async () => {

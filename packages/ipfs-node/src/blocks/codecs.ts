@@ -38,8 +38,13 @@ export const IDENTITY = 0x00
 /** The same limit as in Kubo. Anybody could make another block with the same short hash. */
 const MIN_DIGEST_BYTES = 20
 
-/** @throws {NodeError} when the codec is unknown, or the block is damaged. */
-export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
+const SMALL_BLOCK_BYTES = 64 << 10
+
+/**
+ * @param small - receives the links that give a size of at most 64 KiB. Only dag-pb has sizes, and nothing proves them.
+ * @throws {NodeError} when the codec is unknown, or the block is damaged.
+ */
+export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   if (cid.code === RAW) return []
   const codec = CODECS.get(cid.code)
   if (codec === undefined)
@@ -47,7 +52,11 @@ export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
       `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
     )
   try {
-    if (codec.code === DAG_PB) return dagPb.decode(bytes).Links.map((link) => link.Hash)
+    if (codec.code === DAG_PB)
+      return dagPb.decode(bytes).Links.map(({ Hash, Tsize = 0 }) => {
+        if (Tsize > 0 && Tsize <= SMALL_BLOCK_BYTES) small?.add(Hash)
+        return Hash
+      })
     return [...createUnsafe({ cid, bytes, codec }).links()].map(([, link]) => link)
   } catch (cause) {
     throw new NodeError(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })

@@ -31,10 +31,7 @@ export function nodeCommands(node: IpfsNode): Record<string, Command> {
         return value({
           ID: id,
           PublicKey: Buffer.from(node.publicKey).toString('base64'),
-          Addresses: libp2p.getMultiaddrs().map((address) => {
-            const text = address.toString()
-            return text.endsWith(`/p2p/${id}`) ? text : `${text}/p2p/${id}`
-          }),
+          Addresses: libp2p.getMultiaddrs().map(String),
           AgentVersion: `pinset-ipfs-node/${node.version}`,
           Protocols: libp2p.getProtocols().toSorted(),
         })

@@ -20,6 +20,15 @@ import type { Search, Session } from './wants.ts'
 const MAX_MESSAGE_BYTES = 4 << 20
 /** Other implementations open a new stream for each message. */
 const MAX_STREAMS = 1024
+/** Small blocks in flight for all sessions together, in addition to the slots of each session. Kubo ignores all but 1024 requests of a node. */
+const EXTRA_SLOTS = 256
+const CONNECTION_EVENTS = ['connection:open', 'connection:close'] as const
+
+interface GetOptions {
+  readonly transfer: Transfer
+  readonly session: Session
+  readonly signal: AbortSignal | undefined
+}
 
 export interface ExchangeComponents {
   readonly libp2p: Libp2p
@@ -31,6 +40,7 @@ export class Exchange {
   readonly #components: ExchangeComponents
   readonly #peers = new Map<string, RemotePeer>()
   readonly #wants: Wants
+  #freeExtraSlots = EXTRA_SLOTS
   #topology: string | undefined
 
   constructor(components: ExchangeComponents, init: { readonly search: Search }) {
@@ -54,6 +64,7 @@ export class Exchange {
       maxInboundStreams: MAX_STREAMS,
       maxOutboundStreams: MAX_STREAMS,
     })
+    for (const event of CONNECTION_EVENTS) libp2p.addEventListener(event, this.#onConnectionChange)
     this.#topology = await libp2p.register(PROTOCOL, {
       onConnect: (id) => this.#connected(id),
       onDisconnect: (id) => this.#disconnected(id),
@@ -64,16 +75,25 @@ export class Exchange {
     const { libp2p } = this.#components
     this.#wants.stop(reason)
     if (this.#topology !== undefined) libp2p.unregister(this.#topology)
+    for (const event of CONNECTION_EVENTS) libp2p.removeEventListener(event, this.#onConnectionChange)
     await libp2p.unhandle(PROTOCOL)
     for (const peer of this.#peers.values()) peer.close()
     this.#peers.clear()
   }
 
   /** Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is aborted. */
-  async get(
-    cid: CID,
-    options: { readonly transfer: Transfer; readonly session: Session; readonly signal: AbortSignal | undefined },
-  ): Promise<Uint8Array> {
+  async get(cid: CID, options: GetOptions): Promise<Uint8Array> {
+    const { slots, smallBlocks } = options.session
+    if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await slots.use(() => this.#get(cid, options))
+    this.#freeExtraSlots -= 1
+    try {
+      return await this.#get(cid, options)
+    } finally {
+      this.#freeExtraSlots += 1
+    }
+  }
+
+  async #get(cid: CID, options: GetOptions): Promise<Uint8Array> {
     options.signal?.throwIfAborted()
     const here = await options.transfer.get(cid)
     if (here !== undefined) return here
@@ -88,10 +108,22 @@ export class Exchange {
     for (const peer of this.#peers.values()) peer.offer(cid)
   }
 
+  /** Call this when bytes from a node arrive. On a slow line, a whole message can take a minute. */
+  heard(id: PeerId): void {
+    this.#peers.get(id.toString())?.heard()
+  }
+
+  readonly #onConnectionChange = ({ detail }: CustomEvent<Connection>): void => {
+    const name = detail.remotePeer.toString()
+    if (this.#peers.get(name)?.useNewestConnection() === true) this.#wants.connected(name)
+  }
+
   #connected(id: PeerId): void {
     const name = id.toString()
     if (this.#peers.has(name)) return
-    this.#peers.set(name, new RemotePeer(this.#components, id))
+    const peer = new RemotePeer(this.#components, id)
+    peer.useNewestConnection()
+    this.#peers.set(name, peer)
     this.#wants.connected(name)
   }
 
@@ -105,8 +137,6 @@ export class Exchange {
   async #receive(stream: Stream, connection: Connection): Promise<void> {
     const name = connection.remotePeer.toString()
     this.#connected(connection.remotePeer) // the protocol `identify` may take longer than the first request
-    const touch = (): void => this.#peers.get(name)?.heard()
-    stream.addEventListener('message', touch)
     try {
       for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES }))
         this.#handle(name, bitswapMessage.decode(frame.subarray()))
@@ -114,8 +144,6 @@ export class Exchange {
     } catch (err) {
       this.#components.logger.debug('A message of an IPFS node cannot be read.', { ipfsPeer: name, err })
       stream.abort(toError(err))
-    } finally {
-      stream.removeEventListener('message', touch)
     }
   }
 

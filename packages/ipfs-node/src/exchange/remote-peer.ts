@@ -3,9 +3,10 @@
  *
  * - At most `MAX_READS` blocks are read for a peer at the same time. At most `MAX_QUEUED_BYTES` and `MAX_PRESENCES` answers wait to be sent. So a
  *   slow peer needs little memory.
+ * - Messages use the newest connection. After a change of address, older connections are dead but still open.
  * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
  */
-import type { Libp2p, PeerId, Stream } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
@@ -59,7 +60,9 @@ export class RemotePeer {
   /** Number of blocks that this node has requested from the peer and not received yet. */
   pending = 0
   heardAtMs = performance.now()
-  /** The time of the first request after the last message from the peer. */
+  /** When the last requested block arrived, and when it was requested. */
+  lastBlock = { atMs: 0, askedAtMs: 0 }
+  /** The time of the first request after the last bytes from the peer. */
   #askedAtMs: number | undefined
   readonly #components: RemotePeerComponents
   readonly #closed = new AbortController()
@@ -69,6 +72,9 @@ export class RemotePeer {
   #blocks: Block[] = []
   #queuedBytes = 0
   #isSending = false
+  #connection: Connection | undefined
+  /** Aborted when another connection replaces `#connection`. */
+  #replaced = new AbortController()
   #stream: Stream | undefined
   // requests of the peer
   readonly #requests = new Map<string, Request>()
@@ -85,10 +91,24 @@ export class RemotePeer {
     return this.#askedAtMs === undefined ? 0 : performance.now() - this.#askedAtMs
   }
 
-  /** Call this when a message from the peer arrives. */
+  /** Call this when bytes from the peer arrive. */
   heard(): void {
     this.heardAtMs = performance.now()
     this.#askedAtMs = undefined
+  }
+
+  /** Call this at the start, and when a connection opens or closes. @returns true if earlier messages may be lost, and can be sent again. */
+  useNewestConnection(): boolean {
+    const newest = this.#components.libp2p.getConnections(this.id).findLast(({ status }) => status === 'open')
+    if (newest === this.#connection) return false
+    this.#connection = newest
+    this.#replaced.abort(new Error('there is a newer connection'))
+    this.#replaced = new AbortController()
+    // If the old connection works, it still delivers what the stream has buffered.
+    const old = this.#stream
+    this.#stream = undefined
+    old?.close({ signal: AbortSignal.timeout(SEND_TIMEOUT_MS) }).catch((err: unknown) => old.abort(toError(err)))
+    return newest !== undefined
   }
 
   /** Requests a block, or only asks whether the peer has it. */
@@ -227,15 +247,23 @@ export class RemotePeer {
   }
 
   async #write(frame: Parameters<Stream['send']>[0]): Promise<void> {
-    if (this.#stream?.status !== 'open') {
-      const connection = this.#components.libp2p.getConnections(this.id).find(({ status }) => status === 'open')
+    const limit = (ms: number): AbortSignal =>
+      AbortSignal.any([this.#closed.signal, this.#replaced.signal, AbortSignal.timeout(ms)])
+    while (this.#stream?.status !== 'open') {
+      const connection = this.#connection
       if (connection === undefined) throw new Error('not connected')
-      const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(OPEN_TIMEOUT_MS)])
-      this.#stream = await connection.newStream(PROTOCOL, { signal })
+      try {
+        const opened = await connection.newStream(PROTOCOL, { signal: limit(OPEN_TIMEOUT_MS) })
+        if (connection !== this.#connection) opened.abort(new Error('there is a newer connection'))
+        else if (opened.status === 'open') this.#stream = opened
+        else throw new Error('the peer has closed the stream')
+      } catch (err) {
+        if (connection === this.#connection) throw err
+      }
     }
     const stream = this.#stream
     if (stream.send(frame)) return
-    const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(SEND_TIMEOUT_MS)])
+    const signal = limit(SEND_TIMEOUT_MS)
     await new Promise<void>((resolve, reject) => {
       const finish = (): void => {
         for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, finish)

@@ -4,19 +4,28 @@
  * A session (one pin, one download) remembers the peers that have its content. Each block is requested from the least busy of them. If none of them
  * has the block, all connected peers are asked whether they have it, and then the routing servers.
  *
- * - A block is requested from one peer at a time. The next peer is asked if this peer does not have the block or stays silent.
+ * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent while another peer has it.
+ * - A request is repeated only if it seems lost. A slow line alone never causes that, because the block would be sent twice.
  * - At most `MAX_PENDING` blocks are requested from a peer at the same time. The other requests wait here.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
 import type { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
 
+import { Places } from '../blocks/places.ts'
 import { blockKey } from './keys.ts'
 import type { RemotePeer } from './remote-peer.ts'
 import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
 
-/** The peers that have sent blocks for one pin or download. */
+/** Blocks of any size that a session has in flight. This limits its memory. */
+const SESSION_SLOTS = 32
+
+/** One pin or download. */
 export class Session {
+  readonly slots = new Places(SESSION_SLOTS)
+  /** Links that say that their block is small. */
+  readonly smallBlocks = new WeakSet<CID>()
+  /** The peers that have sent blocks. */
   readonly havers = new Set<string>()
   /** The result of the last search for nodes, as a sentence for people. */
   searched = ''
@@ -40,12 +49,14 @@ interface Want {
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
 const TICK_MS = 500
-const MAX_PENDING = 64
-/** After this time without any message, a peer loses its requests to other peers. */
+const MAX_PENDING = 256
+/** After this time without a byte from the asked peer, the other peers are asked whether they have the block. */
 const SILENT_MS = 3_000
-/** After this time, a peer loses the request for a block although it sends other blocks. It may have lost the request. */
+/** After this time without a byte from the asked peer, the request counts as lost. */
+const LOST_MS = 12_000
+/** A request also counts as lost if the peer sends no block for this time, or sends blocks that were requested this much later. */
 const LATE_MS = 120_000
-/** After this time without any message, a peer counts as dead. Every peer is asked repeatedly, and has to answer even if it has no block. */
+/** After this time without a byte, a peer counts as dead. Every peer is asked repeatedly, and has to answer even if it has no block. */
 const DEAD_MS = 30_000
 const QUERY_AGAIN_MS = 10_000
 /** Connected peers that work well have answered by then. */
@@ -108,6 +119,9 @@ export class Wants {
     const want = this.#wants.get(key)
     if (want === undefined) return
     want.session.havers.add(peer)
+    const sender = this.#peers.get(peer)
+    if (sender !== undefined && want.asked?.peer === peer)
+      sender.lastBlock = { atMs: performance.now(), askedAtMs: want.asked.atMs }
     this.#end(key, want, peer)
     want.block.resolve(bytes)
     for (const waiting of this.#waiting) {
@@ -122,6 +136,8 @@ export class Wants {
     if (has) {
       want.session.havers.add(peer)
       want.queried.delete(peer)
+      const nowMs = performance.now()
+      if (want.asked?.peer !== peer && this.#silentMs(want, nowMs) >= SILENT_MS) this.#withdraw(want, nowMs)
     } else {
       want.queried.set(peer, performance.now())
       if (want.asked?.peer === peer) this.#release(want)
@@ -129,9 +145,11 @@ export class Wants {
     if (want.asked === undefined) this.#ask(want, performance.now())
   }
 
+  /** There is a new connection to the peer. Requests on an older connection may be lost. */
   connected(peer: string): void {
     for (const want of this.#wants.values()) {
       want.queried.delete(peer)
+      if (want.asked?.peer === peer) this.#release(want)
       if (want.asked === undefined) this.#ask(want, performance.now())
     }
   }
@@ -174,6 +192,7 @@ export class Wants {
 
   #query(want: Want, nowMs: number): void {
     for (const [name, peer] of this.#peers) {
+      if (name === want.asked?.peer) continue
       if (nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
       want.queried.set(name, nowMs)
       peer.want(want.cid, WANT_HAVE)
@@ -183,14 +202,11 @@ export class Wants {
   #tick(): void {
     const nowMs = performance.now()
     for (const want of this.#wants.values()) {
-      if (want.asked !== undefined) {
-        const peer = this.#peers.get(want.asked.peer)
-        const silentMs = nowMs - Math.max(want.asked.atMs, peer?.heardAtMs ?? 0)
-        if (silentMs < SILENT_MS && nowMs - want.asked.atMs < LATE_MS) continue
-        want.queried.set(want.asked.peer, nowMs)
-        peer?.cancel(want.cid)
-        this.#release(want)
+      if (want.asked !== undefined && !this.#isLost(want, nowMs)) {
+        if (this.#silentMs(want, nowMs) >= SILENT_MS) this.#query(want, nowMs)
+        continue
       }
+      this.#withdraw(want, nowMs)
       this.#ask(want, nowMs)
       if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) continue
       void this.#searchFor(want)
@@ -199,6 +215,26 @@ export class Wants {
     if (this.#wants.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined
+  }
+
+  /** How long the asked peer has sent nothing since the request. 0 if no peer is asked. */
+  #silentMs({ asked }: Want, nowMs: number): number {
+    return asked === undefined ? 0 : nowMs - Math.max(asked.atMs, this.#peers.get(asked.peer)?.heardAtMs ?? 0)
+  }
+
+  #isLost(want: Want, nowMs: number): boolean {
+    const peer = want.asked && this.#peers.get(want.asked.peer)
+    if (want.asked === undefined || peer === undefined || this.#silentMs(want, nowMs) >= LOST_MS) return true
+    const { atMs, askedAtMs } = peer.lastBlock
+    return nowMs - Math.max(want.asked.atMs, atMs) >= LATE_MS || askedAtMs - want.asked.atMs >= LATE_MS
+  }
+
+  /** Cancels the request, and does not ask this peer again for a while. */
+  #withdraw(want: Want, nowMs: number): void {
+    if (want.asked === undefined) return
+    want.queried.set(want.asked.peer, nowMs)
+    this.#peers.get(want.asked.peer)?.cancel(want.cid)
+    this.#release(want)
   }
 
   async #searchFor(want: Want): Promise<void> {

@@ -14,6 +14,8 @@ import { NodeError } from '../errors.ts'
 interface Target {
   readonly id: PeerId
   addresses: Multiaddr[]
+  /** The node has a new address, so an open connection may be dead. */
+  hasMoved: boolean
   failures: number
   timer: ReturnType<typeof setTimeout> | undefined
 }
@@ -43,13 +45,14 @@ export class Peering {
     this.#libp2p.addEventListener('connection:open', this.#makeRoom)
   }
 
-  /** The new addresses replace the known addresses. */
+  /** The new addresses replace the known addresses. If one is new, the node is dialled even if it is connected. */
   add(id: PeerId, addresses: Multiaddr[]): void {
     const name = id.toString()
     const known = this.#targets.get(name)
     if (known === undefined && this.#targets.size >= MAX_TARGETS)
       throw new NodeError(`there are ${MAX_TARGETS} peers already; remove one first`)
-    const target = known ?? { id, addresses, failures: 0, timer: undefined }
+    const target = known ?? { id, addresses, hasMoved: false, failures: 0, timer: undefined }
+    target.hasMoved ||= addresses.some((address) => !target.addresses.some((old) => old.equals(address)))
     target.addresses = addresses
     this.#targets.set(name, target)
     this.#schedule(target, 0)
@@ -93,10 +96,12 @@ export class Peering {
   }
 
   async #dial(target: Target): Promise<void> {
-    if (this.#libp2p.getConnections(target.id).some(({ status }) => status === 'open')) return
+    const force = target.hasMoved
+    target.hasMoved = false
+    if (!force && this.#libp2p.getConnections(target.id).some(({ status }) => status === 'open')) return
     try {
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
-      await this.#libp2p.dial(target.addresses, { signal })
+      await this.#libp2p.dial(target.addresses, { force, signal })
       target.failures = 0
     } catch (err) {
       target.failures += 1

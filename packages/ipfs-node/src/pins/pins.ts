@@ -18,7 +18,8 @@ import type { Exchange } from '../exchange/exchange.ts'
 import { Session } from '../exchange/wants.ts'
 import type { Pin, PinTable } from './pin-table.ts'
 
-const FETCH_CONCURRENCY = 32
+/** `Exchange` lets only small blocks reach this limit. */
+const FETCH_CONCURRENCY = 256
 const READ_CONCURRENCY = 16
 const MAX_NAME_BYTES = 255
 const FETCH_AGAIN_MS = 30_000
@@ -67,7 +68,7 @@ export class Pins {
     const nameBytes = Buffer.byteLength(name)
     if (nameBytes > MAX_NAME_BYTES) throw new NodeError(`pin name is ${nameBytes} bytes (max ${MAX_NAME_BYTES} bytes)`)
     if (await this.#rename({ cid, isRecursive, name })) return
-    const progress = options.progress ?? { blocks: 0, bytes: 0 }
+    const progress: PinProgress = options.progress ?? { blocks: 0, bytes: 0 }
     await this.#fetch(cid, {
       signal,
       progress,
@@ -75,7 +76,7 @@ export class Pins {
         const bytes = await get(next)
         progress.blocks += 1
         progress.bytes += bytes.byteLength
-        return isRecursive ? blockLinks(next, bytes) : []
+        return isRecursive ? blockLinks(next, bytes, progress.session?.smallBlocks) : []
       },
       write: () => this.#table.put({ cid, isRecursive, name }),
     })
