@@ -112,6 +112,7 @@ tests:
       - { series: 'process_open_fds{job="pinset", instance="grace"}', values: '1000x420' }
       - { series: 'process_max_fds{job="pinset", instance="grace"}', values: '1024x420' }
       - { series: 'pinset_ipfs_up{job="pinset", instance="heidi"}', values: '0x420' }
+      - { series: 'pinset_ipfs_disconnected{job="pinset", instance="ivan", member="bob"}', values: '1x420' }
       - { series: 'pinset_backup_failed{job="pinset", instance="heidi"}', values: '1x420' }
       - { series: 'pinset_ipfs_free_bytes{job="pinset", instance="ivan"}', values: '1e9x420' }
       - { series: 'pinset_ipfs_used_bytes{job="pinset", instance="ivan"}', values: '99e9x420' }
@@ -126,6 +127,7 @@ tests:
           - { labels: '{alertname="PinsetCopiesMissing", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetDataDiskNearlyFull", instance="frank"}', value: 1 }
           - { labels: '{alertname="PinsetFewFilesLeft", instance="grace"}', value: 1 }
+          - { labels: '{alertname="PinsetIpfsDisconnected", instance="ivan", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDiskNearlyFull", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsNodeDown", instance="heidi"}', value: 1 }
           - { labels: '{alertname="PinsetLeaderChangesOften"}', value: 1 }

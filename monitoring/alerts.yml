@@ -156,6 +156,16 @@ groups:
             The IPFS node of {{ $labels.instance }} does not answer, so its pins wait and its content is out of reach. Run `pinset id` there to see the
             reason. Start your Kubo again, or, with the built-in node, the peer.
 
+      - alert: PinsetIpfsDisconnected
+        expr: pinset_ipfs_disconnected == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The IPFS nodes of {{ $labels.instance }} and {{ $labels.member }} cannot connect, so they cannot exchange content. `pinset cluster status`
+            names the ports that you have to open.
+
       - alert: PinsetIpfsDiskNearlyFull
         expr: pinset_ipfs_free_bytes / (pinset_ipfs_free_bytes + pinset_ipfs_used_bytes) < 0.05
         for: 15m

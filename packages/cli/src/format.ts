@@ -118,6 +118,7 @@ export function clusterText(status: ClusterStatus): string {
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
+    ...(status.ipfsDisconnections ?? []).map(({ message }) => `ipfs    ${message}`),
     'members',
     ...status.members.map((member) => {
       const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`

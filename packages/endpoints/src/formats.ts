@@ -226,8 +226,8 @@ const METRIC_FIELDS = {
 
 export const MONITOR_METRIC = object<MonitorMetric>(METRIC_FIELDS, { partitionable: false })
 
-export const ALERT = object<MonitorMetric & { readonly triggeredMs: number }>(
-  { ...METRIC_FIELDS, triggeredMs: named('triggered_at', unixTime) },
+export const ALERT = object<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
+  { ...METRIC_FIELDS, triggeredMs: named('triggered_at', unixTime), message: optional('message', text) },
   { partitionable: false },
 )
 

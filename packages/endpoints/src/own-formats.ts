@@ -6,6 +6,7 @@ import type {
   ClusterStatus,
   CreatedInvitation,
   Invitation,
+  IpfsDisconnection,
   MemberStatus,
   OpenInvitation,
   PeerIdentity,
@@ -122,6 +123,10 @@ export const CLUSTER_STATUS = object<ClusterStatus>({
   secretIsChanging: boolean,
   haltedReason: optional('haltedReason', orNull(text), null),
   backup: optional('backup', object<BackupStatus>({ lastMs: orNull(integer), failure: orNull(text) })),
+  ipfsDisconnections: optional(
+    'ipfsDisconnections',
+    list(object<IpfsDisconnection>({ peerIds: list(peerId), message: text })),
+  ),
 })
 
 const CHANGE = { revision: integer, more: optional('more', boolean), actor: optional('actor', text) }

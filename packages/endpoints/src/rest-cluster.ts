@@ -176,7 +176,7 @@ export const HEALTH = {
   }),
   alerts: get({
     path: '/health/alerts',
-    summary: 'When other peers stopped answering',
+    summary: 'When other peers stopped answering, or could not exchange content',
     scope: 'read',
     answer: json(list(ALERT)),
   }),

@@ -61,10 +61,12 @@ export interface PeerLinks {
   readonly ipfsNodes: readonly string[]
 }
 
-/** A member has stopped answering this peer. */
+/** A member has stopped answering this peer, or cannot exchange content with another member. */
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
+  /** Only for an `IpfsDisconnection`. */
+  readonly message?: string
 }
 
 /** What is left to do before a peer can be removed. */

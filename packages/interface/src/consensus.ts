@@ -159,6 +159,16 @@ export interface ClusterStatus {
   readonly haltedReason: string | null
   /** Missing if this peer writes no backups. */
   readonly backup?: BackupStatus
+  /** Missing if there are none. */
+  readonly ipfsDisconnections?: readonly IpfsDisconnection[]
+}
+
+/** Two members whose IPFS nodes run, but cannot connect. So they cannot exchange content. */
+export interface IpfsDisconnection {
+  /** The two members. */
+  readonly peerIds: readonly PeerId[]
+  /** Names the machines and their ports, and says what to do. */
+  readonly message: string
 }
 
 /** The backups that this peer writes of the pinset. */

@@ -155,6 +155,9 @@ export interface IpfsVerification {
 }
 export const MAX_NEIGHBOURS_LISTED = 1000
 
+/** The advice in the error of a pin whose content does not arrive. */
+export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
+
 export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */

@@ -5,7 +5,7 @@
  * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
  * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
  */
-import { IpfsError, messageOf } from '@pinset/interface'
+import { CHECK_THE_CID, IpfsError, messageOf } from '@pinset/interface'
 import type { AbortOptions, IpfsConnector, IpfsPin, IpfsPinOptions, IpfsPinState, PinMode } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { raceSignal } from 'race-signal'
@@ -34,8 +34,7 @@ const CIDS_PER_CALL = 32
 const UPDATE_MS = 10_000
 const MAX_PIN_NAME_BYTES = 255
 const CLUSTER_ID_DIGITS = 8
-const WHAT_TO_DO = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
-export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${WHAT_TO_DO}`
+export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
 /** The name of the temporary pin that protects added content until it is in the pinset. */
 export const ADDED = 'added'
 
@@ -110,7 +109,7 @@ export class KuboPins {
         throw new IpfsError(
           [
             `No block of ${cid.toString()} came for ${this.#stallMs / 1000} s.`,
-            Searched === undefined ? NOT_FOUND : `${Searched}. ${WHAT_TO_DO}`,
+            Searched === undefined ? NOT_FOUND : `${Searched}. ${CHECK_THE_CID}`,
             ...unreachable,
           ].join(' '),
         )

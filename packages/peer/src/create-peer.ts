@@ -36,6 +36,7 @@ import { followSiblings } from './ipfs-siblings.ts'
 import { deleteWhenJoined, readInvitation } from './invitation-text.ts'
 import { ClusterInvitations } from './invitations.ts'
 import { type Identity, readClusterKey } from './keys.ts'
+import { IpfsConnections } from './members/ipfs-connections.ts'
 import { stopAll } from './stop-all.ts'
 import { startDiskCheck, whenDiskHasRoom } from './disk-check.ts'
 import { Counters } from './metrics/counters.ts'
@@ -209,8 +210,17 @@ async function startAboveConsensus(
   const ipfs = new KuboConnector({ api: ipfsApi, clusterId: () => consensus.status().clusterId, logger })
   owned.push(() => ipfs.stop())
   const watch = new IpfsWatch({ ipfs, logger })
+  const ipfsConnections = new IpfsConnections({ ipfs, logger }, { peerId, name: config.name })
   const tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc: transport, environment: new LevelEnvironment(directory.path), logger },
+    {
+      consensus,
+      ipfs,
+      watch,
+      ipfsConnections,
+      rpc: transport,
+      environment: new LevelEnvironment(directory.path),
+      logger,
+    },
     { concurrency: config.ipfs.concurrentPins, isAllocatedHere: (pin) => isHolder(pin, peerId) },
   )
   const users = new ClusterUsers(consensus, await localToken(directory))
@@ -232,13 +242,14 @@ async function startAboveConsensus(
       tracker,
       ipfs,
       watch,
+      ipfsConnections,
       counters,
       rpc: transport,
       dialer: transport,
     },
     { peerId, name: config.name, tags: config.tags, directory: directory.path },
   )
-  const siblings = followSiblings({ consensus, rpc: transport, ipfs, logger }, { ownPeerId: peerId })
+  const siblings = followSiblings({ consensus, rpc: transport, ipfs, ipfsConnections, logger }, { ownPeerId: peerId })
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster answers other members with data of the tracker, so it starts after the tracker and stops before it.

@@ -3,6 +3,7 @@ import type { Consensus, IpfsConnector, Logger, PeerId, Rpc } from '@pinset/inte
 
 import { type Background, inBackground } from './background.ts'
 import { askMembers } from './members/ask-members.ts'
+import type { IpfsConnections } from './members/ipfs-connections.ts'
 import { Pause } from './pause.ts'
 import { INFO } from './peer-rpc.ts'
 
@@ -15,6 +16,7 @@ export interface IpfsSiblingsComponents {
   readonly consensus: Consensus
   readonly rpc: Rpc
   readonly ipfs: IpfsConnector
+  readonly ipfsConnections: Pick<IpfsConnections, 'check'>
   readonly logger: Logger
 }
 
@@ -24,7 +26,7 @@ export interface IpfsSiblings extends Background {
 }
 
 export function followSiblings(
-  { consensus, rpc, ipfs, logger }: IpfsSiblingsComponents,
+  { consensus, rpc, ipfs, ipfsConnections, logger }: IpfsSiblingsComponents,
   { ownPeerId }: { readonly ownPeerId: PeerId },
 ): IpfsSiblings {
   const pause = new Pause()
@@ -36,7 +38,11 @@ export function followSiblings(
     const answers = await askMembers(rpc, others, INFO, null, { signal })
     // A member that does not answer now keeps its addresses.
     known = new Map(answers.map(({ peerId, answer }) => [peerId, answer?.ipfs?.addresses ?? known.get(peerId) ?? []]))
-    await ipfs.setSiblings([...known.values()].flat(), { signal })
+    try {
+      await ipfs.setSiblings([...known.values()].flat(), { signal })
+    } finally {
+      await ipfsConnections.check(answers, signal)
+    }
     return answers.every(({ answer }) => answer !== null && answer.ipfs !== null)
   }
 

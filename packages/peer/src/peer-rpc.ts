@@ -39,6 +39,8 @@ export interface PeerAnswer {
   readonly version: string
   readonly ipfs: IpfsIdentity | null
   readonly ipfsError: string
+  /** Members to whose IPFS nodes the node of this peer cannot connect. */
+  readonly ipfsDisconnected: readonly PeerId[]
   readonly storage: IpfsStorage | null
   readonly tags: Readonly<Record<string, string>>
   readonly pins: PinCounts
@@ -91,6 +93,7 @@ const infoMessage = message('peer.info', {
   tags: [12, field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 })],
   revision: [13, count],
   addedPins: [14, count],
+  ipfsDisconnected: [15, field.list(peerId, MAX_ADDRESSES)],
 })
 
 const peerAnswer: Codec<PeerAnswer> = {

@@ -22,6 +22,7 @@ import type { ClusterComponents } from '../src/cluster/components.ts'
 import { createCluster } from '../src/cluster/create-cluster.ts'
 import { ClusterInvitations } from '../src/invitations.ts'
 import { IpfsWatch } from '../src/ipfs-watch.ts'
+import { IpfsConnections } from '../src/members/ipfs-connections.ts'
 import { Counters } from '../src/metrics/counters.ts'
 import { PinTracker } from '../src/pin-tracker/pin-tracker.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
@@ -79,6 +80,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         tracker,
         ipfs,
         watch,
+        ipfsConnections: new IpfsConnections({ ipfs, logger: silentLogger }, init),
         counters: new Counters(),
         backups: { status: undefined },
         rpc,

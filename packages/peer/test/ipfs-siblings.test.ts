@@ -41,7 +41,8 @@ describe('followSiblings', () => {
   })
 
   function start(): void {
-    siblings = followSiblings({ consensus, rpc, ipfs, logger: silentLogger }, { ownPeerId: a.peerId })
+    const ipfsConnections = { check: async () => {} }
+    siblings = followSiblings({ consensus, rpc, ipfs, ipfsConnections, logger: silentLogger }, { ownPeerId: a.peerId })
   }
 
   function changeMembers(...members: (typeof a)[]): void {

@@ -118,6 +118,7 @@ describe('metricsText()', () => {
       tracker,
       allocator,
       watch,
+      ipfsConnections: { own: [] },
       counters: new Counters(),
       backups: { status: undefined },
     }

@@ -100,6 +100,7 @@ function infoOf(world: World, { id, name, ordinal, control, consensus, ipfsDownU
     version: '',
     ipfs: world.now < ipfsDownUntil ? null : { id, addresses: [] },
     ipfsError: '',
+    ipfsDisconnected: [],
     storage: { usedBytes: 1e12, freeBytes: control.isFull ? 0 : 1e12 * (ordinal + 1) },
     tags: { site: ordinal % 2 === 0 ? 'even' : 'odd' },
     pins: { byStatus: {}, arrivingBytes: 0 },

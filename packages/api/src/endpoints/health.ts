@@ -30,9 +30,9 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   },
 
   alerts(_call, { cluster }) {
-    const alerts = cluster.alerts().map(({ peerId, triggeredMs }) => ({
-      ...metricOf('ping', peerId, null, triggeredMs),
-      triggeredMs,
+    const alerts = cluster.alerts().map(({ peerId, ...alert }) => ({
+      ...metricOf(alert.message === undefined ? 'ping' : 'ipfs_connection', peerId, null, alert.triggeredMs),
+      ...alert,
     }))
     return { kind: 'json', value: alerts }
   },

@@ -49,7 +49,7 @@ export function answerMembers(components: ClusterComponents, init: ClusterInit):
 
 /** What this peer tells about itself. */
 export async function describePeer(
-  { consensus, dialer, tracker, watch }: ClusterComponents,
+  { consensus, dialer, ipfsConnections, tracker, watch }: ClusterComponents,
   { peerId, name, tags }: ClusterInit,
   options?: AbortOptions,
 ): Promise<PeerAnswer> {
@@ -59,7 +59,20 @@ export async function describePeer(
   const { addedPins } = tracker
   const { storage } = watch
   const addresses = dialer.listenAddresses()
-  return { name, addresses, version: VERSION, ipfs, ipfsError, storage, tags, pins, addedPins, revision }
+  const ipfsDisconnected = ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId))
+  return {
+    name,
+    addresses,
+    version: VERSION,
+    ipfs,
+    ipfsError,
+    ipfsDisconnected,
+    storage,
+    tags,
+    pins,
+    addedPins,
+    revision,
+  }
 }
 
 async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: AbortOptions): Promise<LinksAnswer> {

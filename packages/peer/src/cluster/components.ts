@@ -6,6 +6,7 @@ import type { Allocator } from '../allocation/allocator.ts'
 import type { Backups } from '../backups/backups.ts'
 import type { ClusterSecret } from '../cluster-secret.ts'
 import type { IpfsWatch } from '../ipfs-watch.ts'
+import type { IpfsConnections } from '../members/ipfs-connections.ts'
 import type { Counters } from '../metrics/counters.ts'
 import type { MetricsInit } from '../metrics/metrics-text.ts'
 import type { PinTracker } from '../pin-tracker/pin-tracker.ts'
@@ -20,6 +21,7 @@ export interface ClusterComponents {
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
+  readonly ipfsConnections: IpfsConnections
   readonly counters: Counters
   readonly rpc: Rpc
   readonly dialer: Dialer & Pick<Transport, 'traffic'>

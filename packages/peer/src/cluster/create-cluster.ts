@@ -15,7 +15,7 @@ import { clusterPeers } from './peers.ts'
 import { clusterPins } from './pins.ts'
 
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
-  const { backups, consensus, dialer, invitations, secret, users } = components
+  const { backups, consensus, dialer, invitations, ipfsConnections, secret, users } = components
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
   const feed = new EventFeed(components)
   const alerts = new Alerts()
@@ -26,6 +26,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       await feed.start()
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
+      ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
     },
     async stop() {
       await feed.stop()
@@ -39,7 +40,11 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),
     newSecret: (options) => secret.renew(options),
-    clusterStatus: () => ({ ...consensus.status(), ...(backups.status && { backup: backups.status }) }),
+    clusterStatus: () => ({
+      ...consensus.status(),
+      ...(backups.status && { backup: backups.status }),
+      ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
+    }),
     metrics: (options) => metricsText(components, init, options),
     watch: (options) => feed.watch(options),
     ready: (options) => consensus.ready(options),

@@ -75,11 +75,12 @@ function leaderOf(consensus: Consensus): PeerId {
 }
 
 /** What a peer tells about itself, or what is known without its answer. */
-type Description = Omit<PeerAnswer, 'revision' | 'addedPins' | 'pins'> &
-  Pick<PeerInfo, 'pins'> & { readonly revision?: number; readonly addedPins?: number }
+type Description = Omit<PeerAnswer, 'ipfsDisconnected' | 'revision' | 'addedPins' | 'pins'> &
+  Pick<PeerInfo, 'pins'> &
+  Partial<Pick<PeerAnswer, 'ipfsDisconnected' | 'revision' | 'addedPins'>>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const { revision: _revision, addedPins: _added, ...description } = described
+  const { revision: _revision, addedPins: _added, ipfsDisconnected: _disconnected, ...description } = described
   const { members } = consensus.peers().membership
   return {
     ...description,

@@ -1,4 +1,4 @@
-/** Remembers when other members stopped answering. */
+/** Remembers when other members stopped answering, and other alerts. */
 import { type Alert, type ClusterStatus, mayBeAway, type PeerId } from '@pinset/interface'
 
 const MAX_ALERTS = 1000
@@ -13,9 +13,13 @@ export class Alerts {
     for (const member of members) {
       const { peerId, reachable } = member
       if (!reachable && peerId !== self && this.#answering.has(peerId) && !mayBeAway(member))
-        this.#alerts.push({ peerId, triggeredMs: nowMs })
+        this.add({ peerId, triggeredMs: nowMs })
     }
     this.#answering = new Set(members.filter(({ reachable }) => reachable).map(({ peerId }) => peerId))
+  }
+
+  add(alert: Alert): void {
+    this.#alerts.push(alert)
     this.#alerts.splice(0, this.#alerts.length - MAX_ALERTS)
   }
 

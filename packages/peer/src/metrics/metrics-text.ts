@@ -22,6 +22,7 @@ import type { Allocator } from '../allocation/allocator.ts'
 import type { Backups } from '../backups/backups.ts'
 import { countPins } from '../count-pins.ts'
 import type { IpfsWatch } from '../ipfs-watch.ts'
+import type { IpfsConnections } from '../members/ipfs-connections.ts'
 import type { PinTracker } from '../pin-tracker/pin-tracker.ts'
 import { VERSION } from '../version.ts'
 import type { Counters } from './counters.ts'
@@ -31,6 +32,7 @@ export interface MetricsComponents {
   readonly tracker: Pick<PinTracker, 'counts'>
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
   readonly watch: Pick<IpfsWatch, 'health' | 'storage'>
+  readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
 }
@@ -50,6 +52,7 @@ interface Reading {
   readonly unplacedCopies: number | null
   readonly backup: BackupStatus | undefined
   readonly isIpfsUp: boolean
+  readonly ipfsDisconnected: readonly PeerId[]
   readonly ipfsStorage: IpfsStorage | null
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | null
 }
@@ -118,6 +121,13 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ pins }) => pins?.here.arrivingBytes,
   ],
   pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ isIpfsUp }) => isIpfsUp],
+  pinset_ipfs_disconnected: [
+    '1 if the IPFS nodes of this peer and of the member both run, but cannot connect. `pinset cluster status` names the ports.',
+    ({ init, status, ipfsDisconnected }) =>
+      status.members
+        .filter(({ peerId }) => peerId !== init.peerId)
+        .map((member) => [labelsOf(member), ipfsDisconnected.includes(member.peerId)]),
+  ],
   pinset_ipfs_used_bytes: ['Bytes that the IPFS node stores.', ({ ipfsStorage }) => ipfsStorage?.usedBytes],
   pinset_ipfs_free_bytes: ['Bytes that the IPFS node can still store.', ({ ipfsStorage }) => ipfsStorage?.freeBytes],
   pinset_data_free_bytes: ['Free bytes on the disk of the data directory.', ({ disk }) => disk?.freeBytes],
@@ -150,7 +160,7 @@ export async function metricsText(
 }
 
 async function read(
-  { consensus, tracker, allocator, watch, backups }: MetricsComponents,
+  { consensus, tracker, allocator, watch, ipfsConnections, backups }: MetricsComponents,
   init: MetricsInit,
   options?: AbortOptions,
 ): Promise<Reading> {
@@ -167,6 +177,7 @@ async function read(
     unplacedCopies: status.role === 'leader' ? allocator.unplacedCopies : null,
     backup: backups.status,
     isIpfsUp: identity !== null,
+    ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds),
     ipfsStorage: watch.storage,
     disk: disk && { freeBytes: disk.bavail * disk.bsize, sizeBytes: disk.blocks * disk.bsize },
   }

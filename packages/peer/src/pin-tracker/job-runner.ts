@@ -2,6 +2,7 @@
  * Runs jobs on the IPFS node. Each queue has its own places. A job that takes long gives its place to the next job of its queue and continues later,
  * so slow or missing content never delays other pins.
  */
+import { CHECK_THE_CID } from '@pinset/interface'
 import type { IpfsConnector, Logger, PinProgress } from '@pinset/interface'
 
 import type { IpfsWatch } from '../ipfs-watch.ts'
@@ -149,5 +150,5 @@ export class JobRunner {
 
 export function nothingCame(searched: string): string {
   const why = searched === '' ? 'maybe no IPFS node that can be reached has the content' : searched
-  return `no data has come yet; ${why}. Check the CID, or name a node that has the content: \`pinset pin add CID --origin ADDRESS\``
+  return `no data has come yet; ${why}. ${CHECK_THE_CID}`
 }

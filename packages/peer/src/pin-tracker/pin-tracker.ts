@@ -12,9 +12,11 @@ import {
   messageOf,
 } from '@pinset/interface'
 import { isOutOfSpace, type KeyValueEnvironment } from '@pinset/storage'
+import { CHECK_THE_CID } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../ipfs-watch.ts'
+import type { IpfsConnections } from '../members/ipfs-connections.ts'
 import { Pause } from '../pause.ts'
 import type { PinInfoAnswer } from '../peer-rpc.ts'
 import type { Changes } from './changed-pins.ts'
@@ -29,6 +31,7 @@ export interface PinTrackerComponents {
   readonly consensus: Consensus
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
+  readonly ipfsConnections?: Pick<IpfsConnections, 'own'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly environment: KeyValueEnvironment
   readonly logger: Logger
@@ -239,17 +242,23 @@ export class PinTracker implements Startable {
     if (problem !== null && (work !== undefined || isWanted))
       return { ...answer, status: isWanted ? 'pin_error' : 'unpin_error', error: problem }
     if (work !== undefined) {
-      const current = { ...answer, status: currentStatus(work, attempt), error: work.error }
+      const current = { ...answer, status: currentStatus(work, attempt), error: this.#advise(work.error) }
       if (attempt === null) return current
       const { progress, searched } = attempt
       if (progress !== undefined) return { ...current, progress }
       const isSilent = work.wanted === 'pin' && Date.now() - work.sinceMs >= this.#init.silentMs
       const isNews = searched !== '' || (isSilent && work.error === '')
-      return isNews ? { ...current, error: nothingCame(searched) } : current
+      return isNews ? { ...current, error: this.#advise(nothingCame(searched)) } : current
     }
     if (record === undefined) return { ...answer, status: 'unpinned' }
     if (!isWanted) return { ...answer, status: 'remote' }
     return { ...answer, status: isNew ? 'pin_queued' : 'pinned' }
+  }
+
+  /** If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID. */
+  #advise(error: string): string {
+    const [first] = this.#components.ipfsConnections?.own ?? []
+    return first === undefined ? error : error.replace(CHECK_THE_CID, () => `Also, ${first.message}`)
   }
 
   // ---- the loop ----

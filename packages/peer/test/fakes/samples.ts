@@ -35,6 +35,7 @@ export function answerOf(changes: Partial<PeerAnswer> = {}): PeerAnswer {
     version: '1',
     ipfs: { id: 'ipfs', addresses: [] },
     ipfsError: '',
+    ipfsDisconnected: [],
     storage: { usedBytes: 1_000_000_000, freeBytes: 100_000_000_000 },
     tags: {},
     pins: { byStatus: {}, arrivingBytes: 0 },
