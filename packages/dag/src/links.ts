@@ -7,6 +7,8 @@ import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
 
+const SMALL_BLOCK_BYTES = 64 << 10
+
 export type Codec = BlockCodec<number, unknown>
 
 /** The codecs that Pinset can decode, by their code in the table of multicodecs. */
@@ -17,9 +19,10 @@ export const CODECS: ReadonlyMap<number, Codec> = new Map(
 /**
  * The CIDs that a block links to, in the order of the block.
  *
+ * @param small - receives the links that give a size of at most 64 KiB. Only dag-pb has sizes, and nothing proves them.
  * @throws {Error} when the codec is not in `CODECS`, or the block is not valid.
  */
-export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
+export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   if (cid.code === raw.code) return []
   const codec = CODECS.get(cid.code)
   if (codec === undefined)
@@ -27,7 +30,11 @@ export function blockLinks(cid: CID, bytes: Uint8Array): CID[] {
       `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
     )
   try {
-    return [...linksIn(codec.decode(bytes))]
+    if (cid.code !== dagPb.code) return [...linksIn(codec.decode(bytes))]
+    return dagPb.decode(bytes).Links.map(({ Hash, Tsize = 0 }) => {
+      if (Tsize > 0 && Tsize <= SMALL_BLOCK_BYTES) small?.add(Hash)
+      return Hash
+    })
   } catch (cause) {
     throw new Error(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
   }

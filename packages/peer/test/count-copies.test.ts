@@ -35,7 +35,7 @@ type World = typeof worlds extends fc.Arbitrary<infer Value> ? Value : never
 function statusesOf({ members }: World, { allocations, progress }: World['pins'][number]): (PinStatus | null)[] {
   return NAMES.map((name, at) => {
     if (members[at]?.state !== 'up') return null
-    return allocations.length === 0 || allocations.includes(name) ? progress[at] : 'remote'
+    return allocations.length === 0 || allocations.includes(name) ? (progress[at] ?? null) : 'remote'
   })
 }
 
@@ -47,7 +47,7 @@ function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; read
   }))
   for (const { pin } of pins) consensus.put(pin)
   for (const [at, { state, wanted }] of world.members.entries()) {
-    const member = { ...memberOf(NAMES[at]), wanted }
+    const member = { ...memberOf(NAMES[at] ?? ''), wanted }
     consensus.members.push(member)
     if (state === 'off') continue
     rpc.answer(member.peerId, INFO, () => answerOf(state === 'up' ? {} : { ipfs: null }))
