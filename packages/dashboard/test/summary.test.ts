@@ -19,7 +19,11 @@ interface Machine {
 }
 
 /** The sentences for a cluster of these machines, seen from the first one. */
-function said(machines: Readonly<Record<string, Machine>>, lacking: Partial<CopyCounts> = {}): string[] {
+function said(
+  machines: Readonly<Record<string, Machine>>,
+  lacking: Partial<CopyCounts> = {},
+  more: Partial<ClusterStatus> = {},
+): string[] {
   const entries = Object.entries(machines)
   const reachable = entries.filter(([, { off }]) => off !== true).length
   const size = Math.floor(entries.length / 2) + 1
@@ -42,6 +46,7 @@ function said(machines: Readonly<Record<string, Machine>>, lacking: Partial<Copy
     ),
     replication: { min: -1, max: -1 },
     quorum: { size, reachable, tolerates: Math.max(0, reachable - size) },
+    ...more,
   } as unknown as ClusterStatus
   const peers = entries.map(([name, machine]) => {
     const { off = false, silent = off, ipfsError = '', pins = { pinned: 12 }, arrivingBytes = 0 } = machine
@@ -173,6 +178,15 @@ describe('the sentence at the top', () => {
     expect(said({ nas: searching, attic: searching, office: searching }, { withoutCopy: 1 })).toEqual(expected)
     expect(said({ nas: searching, attic: failed, office: searching }, { withoutCopy: 1 })).toEqual(expected)
     expect(said({ nas: failed, attic: failed, office: failed }, { withoutCopy: 1 })).toEqual(expected)
+  })
+
+  it('warns before the first pin if two machines cannot exchange content', () => {
+    const ipfsDisconnections = [{ peerIds: [], message: 'the IPFS nodes of nas and attic cannot connect' }]
+    expect(said({ nas: { pins: {} }, attic: { pins: {} } }, {}, { ipfsDisconnections })).toEqual([
+      'warning',
+      'Some machines cannot exchange files',
+      'The IPFS nodes of nas and attic cannot connect.',
+    ])
   })
 
   it('warns before a disk is full', () => {

@@ -46,6 +46,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     (off.length > 0 ? missingMachines(status, off, held, copies) : null) ??
     (status.leader === null ? ELECTION : null) ??
     silent(status, peers) ??
+    disconnected(status) ??
     almostFull(status, peers) ??
     (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
     complete(status, held)
@@ -113,6 +114,11 @@ function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | nu
       return { tone: 'warning', title: `The IPFS node of ${name} does not answer`, detail: info.ipfsError }
   }
   return null
+}
+
+function disconnected({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summary | null {
+  if (first === undefined) return null
+  return { tone: 'warning', title: 'Some machines cannot exchange files', detail: `${sentence(first.message)}.` }
 }
 
 /** Copies to a full disk fail, so the person has to know before. */
