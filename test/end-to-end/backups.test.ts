@@ -40,7 +40,7 @@ describe('backups', () => {
     expect(restored).toMatchObject({ code: 0, stderr: expect.stringContaining('+2 −1 ~1') as string })
     expect(restored.stderr).not.toContain('changed meanwhile')
     expect(await third.must('verify')).toBe('3 of 3 peers hold the same 4 pins\n')
-    expect(pinsIn(await third.must('state', 'export'))).toEqual(pinsIn(readFileSync(file, 'utf8')))
+    expect(await third.must('state', 'export')).toBe(readFileSync(file, 'utf8'))
     expect((await first.cli('state', 'import', '--replace', file)).stderr).toContain('has all pins of the list already')
     await until('all peers have the photo again', async () =>
       Object.values(await third.statuses(photoCid)).every((status) => status === 'pinned'),

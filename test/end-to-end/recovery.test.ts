@@ -75,6 +75,8 @@ describe('pinset cluster recover', () => {
     expect(await cluster.leader()).toBe(leader)
     await cluster.agree()
 
+    const exported = await (await survivor.fetch('/allocations')).text()
+
     // While the others run, there is nothing to recover.
     expect((await survivor.cli('cluster', 'recover', '--yes')).stderr).toMatch(/already running as process \d+/u)
     await survivor.stop()
@@ -93,6 +95,7 @@ describe('pinset cluster recover', () => {
     )
 
     await survivor.start()
+    expect(await (await survivor.fetch('/allocations')).text(), 'options and dates stay').toBe(exported)
     pins.push(await pin(survivor, 'after the recovery'))
     const newcomer = await cluster.add(['--join', (await survivor.must('invite')).trim()])
     await cluster.allVoters(2, [survivor, newcomer])

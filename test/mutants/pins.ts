@@ -57,9 +57,16 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-moved-pin-loses-its-time',
     file: `${consensus}/machine/apply-operation.ts`,
-    find: 'current !== null && isMoved(pin, current) ? current.timestampMs : pin.timestampMs',
-    replace: 'pin.timestampMs',
+    find: 'current?.timestampMs ?? timeMs',
+    replace: 'timeMs',
     harm: 'After a peer was removed, all of its pins look new.',
+  },
+  {
+    id: 'a-a-list-does-not-restore-the-date',
+    file: `${consensus}/machine/apply-operation.ts`,
+    find: 'pin.timestampMs === current.timestampMs && ',
+    replace: '',
+    harm: 'After a restore, an old version looks like the newest one, and `rm --old` removes the others.',
   },
   {
     id: 'a-old-index-keys-stay',

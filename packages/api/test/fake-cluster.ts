@@ -191,7 +191,7 @@ export class FakeCluster extends FakeContent implements Cluster {
       replicationFactorMin: request.replicationFactorMin || -1,
       replicationFactorMax: request.replicationFactorMax || -1,
       allocations: everywhere ? [] : this.peerIds.slice(0, request.replicationFactorMax),
-      timestampMs: Date.UTC(2026, 0, 1),
+      timestampMs: request.timestampMs ?? Date.UTC(2026, 0, 1),
     }
     const isNew = present === undefined
     const pin = isNew || options.serviceRequest === undefined ? given : addRequest(given, present.pin)

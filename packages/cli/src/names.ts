@@ -12,6 +12,7 @@ import { argumentsText, dateText } from './format.ts'
 const LEAST_CID_CHARACTERS = 12
 const MAX_CANDIDATES = 10
 const NOTHING_REMOVED = 'nothing was removed; `pinset status` lists the pins'
+const USE_CID = 'to remove one of them, name its CID, which `pinset ls` shows'
 const IPFS_PREFIX = /^(?:ipfs:\/\/|\/ipfs\/)/u
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
 
@@ -76,18 +77,33 @@ export async function findNewest(
   { note, hint, ...options }: AbortOptions & { readonly note: (text: string) => void; readonly hint?: string },
 ): Promise<CID> {
   const found = await findPins(client, text, options, hint)
-  const newest = found.reduce((best, each) => (each.addedMs > best.addedMs ? each : best))
-  if (found.length > 1) note(`${found.length} pins match ${JSON.stringify(text)}; this is the newest: ${newest.text}`)
+  const [newest = found[0], ...sameDate] = newestOf(found)
+  const which = sameDate.length === 0 ? 'the newest' : `one of ${sameDate.length + 1} with the newest date`
+  if (found.length > 1) note(`${found.length} pins match ${JSON.stringify(text)}; this is ${which}: ${newest.text}`)
   return newest.id
 }
 
-/** All pins with this name except the newest, to remove them. */
-export async function findOld(client: PinsetClient, text: string, options: AbortOptions): Promise<readonly CID[]> {
+/** All pins with this name except the newest, to remove them. If several pins have the newest date, they all stay. @param note - gets a sentence about this. */
+export async function findOld(
+  client: PinsetClient,
+  text: string,
+  { note, ...options }: AbortOptions & { readonly note: (text: string) => void },
+): Promise<readonly CID[]> {
   const found = await findPins(client, text, options, NOTHING_REMOVED)
+  const { length } = newestOf(found)
+  const name = JSON.stringify(text)
+  if (found.length === 1) note(`only one pin has the name ${name}; it stays`)
+  if (length > 1) note(`${length} pins with the name ${name} have the newest date, so they stay; ${USE_CID}`)
   return found
     .toSorted((a, b) => b.addedMs - a.addedMs)
-    .slice(1)
+    .slice(length)
     .map(({ id }) => id)
+}
+
+/** Dates can be equal: those of IPFS Cluster have whole seconds. */
+function newestOf(found: readonly PinCandidate[]): readonly PinCandidate[] {
+  const newestMs = found.reduce((latestMs, { addedMs }) => Math.max(latestMs, addedMs), 0)
+  return found.filter(({ addedMs }) => addedMs === newestMs)
 }
 
 async function findPins(

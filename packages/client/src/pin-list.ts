@@ -1,5 +1,5 @@
 /** Encodes the list for `POST /pins`. */
-import { PIN } from '@pinset/endpoints'
+import { PIN_REQUEST } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 
 import type { PinListSource } from './client.ts'
@@ -17,8 +17,8 @@ export async function* encodedList(list: PinListSource): AsyncGenerator<Uint8Arr
       continue
     }
     const isBare = Object.keys(item).length === 1
-    const pin = { ...DEFAULT_PIN_OPTIONS, ...item, allocations: [], timestampMs: 0 }
-    held += `${isBare ? item.cid.toString() : JSON.stringify(PIN.write(pin))}\n`
+    const pin = { ...DEFAULT_PIN_OPTIONS, ...item }
+    held += `${isBare ? item.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
     if (held.length < CHUNK_CHARACTERS) continue
     yield encoder.encode(held)
     held = ''

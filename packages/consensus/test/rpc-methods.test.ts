@@ -38,6 +38,7 @@ const pinIt = proposed({
   ifModifiedIndex: 0,
   actor: 'alice',
   serviceRequest: '1'.repeat(32),
+  isUpload: true,
   request: { kind: 'pin', pin: request },
 })
 const unpinIt = proposed({
@@ -46,6 +47,7 @@ const unpinIt = proposed({
   ifModifiedIndex: null,
   actor: '',
   serviceRequest: '',
+  isUpload: false,
   request: { kind: 'unpin', cid: cidOf(1) },
 })
 const answers: readonly LeaderAnswer[] = [

@@ -64,8 +64,8 @@ const REQUEST_FIELDS = {
   cid,
 } as const
 
-/** A pin without what the cluster adds. */
-export const PIN_REQUEST = object<PinRequest>(REQUEST_FIELDS)
+/** A pin without its holders. It may have no date. */
+export const PIN_REQUEST = object<PinRequest>({ ...REQUEST_FIELDS, timestampMs: optional('timestamp', unixTime) })
 
 const PIN_FIELDS = object<Pin>(
   { ...REQUEST_FIELDS, allocations: peerIds, timestampMs: named('timestamp', unixTime) },

@@ -44,7 +44,7 @@ function fieldsOf(options: PinOptions): PinFields {
 }
 
 /**
- * Ignores fields that are null or empty. The cluster sets the time and the allocations. It may not know the pin that was updated.
+ * Ignores fields that are null or empty. The cluster sets the allocations. It may not know the pin that was updated.
  *
  * IPFS Cluster can split content into shards, which have pins of their own. Pinset pins the whole content instead, which is the `meta-pin`.
  *
@@ -52,7 +52,7 @@ function fieldsOf(options: PinOptions): PinFields {
  */
 function requestFromJson(text: string, defaults: PinFields): PinRequest | null {
   const given = objectOf(text)
-  const json: Record<string, unknown> = { ...defaults }
+  const json: Record<string, unknown> = { ...defaults, timestamp: undefined }
   for (const name in given) {
     const value = given[name]
     if (value === null || value === '') continue

@@ -128,7 +128,7 @@ const CHANGE = { revision: integer, more: optional('more', boolean), actor: opti
 
 export const EVENT = oneOfKinds<ClusterEvent>({
   begin: object({ revision: integer }),
-  pin: object({ ...CHANGE, pin: PIN, isNew: boolean }),
+  pin: object({ ...CHANGE, pin: PIN, isNew: boolean, isUpload: optional('isUpload', boolean) }),
   unpin: object({ ...CHANGE, cid, name: text }),
   status: object({ peerId, cid, name: text, status, error: text, progress: optional('progress', PROGRESS) }),
   missed: object({ peerId }),

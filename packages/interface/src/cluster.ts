@@ -224,7 +224,9 @@ export interface ClusterPins {
   pin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
-   * refused and the others are recorded. If a CID comes twice, the last request wins. Nothing is written for a pin that already has these options.
+   * refused and the others are recorded. If a CID comes twice, the last request wins. Nothing is written for a pin that already has these options and this
+   * date. An impossible date leaves the date of an existing pin as it is. A new pin gets the present time for a date in the future, and the oldest
+   * date for 0 or a date before 1970.
    *
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the number of recorded pins, and then
    * the error is thrown. It is safe to repeat the whole list.

@@ -21,6 +21,8 @@ export type PinsetChange = {
       readonly kind: 'pin'
       readonly pin: Pin
       readonly isNew: boolean
+      /** The content was just uploaded to a peer. Missing: it was not. */
+      readonly isUpload?: boolean
     }
   | { readonly kind: 'unpin'; readonly cid: CID; readonly name: string }
 )

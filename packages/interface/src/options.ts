@@ -28,6 +28,11 @@ export interface WriteOptions extends AbortOptions {
    * writes keep the requests of a pin.
    */
   readonly serviceRequest?: string
+  /**
+   * The content of the pin was just uploaded to this peer, which may have the only copy. The write always counts as a change. The pin gets the time of
+   * the leader, unless the request has a date.
+   */
+  readonly isUpload?: boolean
 }
 
 /** Options of a write that records many pins. */

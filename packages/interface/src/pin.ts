@@ -28,13 +28,18 @@ export interface PinOptions {
 /** A validated pin, before the leader adds the allocations. */
 export interface PinRequest extends PinOptions {
   readonly cid: CID
+  /** The date that the pin gets, in Unix milliseconds. Missing or 0: a new pin gets the time of the leader, and an existing pin keeps its date. */
+  readonly timestampMs?: number
 }
 
 /** A pin in the replicated pinset. */
 export interface Pin extends PinRequest {
   /** The holders: peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
   readonly allocations: readonly PeerId[]
-  /** The time of the leader when it proposed the pin, in Unix milliseconds. */
+  /**
+   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or holders keep it. An upload
+   * and `pinUpdate` renew it, and an imported list brings its own.
+   */
   readonly timestampMs: number
 }
 

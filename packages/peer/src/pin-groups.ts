@@ -10,6 +10,8 @@ import {
 import { cidKey } from './cid-key.ts'
 import { validatePinRequest } from './validate-pin.ts'
 
+const DATE_BYTES = 8
+
 /** Requests that become one operation, and refused requests between them. If two requests for a CID differ, they need two groups. */
 export class Group<Request extends ListedPin> {
   readonly taken: Request[] = []
@@ -30,16 +32,21 @@ export class Group<Request extends ListedPin> {
     const key = cidKey(request.cid)
     const earlier = this.pins.get(key)
     if (earlier !== undefined) {
-      const { name, onlyIfAbsent } = earlier
       const isEqual =
-        name === request.name && onlyIfAbsent === request.onlyIfAbsent && haveSameOptions(earlier, request)
+        earlier.name === request.name &&
+        earlier.timestampMs === request.timestampMs &&
+        earlier.onlyIfAbsent === request.onlyIfAbsent &&
+        haveSameOptions(earlier, request)
       if (isEqual) this.taken.push(request)
       return isEqual
     }
     const before = this.taken.at(-1)
     const hasNewOptions = before === undefined || !haveSameOptions(before, request)
     const bytes =
-      request.cid.bytes.length + Buffer.byteLength(request.name) + (hasNewOptions ? JSON.stringify(request).length : 0)
+      (request.timestampMs === undefined ? 0 : DATE_BYTES) +
+      request.cid.bytes.length +
+      Buffer.byteLength(request.name) +
+      (hasNewOptions ? JSON.stringify(request).length : 0)
     if (before !== undefined && this.#bytes + bytes > PIN_MANY_LIMITS.maxBytes) return false
     this.#bytes += bytes
     this.taken.push(request)

@@ -29,6 +29,16 @@ const MAX_OPERATIONS_UNDER_WAY = 4
 /** A list that replaces the pinset needs about 100 bytes of memory for each pin. */
 const MAX_REPLACED = 5_000_000
 
+/** The clock of the leader that gave a pin its date may be ahead of this peer's clock. */
+const CLOCK_TOLERANCE_MS = 10_000
+/** The date 0 would mean that the request has none. */
+const OLDEST_DATE_MS = 1
+
+interface ListOptions extends PinListOptions {
+  /** When this peer began to read the list, in Unix milliseconds. */
+  readonly startMs: number
+}
+
 type Writer = Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'>
 
 type Refused<Request extends ListedPin> = PinManyProgress<Request>['refused']
@@ -58,7 +68,7 @@ export async function* pinMany<Request extends ListedPin>(
   given: PinListOptions = {},
 ): AsyncGenerator<PinManyProgress<Request>, void> {
   const { replace = false, signal } = given
-  let options = given
+  let options: ListOptions = { ...given, startMs: Date.now() }
   const underWay: UnderWay<Request>[] = []
   const failures: unknown[] = []
   const listed = new Set<string>()
@@ -76,7 +86,7 @@ export async function* pinMany<Request extends ListedPin>(
   try {
     // A peer that is behind may still have pins that were removed before this call.
     ;({ revision } = await consensus.find([], { consistency: 'linearizable', signal }))
-    if (replace) options = { ...given, unchangedSince: given.unchangedSince ?? revision }
+    if (replace) options = { ...options, unchangedSince: given.unchangedSince ?? revision }
     for await (const group of groupsOf(replace ? firstOfEach(requests, listed) : requests)) {
       // Operations that run at the same time may be applied in any order. But if a CID is in the list twice, the last request must win.
       while (
@@ -165,7 +175,7 @@ function haveCommonKey(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, u
 async function record<Request extends ListedPin>(
   consensus: Writer,
   group: Group<Request>,
-  options: PinListOptions,
+  options: ListOptions,
 ): Promise<Answer<Request>> {
   const { pins, taken, refused } = group
   const nothing = { recorded: 0, changed: 0, revision: 0, refused }
@@ -231,7 +241,7 @@ function together<Request extends ListedPin>(a: Answer<Request>, b: Answer<Reque
 async function compare(
   consensus: Writer,
   pins: readonly ListedPin[],
-  { replace, signal }: PinListOptions,
+  { replace, signal, startMs }: ListOptions,
 ): Promise<{
   readonly added: readonly PinRequest[]
   readonly changed: readonly PinRequest[]
@@ -240,16 +250,29 @@ async function compare(
   const cids = pins.map(({ cid }) => cid)
   const { records, revision } = await consensus.find(cids, { signal })
   const { replication } = consensus.status()
-  const added = pins.filter((_, at) => records[at] === undefined)
+  const added = pins
+    .filter((_, at) => records[at] === undefined)
+    .map((pin) => withPossibleDate(pin, undefined, startMs))
   const changed = pins.flatMap((pin, at) => {
     const present = records[at]?.pin
     if (present === undefined) return []
     if (pin.onlyIfAbsent === true) return isKeptForever(present) ? [] : [keptForever(present)]
-    const wanted = replace === true ? pin : keepRequests(pin, present)
-    const isSame = pinOptionsKey(wanted, replication) === pinOptionsKey(present, replication)
+    const wanted = withPossibleDate(replace === true ? pin : keepRequests(pin, present), present, startMs)
+    const isSame =
+      (wanted.timestampMs ?? present.timestampMs) === present.timestampMs &&
+      pinOptionsKey(wanted, replication) === pinOptionsKey(present, replication)
     return isSame && pin.pinUpdate === null ? [] : [wanted]
   })
   return { added, changed, revision }
+}
+
+/** A pin with a date in the future would stay the newest version, whatever is added later. All such pins of a list get the same date. */
+function withPossibleDate(pin: PinRequest, present: Pin | undefined, startMs: number): PinRequest {
+  const { timestampMs } = pin
+  if (timestampMs === undefined) return pin
+  const isFuture = timestampMs > startMs + CLOCK_TOLERANCE_MS
+  if (!isFuture && timestampMs >= OLDEST_DATE_MS) return pin
+  return { ...pin, timestampMs: present?.timestampMs ?? (isFuture ? startMs : OLDEST_DATE_MS) }
 }
 
 function keptForever(present: Pin): PinRequest {

@@ -54,6 +54,7 @@ function append(command: Command, from: ScenarioPeer, to: ScenarioPeer): string 
     fingerprint,
     actor: '',
     serviceRequest: '',
+    isUpload: false,
     timeMs: START_MS,
     ifModifiedIndex: null,
     idempotencyKey: null,

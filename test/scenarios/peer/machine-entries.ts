@@ -103,6 +103,7 @@ export function readOperation(command: Command, timeMs: number): Operation {
   const envelope: Envelope = {
     actor: '',
     serviceRequest,
+    isUpload: false,
     requestId: readRequestId(command),
     idempotencyKey: key === undefined ? null : parseIdempotencyKey(keyOf(key)),
     fingerprint: fingerprintOf({ request, ifModifiedIndex, serviceRequest }),
@@ -110,5 +111,5 @@ export function readOperation(command: Command, timeMs: number): Operation {
     ifModifiedIndex,
   }
   if (verb === 'unpin') return { kind: 'unpin', version, envelope, cid }
-  return pinOperation(envelope, { ...pin, allocations: [], timestampMs: timeMs }, version)
+  return pinOperation(envelope, { ...pin, allocations: [], timestampMs: 0 }, version)
 }

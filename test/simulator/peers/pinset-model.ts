@@ -4,7 +4,7 @@
  * - A request takes effect only once in the log.
  * - A peer writes exactly the changes of the entries that it applies.
  * - A used idempotency key never takes effect again, even if clocks are wrong.
- * - A pin keeps its time when only its holders change.
+ * - A pin keeps its date, unless an operation names another one.
  */
 import type { Pin, StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
@@ -211,7 +211,7 @@ export class PinsetModel {
   }
 
   #pin(index: Index, operation: Operation, pin: Pin, content: Uint8Array): readonly string[] {
-    const { ifModifiedIndex } = operation.envelope
+    const { ifModifiedIndex, isUpload, timeMs } = operation.envelope
     const key = text(pin.cid.bytes)
     const current = this.#versions(key).at(-1) ?? never
     const before = current.pin
@@ -220,12 +220,12 @@ export class PinsetModel {
       (operation.kind === 'pin-many' && ifModifiedIndex > 0
         ? current.modifiedIndex === 0 || current.modifiedIndex > ifModifiedIndex
         : ifModifiedIndex !== current.modifiedIndex)
-    const isSame = current.content !== null && Buffer.compare(current.content, content) === 0
+    const after = { ...pin, timestampMs: pin.timestampMs || (before?.timestampMs ?? timeMs) }
+    const isSameDate = !isUpload && after.timestampMs === before?.timestampMs
+    const isSame = isSameDate && current.content !== null && Buffer.compare(current.content, content) === 0
     if (isConflict || isSame || (before?.mode === 'recursive' && pin.mode === 'direct')) {
       return []
     }
-    const isMoved = before !== null && pin.allocations.length > 0 && haveSameOptions(before, pin)
-    const after = isMoved ? { ...pin, timestampMs: before.timestampMs } : pin
     this.#versions(key).push({ at: index, modifiedIndex: index, content, pin: after })
     this.#changes.push({ operation, before, after })
     return [key]

@@ -140,13 +140,14 @@ async function pinRoot(
   { keepName, ...asking }: Pick<Call, 'actor' | 'signal'> & { readonly keepName: boolean },
 ): Promise<Pick<AddedRoot, 'allocations' | 'formerName'>> {
   let formerName: string | undefined
-  const { allocations } = await changePin(cluster, cid, asking, (present) => {
+  const { allocations } = await changePin(cluster, cid, { ...asking, isUpload: true }, (present) => {
     formerName = present?.name
     if (present === undefined) return { ...options, cid }
     const name = keepName && present.name !== '' ? present.name : options.name
     const expireAtMs =
       options.expireAtMs === null ? null : laterExpiry(expiryWithoutRequests(present), options.expireAtMs)
-    return { ...options, cid, name, expireAtMs }
+    // An upload with another name must not make this pin the newest one with its name.
+    return { ...options, cid, name, expireAtMs, ...(name !== options.name && { timestampMs: present.timestampMs }) }
   })
   return { allocations, ...(formerName === undefined ? {} : { formerName }) }
 }

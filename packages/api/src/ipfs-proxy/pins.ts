@@ -16,7 +16,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { changePin } from '../change-pin.ts'
+import { type Asking, changePin } from '../change-pin.ts'
 import type { Answer, Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { cidAtPath, pinnedOrThrow, unpinnedOrThrow } from '../endpoints/pins.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
@@ -129,7 +129,7 @@ export async function keepPin(
   cluster: Cluster,
   cid: CID,
   { mode, name, newName = '' }: Pick<Pin, 'mode'> & { readonly name: string | undefined; readonly newName?: string },
-  asking: Pick<Call, 'actor' | 'signal'>,
+  asking: Asking,
 ): Promise<void> {
   await changePin(cluster, cid, asking, (found) => {
     if (found?.mode === 'recursive' && mode === 'direct')
@@ -139,9 +139,11 @@ export async function keepPin(
     // The cluster would remove a pin of the Pinning Service API with its last request.
     const isForService = requestsIn(present.metadata).length > 0
     const isKept = found?.mode === mode && found.name === wantedName && found.expireAtMs === null && !isForService
-    if (isKept) return found
+    if (isKept && asking.isUpload !== true) return found
     const metadata = ownMetadata(present.metadata)
-    return { ...optionsOf(present), cid, mode, name: wantedName, expireAtMs: null, metadata }
+    // An upload with another name must not make this pin the newest one with its name.
+    const date = found !== undefined && wantedName !== (name ?? newName) && { timestampMs: found.timestampMs }
+    return { ...optionsOf(present), cid, mode, name: wantedName, expireAtMs: null, metadata, ...date }
   })
 }
 

@@ -49,7 +49,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
       checkCanPinFiles(context.cluster)
       const roots = async function* (): AsyncGenerator {
         for await (const { cid } of addedFrom(call, context, { format: 'car', signal: call.signal }, nameUnnamed)) {
-          await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, call)
+          await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
           yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
         }
       }
@@ -85,7 +85,7 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
   for await (const { path, cid, dagBytes, isRoot } of entries) {
     if (pin && isRoot) {
       const newName = path === UNNAMED ? '' : path
-      await keepPin(context.cluster, cid, { mode: 'recursive', name, newName }, call)
+      await keepPin(context.cluster, cid, { mode: 'recursive', name, newName }, { ...call, isUpload: true })
     }
     yield { Name: path === UNNAMED ? cid.toString() : path, Hash: cid.toString(), Size: String(dagBytes) }
   }
@@ -105,7 +105,7 @@ async function put(
     for await (const value of valuesOf(answer)) {
       const cid = CID.parse(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
       await ipfs.keep(cid, { signal })
-      await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, call)
+      await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
       yield value
     }
   }

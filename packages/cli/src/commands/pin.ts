@@ -237,10 +237,10 @@ async function findAllRemoved(
   old: boolean,
 ): Promise<readonly (CID | IpfsPath)[]> {
   const { signal } = context
+  const note = (text: string): void => context.note(text)
   const found = new Map<string, CID | IpfsPath>()
   for (const text of wanted) {
-    const pins = old ? await findOld(client, text, { signal }) : [await findRemoved(client, text, { signal })]
-    if (pins.length === 0) context.note(`only one pin has the name ${JSON.stringify(text)}; it stays`)
+    const pins = old ? await findOld(client, text, { signal, note }) : [await findRemoved(client, text, { signal })]
     for (const pin of pins) {
       if (wanted.length > 1) await checkPinned(client, pin, { signal })
       found.set(pin.toString(), pin)

@@ -31,9 +31,12 @@ const envelope = message('envelope', {
   fingerprint: [6, hash],
   actor: [7, actor],
   serviceRequest: [8, serviceRequest],
+  /** See `WriteOptions.isUpload`. */
+  isUpload: [9, field.bool],
 })
 export type Envelope = ValueOf<typeof envelope>
 
+/** A pin in an operation may have the date 0: an existing pin keeps its date, and a new pin gets `envelope.timeMs`. */
 export type Operation = { readonly version: number; readonly envelope: Envelope } & (
   | {
       readonly kind: 'pin'

@@ -54,8 +54,17 @@ const pinContent: Message<PinContent> = message('pin', pinFields)
 export const { encode: encodePinContent, decode: decodePinContent } = pinContent
 
 const { allocations: _allocations, ...requestFields } = pinFields
-const pinRequest: Message<PinRequest> = message('pin', requestFields)
-export const encodePinRequest = pinRequest.encode
+/** Encodes the CID and the options of a pin. */
+export const encodePinRequest = message('pin', requestFields).encode
+
+const pinRequest = field.converted(message('pin', { ...requestFields, timestampMs: [12, timeMs] }), {
+  write: (request: PinRequest) => ({ ...request, timestampMs: request.timestampMs ?? 0 }),
+  read: withoutZeroDate,
+})
+
+function withoutZeroDate({ timestampMs, ...request }: Required<PinRequest>): PinRequest {
+  return timestampMs === 0 ? request : { ...request, timestampMs }
+}
 
 const { cid: _cid, name: _name, ...optionFields } = requestFields
 const options = message('options', optionFields)
@@ -75,16 +84,18 @@ const listedPins = message(
     allocations: [5, field.list(field.bytes({ max: LOG_LIMITS.maxMembers / 8 }), PIN_MANY_LIMITS.maxPins)],
     /** How many neighbours have each of the options. */
     runs: [6, field.list(field.uint({ min: 1, max: PIN_MANY_LIMITS.maxPins }), PIN_MANY_LIMITS.maxPins)],
-    /** Of all pins. 0 in a request. */
-    timestampMs: [7, timeMs],
+    /** In the order of the CIDs. No dates when all are 0. */
+    dates: [7, field.list(timeMs, PIN_MANY_LIMITS.maxPins)],
   },
   {
-    check: ({ cids, names, allocations, options, runs }) => {
+    check: ({ cids, names, dates, allocations, options, runs }) => {
       if (cids.length === 0) throw new CorruptError('cids: none')
       if (allocations.length !== 0 && allocations.length !== cids.length)
         throw new CorruptError(`allocations: ${allocations.length} for ${cids.length} CIDs`)
       if (names.length !== 0 && names.length !== cids.length)
         throw new CorruptError(`names: ${names.length} for ${cids.length} CIDs`)
+      if (dates.length !== 0 && dates.length !== cids.length)
+        throw new CorruptError(`dates: ${dates.length} for ${cids.length} CIDs`)
       const count = runs.reduce((sum, run) => sum + run, 0)
       if (runs.length !== options.length || count !== cids.length)
         throw new CorruptError(
@@ -122,25 +133,25 @@ export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
         runs.push(1)
       }
     }
-    const timestampMs = pins[0]?.timestampMs ?? 0
-    return { options, cids: pins.map((pin) => pin.cid), names, holders, allocations, runs, timestampMs }
+    const dates = pins.every((pin) => pin.timestampMs === 0) ? [] : pins.map((pin) => pin.timestampMs)
+    return { options, cids: pins.map((pin) => pin.cid), names, holders, allocations, runs, dates }
   },
-  read: ({ options, cids, names, holders, allocations, runs, timestampMs }) => {
+  read: ({ options, cids, names, holders, allocations, runs, dates }) => {
     const optionsOf = options.flatMap((each, at) => Array.from({ length: runs[at] ?? 0 }, () => each))
     return cids.map((cid, at) => ({
       ...(optionsOf[at] as Options),
       cid,
       name: names[at] ?? '',
       allocations: withBits(holders, allocations[at]),
-      timestampMs,
+      timestampMs: dates[at] ?? 0,
     }))
   },
 })
 
 /** Requests have no allocations: the leader chooses them. */
 const manyRequests: FieldType<readonly PinRequest[]> = field.converted(manyPins, {
-  write: (pins) => pins.map((pin) => ({ ...pin, allocations: [], timestampMs: 0 })),
-  read: (pins) => pins.map(({ allocations: _none, timestampMs: _time, ...request }) => request),
+  write: (pins) => pins.map((pin) => ({ ...pin, allocations: [], timestampMs: pin.timestampMs ?? 0 })),
+  read: (pins) => pins.map(({ allocations: _none, ...request }) => withoutZeroDate(request)),
 })
 
 /** What a client asks for. */

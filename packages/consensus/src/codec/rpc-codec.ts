@@ -119,6 +119,7 @@ const proposedOperation: Message<ProposedOperation> = message(
     serviceRequest: [5, serviceRequest],
     request: [6, pinsetRequest],
     fingerprint: [7, hash],
+    isUpload: [8, field.bool],
   },
   { maxBytes: LOG_LIMITS.maxOperationBytes },
 )

@@ -26,6 +26,8 @@ export interface ProposedOperation {
   readonly actor: string
   /** The id of the only request of the Pinning Service API that changes. Empty: the pin itself changes. */
   readonly serviceRequest: string
+  /** See `WriteOptions.isUpload`. */
+  readonly isUpload: boolean
   readonly request: PinsetRequest
   /** Only the peer that received the request computes it. Another release, or a decoded copy of the request, could give another one. */
   readonly fingerprint: Uint8Array
@@ -73,7 +75,7 @@ export function askedOf(
   request: ProposedOperation['request'],
   options: WriteOptions & PinManyOptions,
 ): Omit<ProposedOperation, 'requestId'> {
-  const { idempotencyKey, serviceRequest = '' } = options
+  const { idempotencyKey, serviceRequest = '', isUpload = false } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
@@ -85,6 +87,7 @@ export function askedOf(
     ifModifiedIndex,
     actor: options.actor ?? '',
     serviceRequest,
+    isUpload,
     request,
     fingerprint: fingerprintOf({ request, ifModifiedIndex, serviceRequest }),
   }

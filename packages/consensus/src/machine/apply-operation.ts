@@ -18,7 +18,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { Operation } from '../codec/entry-codec.ts'
+import type { Envelope, Operation } from '../codec/entry-codec.ts'
 import { bytesEqual } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { encodePinContent, encodePinRequest, type KeyedOutcome, type OperationOutcome } from '../codec/pin-codec.ts'
@@ -111,8 +111,8 @@ function pinMany(run: MachineRun, index: number, { pins, envelope }: PinManyOper
   const refused = pins.flatMap((pin) => {
     const row = run.rows.at(pinRowKey(pin.cid))
     const current = readPin(row)
-    const given = { pin, content: encodePinContent(pin) }
-    if (current !== null && bytesEqual(current.content, given.content)) return []
+    const given = { pin: withDate(pin, current, envelope), content: encodePinContent(pin) }
+    if (current !== null && isStored(given, current)) return []
     if (isChanged(current, ifModifiedIndex)) return { cid: pin.cid, reason: REFUSALS.changedMeanwhile }
     const outcome = putPin(run, index, given, row, current, waysToStore(ifModifiedIndex))
     return outcome.kind === 'refused' ? { cid: pin.cid, reason: outcome.reason } : []
@@ -142,7 +142,8 @@ function refusedPins(
   return pins.flatMap((pin) => {
     const current = readPin(run.rows.at(pinRowKey(pin.cid)))
     if (current?.modifiedIndex === revision) return []
-    if (current !== null && bytesEqual(current.content, encodePinContent(pin))) return []
+    const given = { pin: withDate(pin, current, envelope), content: encodePinContent(pin) }
+    if (current !== null && isStored(given, current)) return []
     if (isChanged(current, ifModifiedIndex)) return { cid: pin.cid, reason: REFUSALS.changedMeanwhile }
     const stored = pinToStore(pin, current, waysToStore(ifModifiedIndex))
     return 'reason' in stored ? { cid: pin.cid, reason: stored.reason } : []
@@ -176,10 +177,12 @@ function changePinset(
   const row = run.rows.at(pinRowKey(cid))
   const current = readPin(row)
   const modifiedIndex = current?.modifiedIndex ?? 0
-  const { ifModifiedIndex, serviceRequest, timeMs } = operation.envelope
+  const { ifModifiedIndex, isUpload, serviceRequest, timeMs } = operation.envelope
   if (ifModifiedIndex !== null && ifModifiedIndex !== modifiedIndex) return { kind: 'conflict', modifiedIndex }
-  if (operation.kind === 'pin')
-    return putPin(run, index, operation, row, current, serviceRequest === '' ? 'keep-requests' : 'add-request')
+  if (operation.kind === 'pin') {
+    const given = { pin: withDate(operation.pin, current, operation.envelope), content: operation.content, isUpload }
+    return putPin(run, index, given, row, current, serviceRequest === '' ? 'keep-requests' : 'add-request')
+  }
   if (current === null) return { kind: 'not-pinned' }
   const pin = pinOfRow(current)
   const rest = serviceRequest === '' ? null : removeRequest(pin, serviceRequest, timeMs)
@@ -198,6 +201,17 @@ function deletePin(run: MachineRun, index: number, { cid, name }: Pin, row: Load
 interface EncodedPin {
   readonly pin: Pin
   readonly content: Uint8Array
+  /** Peers must learn of an upload, so it is a change even if the pin stays the same. */
+  readonly isUpload?: boolean
+}
+
+/** The leader has decided whether the pin gets another date. If not, the operation has the date 0. */
+function withDate(pin: Pin, current: PinRow | null, { timeMs }: Envelope): Pin {
+  return pin.timestampMs === 0 ? { ...pin, timestampMs: current?.timestampMs ?? timeMs } : pin
+}
+
+function isStored({ pin, content, isUpload = false }: EncodedPin, current: PinRow): boolean {
+  return !isUpload && pin.timestampMs === current.timestampMs && bytesEqual(current.content, content)
 }
 
 function putPin(
@@ -208,28 +222,26 @@ function putPin(
   current: PinRow | null,
   mode: StoreMode,
 ): PinOutcome {
-  if (current !== null && bytesEqual(current.content, given.content)) return unchanged(current)
+  if (current !== null && isStored(given, current)) return unchanged(current)
   const pin = pinToStore(given.pin, current, mode)
   if ('reason' in pin) return pin
-  const content = pin === given.pin ? given.content : encodePinContent(pin)
-  if (current !== null && bytesEqual(current.content, content)) return unchanged(current)
-  const stored = storePin(run, index, { pin, content }, row, current)
-  return { kind: 'pinned', pin: stored, modifiedIndex: index, changed: true }
+  const stored = pin === given.pin ? given : { ...given, pin, content: encodePinContent(pin) }
+  if (current !== null && isStored(stored, current)) return unchanged(current)
+  storePin(run, index, stored, row, current)
+  return { kind: 'pinned', pin, modifiedIndex: index, changed: true }
 }
 
 function storePin(
   run: MachineRun,
   index: number,
-  { pin, content }: EncodedPin,
+  { pin, content, isUpload = false }: EncodedPin,
   row: LoadedRow,
   current: PinRow | null,
-): Pin {
+): void {
   if (current === null) run.pinCount += 1
-  const timestampMs = current !== null && isMoved(pin, current) ? current.timestampMs : pin.timestampMs
-  const stored = timestampMs === pin.timestampMs ? pin : { ...pin, timestampMs }
-  row.value = encodePinRow({ content, timestampMs, modifiedIndex: index })
-  noteChange(run, row, current, { kind: 'pin', revision: index, pin: stored, isNew: current === null })
-  return stored
+  row.value = encodePinRow({ content, timestampMs: pin.timestampMs, modifiedIndex: index })
+  const isNew = current === null
+  noteChange(run, row, current, { kind: 'pin', revision: index, pin, isNew, ...(isUpload && { isUpload }) })
 }
 
 function unchanged(current: PinRow): PinOutcome {
@@ -261,15 +273,6 @@ function noteChange(run: MachineRun, row: LoadedRow, current: PinRow | null, cha
   const last = run.history.at(-1)
   if (last?.revision === change.revision) last.more = true
   run.history.push(change)
-}
-
-/** Only the holders of the pin change, not its options. */
-function isMoved(pin: Pin, current: PinRow): boolean {
-  const { pinUpdate } = pin // The leader removes it when it moves a pin.
-  return (
-    pin.allocations.length > 0 &&
-    bytesEqual(encodePinRequest(pin), encodePinRequest({ ...pinOfRow(current), pinUpdate }))
-  )
 }
 
 function readPin({ value }: LoadedRow): PinRow | null {
@@ -321,7 +324,7 @@ function firstOutcome(
       if (operation.kind !== 'pin') return null
       const changed = request.modifiedIndex === 0
       const modifiedIndex = changed ? request.revision : request.modifiedIndex
-      const pin = pinAt(run, modifiedIndex, operation.pin) ?? operation.pin
+      const pin = pinAt(run, modifiedIndex, operation.pin) ?? withDate(operation.pin, null, operation.envelope)
       return { kind: 'pinned', pin, modifiedIndex, changed }
     }
     case 'unpinned':

@@ -13,6 +13,8 @@ import type { PinsetConsensusComponents } from '../ports.ts'
 
 export interface CompletionContext {
   readonly nowMs: number
+  /** See `WriteOptions.isUpload`. @default false */
+  readonly isUpload?: boolean
   /** The factors of a pin that has none of its own. */
   readonly defaults: ReplicationFactors
   /** The present pin of a CID that `pinsToRead` has named. */
@@ -33,7 +35,7 @@ export function pinsToRead(request: PinRequest, defaults: ReplicationFactors): r
  * @throws {RefusedError} too few peers can hold the pin.
  */
 export function completePin(given: PinRequest, context: CompletionContext): Pin {
-  const { nowMs: timestampMs, defaults, find, allocate } = context
+  const { nowMs, defaults, find, allocate } = context
   const updated = given.pinUpdate === null ? undefined : find(given.pinUpdate)
   if (given.pinUpdate !== null && updated === undefined) {
     throw new NotFoundError(
@@ -41,14 +43,20 @@ export function completePin(given: PinRequest, context: CompletionContext): Pin 
     )
   }
   const request = updated === undefined ? given : inherit(given, updated)
-  checkExpiry(request, find(request.cid), timestampMs)
+  checkExpiry(request, find(request.cid), nowMs)
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
-  const pin = { ...request, replicationFactorMin, replicationFactorMax, timestampMs }
+  const pin = { ...request, replicationFactorMin, replicationFactorMax, timestampMs: dateOf(request, context) }
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
   const present = [find(request.cid), updated].flatMap((known) => known?.allocations ?? [])
   const { cid, userAllocations } = request
   return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, present: [...new Set(present)] }) }
+}
+
+/** A new version becomes the newest one, also if its content was pinned before. 0: an existing pin keeps its date. */
+function dateOf({ cid, pinUpdate, timestampMs }: PinRequest, { nowMs, isUpload = false }: CompletionContext): number {
+  const isNewVersion = isUpload || (pinUpdate !== null && !pinUpdate.equals(cid))
+  return timestampMs || (isNewVersion ? nowMs : 0)
 }
 
 /** The clock of a client may be wrong. A pin that only moves to other peers may have an old time. */

@@ -170,6 +170,7 @@ export class Proposer {
     const version = agreedVersion(members)
     const completion: CompletionContext = {
       nowMs,
+      isUpload: asked.isUpload,
       defaults: membership.replication,
       find: (cid) => pins.get(bytesKey(cid.bytes)),
       allocate: this.#allocate,

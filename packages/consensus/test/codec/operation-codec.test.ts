@@ -77,6 +77,7 @@ const someEnvelope = fc
     ifModifiedIndex: fc.option(fc.maxSafeNat()),
     actor: text(4).filter((name) => Buffer.byteLength(name) <= 64),
     serviceRequest: fc.constantFrom('', 'a'.repeat(32)),
+    isUpload: fc.boolean(),
   })
   .map(({ ahead, ...rest }) => envelope(rest.lowWater + ahead, rest))
 

@@ -100,6 +100,7 @@ export function envelope(
     ifModifiedIndex: null,
     actor: '',
     serviceRequest: '',
+    isUpload: false,
     ...rest,
   }
 }

@@ -35,9 +35,26 @@ describe('applyEntries: outcomes', () => {
   it('leaves an equal pin as it is, with its old index and time', () => {
     const machine = bench()
     machine.run(pinOp(1, envelope(1)))
-    const again = pinOp(1, envelope(2), { timestampMs: START_MS + 5 })
+    const again = pinOp(1, envelope(2, { timeMs: START_MS + 5 }), { timestampMs: 0 })
     expect(machine.run(again)).toEqual([{ kind: 'pinned', pin: pinOf(1), modifiedIndex: 2, changed: false }])
     expect(record(machine, 1)?.modifiedIndex).toBe(2)
+  })
+
+  it('changes the date of a pin only if the operation names one', () => {
+    const machine = bench()
+    const dateAfter = (serial: number, options: { name: string; timestampMs: number }): number | undefined => {
+      machine.run(pinOp(1, envelope(serial, { timeMs: START_MS + serial }), options))
+      return record(machine, 1)?.pin.timestampMs
+    }
+    expect(dateAfter(1, { name: 'new', timestampMs: 0 })).toBe(START_MS + 1)
+    expect(dateAfter(2, { name: 'renamed', timestampMs: 0 })).toBe(START_MS + 1)
+    expect(dateAfter(3, { name: 'renamed', timestampMs: 7 })).toBe(7)
+  })
+
+  it('counts an upload as a change, even if the pin stays the same', () => {
+    const machine = bench()
+    machine.run(pinOp(1, envelope(1)))
+    expect(machine.run(pinOp(1, envelope(2, { isUpload: true })))).toMatchObject([{ changed: true }])
   })
 
   it('replaces a pin whole: nothing of the old options stays', () => {

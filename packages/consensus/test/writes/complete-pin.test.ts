@@ -33,7 +33,7 @@ describe('completePin', () => {
     expect(pinsToRead(request, EVERYWHERE)).toEqual([])
     const { pin, asked } = complete(request)
     expect(asked).toBeUndefined()
-    expect(pin).toMatchObject({ replicationFactorMin: -1, replicationFactorMax: -1, allocations: [], timestampMs: 7 })
+    expect(pin).toMatchObject({ replicationFactorMin: -1, replicationFactorMax: -1, allocations: [], timestampMs: 0 })
   })
 
   it('uses the default of the cluster for factors that the request does not name', async () => {
