@@ -3,7 +3,7 @@ import { join } from 'node:path'
 
 import { expect, it } from 'vitest'
 
-import { callIpfsNode, ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { callIpfsNode, cidOf, ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 it('content moves to the holders of its pin, and leaves a peer only when they have it', async () => {
   await using cluster = await TestCluster.of(3)
@@ -42,4 +42,35 @@ it('a peer is removed only when another peer has the content of its pins', async
   while ((await progress?.read())?.done === false);
   expect((await staying.cluster()).members).toHaveLength(1)
   expect(await callIpfsNode(staying, 'pin/ls')).toContain(cid)
+})
+
+it('a dead peer is removed although nobody has some pins, but not if a file was added only there', async () => {
+  await using cluster = await TestCluster.of(3)
+  const [dead, one, two] = [cluster.peer(3), cluster.peer(1), cluster.peer(2)]
+  await one.must('pin', 'add', cidOf('nowhere'), '--name', 'nowhere', '--no-status')
+  const holders = ['--replication', '2', '--allocations', 'peer-2,peer-3']
+  await dead.must('pin', 'add', cidOf('limited'), '--name', 'limited', '--no-status', ...holders)
+  const path = join(cluster.directory, 'diary')
+  writeFileSync(path, 'only here')
+
+  const stopped = [one, two].map(ipfsNodeOf)
+  for (const node of stopped) process.kill(node, 'SIGSTOP')
+  try {
+    await dead.must('add', '--quieter', path)
+    process.kill(ipfsNodeOf(dead), 'SIGKILL')
+    await dead.kill()
+  } finally {
+    for (const node of stopped) process.kill(node, 'SIGCONT')
+  }
+  await cluster.leader([one, two])
+
+  const refused = await one.cli('peers', 'rm', 'peer-3')
+  expect(refused).toMatchObject({ code: 2, stderr: expect.stringContaining('this pin: diary.') as string })
+  await one.must('rm', 'diary', '--no-status')
+  await one.must('peers', 'rm', 'peer-3')
+
+  // Such pins do not hold back a running peer either.
+  await one.must('pin', 'add', cidOf('limited'), '--replication', '1', '--allocations', 'peer-2', '--no-status')
+  await two.must('leave')
+  await until('one peer is left', async () => (await one.cluster()).members.length === 1)
 })

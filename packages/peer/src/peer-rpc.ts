@@ -210,6 +210,9 @@ export const STATUS = call('tracker.status', cids, infos)
 /** Does the same as `STATUS`, but asks the IPFS node whether it still has each pin. */
 export const CHECK = call('tracker.check', cids, infos, 15_000)
 
+/** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
+export const NEVER_FOUND = call('tracker.never-found', cids, cids)
+
 /** Pins of a member whose status has changed. See `ChangedPins.since`. */
 export const CHANGES = call('tracker.changes', message('tracker.changes', { after: [1, count] }), changesAnswer)
 

@@ -2,7 +2,7 @@ import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { movePinsAway } from '../src/allocation/move-pins-away.ts'
-import { INFO, LEAVE, type PinInfoAnswer, STATUS, UNFINISHED } from '../src/peer-rpc.ts'
+import { INFO, LEAVE, NEVER_FOUND, type PinInfoAnswer, STATUS, UNFINISHED } from '../src/peer-rpc.ts'
 import { PinStatusReader } from '../src/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -47,8 +47,8 @@ describe('movePinsAway', () => {
     expect(rpc.calls.filter((call) => call.includes(LEAVE.name))).toHaveLength(2)
   })
 
-  function statusOf(status: PinInfoAnswer['status']): PinInfoAnswer[] {
-    return [{ status, timestampMs: 1, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }]
+  function statusOf(status: PinInfoAnswer['status'], attemptCount = 0): PinInfoAnswer[] {
+    return [{ status, timestampMs: 1, error: '', attemptCount, ipfsPeerId: '', ipfsAddresses: [] }]
   }
 
   it('waits for the copies of a peer that misses one answer', async () => {
@@ -67,8 +67,11 @@ describe('movePinsAway', () => {
     beforeEach(() => {
       rpc.answer(leaving.peerId, INFO, () => Promise.reject(new Error('off')))
       rpc.answer(leader.peerId, INFO, () => answerOf(here === 'pin_error' ? { ipfs: null, ipfsError: 'off' } : {}))
-      rpc.answer(leader.peerId, UNFINISHED, () => (here === 'pinning' ? [cidOf('films')] : []))
+      rpc.answer(leader.peerId, UNFINISHED, () =>
+        here === 'pinning' || here === 'unpin_queued' ? [cidOf('films')] : [],
+      )
       rpc.answer(leader.peerId, STATUS, (cids) => cids.flatMap(() => statusOf(here)))
+      rpc.answer(leader.peerId, NEVER_FOUND, () => [])
       // Nobody else can hold the pins of the dead peer.
       rpc.answer(leader.peerId, LEAVE, () => ({ pins: 1, revision: 1, problem: 'there are too few peers' }))
     })
@@ -76,6 +79,25 @@ describe('movePinsAway', () => {
     it('leaves at once if another peer has the content of its pins', async () => {
       consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId] }))
       here = 'pinned'
+      await expect(move()).resolves.toHaveLength(2)
+    })
+
+    it.each<readonly [string, readonly PeerId[]]>([
+      ['all peers hold', []],
+      ['it also held', [leader.peerId, leaving.peerId]],
+      ['only another peer holds', [leader.peerId]],
+    ])('leaves if nobody ever had the content of a pin that %s', async (_, allocations) => {
+      consensus.put(pinOf('films', { allocations }))
+      here = 'pinning'
+      rpc.answer(leader.peerId, NEVER_FOUND, (cids) => cids)
+      await expect(move()).resolves.toHaveLength(2)
+    })
+
+    it('leaves if a former holder still has the content', async () => {
+      consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
+      here = 'unpin_queued'
+      await expect(move()).rejects.toThrow('only copy')
+      rpc.answer(leader.peerId, STATUS, () => statusOf('unpin_queued', 1))
       await expect(move()).resolves.toHaveLength(2)
     })
 
@@ -90,10 +112,31 @@ describe('movePinsAway', () => {
         consensus.put(pinOf('films', { name: 'films', allocations }))
         here = status
         await expect(move()).rejects.toThrow(
-          /leaving was not removed: it does not answer, and no other peer has the content of this pin: films\. If leaving may have it, start leaving again/,
+          /leaving was not removed: it does not answer, and it may have the only copy of this pin: films\. Start leaving again.*--force/,
         )
       },
     )
+  })
+
+  describe('a running peer, and a pin that has failed on all peers', () => {
+    beforeEach(() => {
+      consensus.put(pinOf('films', { name: 'films' }))
+      for (const { peerId } of [leader, leaving]) {
+        rpc.answer(peerId, UNFINISHED, () => [cidOf('films')])
+        rpc.answer(peerId, STATUS, () => statusOf('pin_error'))
+      }
+    })
+
+    it('leaves if it does not have the content', async () => {
+      expect(await move()).toEqual([])
+    })
+
+    it('waits if it had completed the pin before its IPFS node failed', async () => {
+      rpc.answer(leaving.peerId, UNFINISHED, () => [])
+      const others = [statusOf('pinning')]
+      rpc.answer(leader.peerId, STATUS, () => others.shift() ?? statusOf('pinned'))
+      expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+    })
   })
 
   it('waits until a peer has pinned what was added there', async () => {

@@ -6,7 +6,16 @@ import { type Work, WorkTable } from '../src/pin-tracker/work-table.ts'
 import { cidOf } from './fakes/samples.ts'
 
 function workOf(name: string, change: Partial<Work> = {}): Work {
-  const work = { cid: cidOf(name), wanted: 'pin', revision: 1, sinceMs: 1, attempts: 0, error: '', dueMs: 0 } as const
+  const work = {
+    cid: cidOf(name),
+    wanted: 'pin',
+    revision: 1,
+    sinceMs: 1,
+    attempts: 0,
+    error: '',
+    dueMs: 0,
+    search: 'unknown',
+  } as const
   return { ...work, ...change }
 }
 

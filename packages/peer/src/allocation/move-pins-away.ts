@@ -14,8 +14,11 @@ import {
 } from '@pinset/interface'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { INFO, LEAVE, type PeerAnswer } from '../peer-rpc.ts'
+import { cidKey } from '../cid-key.ts'
+import { askMembers } from '../members/ask-members.ts'
+import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerAnswer, UNFINISHED } from '../peer-rpc.ts'
 import type { PinStatusReader } from '../pin-status.ts'
+import { UnfinishedPins } from '../unfinished-pins.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without an answer, the peer counts as dead. */
@@ -39,7 +42,7 @@ export async function* movePinsAway(
   peerId: PeerId,
   { signal }: AbortOptions,
 ): AsyncGenerator<RemovalProgress, void> {
-  const { consensus, rpc, statuses } = components
+  const { consensus, rpc } = components
   const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
   const name = nameOf(member)
@@ -65,7 +68,7 @@ export async function* movePinsAway(
     }
     let copies = 0
     if (left.pins === 0) {
-      copies = waitingCopies(answer) || (await countOnlyCopies(statuses, peerId, signal))
+      copies = waitingCopies(answer) || (await countOnlyCopies(components, peerId, signal))
       if (copies === 0 && answer.revision >= left.revision) return
     }
     yield { pins: left.pins, copies }
@@ -84,43 +87,78 @@ function waitingCopies({ addedPins, pins: { byStatus } }: PeerAnswer): number {
 
 /** Pins that only this peer has. */
 async function countOnlyCopies(
-  statuses: Pick<PinStatusReader, 'all'>,
+  { rpc, statuses }: MovePinsAwayComponents,
   peerId: PeerId,
   signal: AbortSignal | undefined,
 ): Promise<number> {
+  // If the IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what the peer lacks.
+  const lacking = new UnfinishedPins((after) =>
+    rpc.call(peerId, UNFINISHED, { statuses: ARRIVING, after }, { signal }).catch(() => []),
+  )
   let count = 0
   for await (const info of statuses.all({ statuses: ARRIVING, signal })) {
     const own = info.peers.find((peer) => peer.peerId === peerId)?.status
-    const isHere = info.allocations.length === 0 ? own === 'pinned' : own !== 'remote'
+    const isLacking = (await lacking.upTo(info.cid)).some((cid) => cid.equals(info.cid))
+    const isHere = info.allocations.length === 0 ? !isLacking : own !== 'remote'
     if (isHere && !isOnOther(info, peerId)) count += 1
   }
   return count
 }
 
-/** @throws {RefusedError} if a dead peer may have the only copy of some content. */
+/** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
 async function checkCopies(
-  { consensus, statuses }: MovePinsAwayComponents,
+  components: MovePinsAwayComponents,
   { peerId, name }: { readonly peerId: PeerId; readonly name: string },
   signal: AbortSignal | undefined,
 ): Promise<void> {
+  const { consensus, rpc } = components
+  let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
   const names: string[] = []
   let count = 0
-  const missing = (info: GlobalPinInfo): void => {
-    count += 1
-    if (names.length < MAX_NAMES) names.push(info.name || info.cid.toString())
+  for await (const page of pinsWithoutOtherCopy(components, peerId, signal)) {
+    const answers = await askMembers(
+      rpc,
+      others,
+      NEVER_FOUND,
+      page.map(({ cid }) => cid),
+      { signal },
+    )
+    others = others.filter((_, at) => answers[at]?.answer !== null)
+    const neverFound = new Set(answers.flatMap(({ answer }) => answer ?? []).map(cidKey))
+    for (const { cid, name: pinName } of page) {
+      if (neverFound.has(cidKey(cid))) continue
+      count += 1
+      if (names.length < MAX_NAMES) names.push(pinName || cid.toString())
+    }
   }
-  const check = (info: GlobalPinInfo, isHolder: boolean): void => {
-    if (info.allocations.includes(peerId) === isHolder && !isOnOther(info, peerId)) missing(info)
-  }
-  for await (const info of statuses.all({ statuses: ARRIVING, signal })) check(info, false)
-  // The other peers may not look for the content of pins that this peer has to hold.
-  if (await holdsPins(consensus, peerId)) for await (const info of statuses.all({ signal })) check(info, true)
   if (count === 0) return
   const list = `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
   throw new RefusedError(
-    `${name} was not removed: it does not answer, and no other peer has the content of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
-      `If ${name} may have it, start ${name} again, so that others can copy it. If its disk is lost, or if nobody ever had this content, use \`--force\` (HTTP: \`?force=true\`)`,
+    `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
+      `Start ${name} again, so that others can copy the content. If its disk is lost, use \`--force\` (HTTP: \`?force=true\`); the pins stay, and you can add their content again`,
   )
+}
+
+/** Pins that no other peer has, in pages. They include pins of other holders, because this peer may have uploaded or held them. */
+async function* pinsWithoutOtherCopy(
+  { consensus, statuses }: MovePinsAwayComponents,
+  peerId: PeerId,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<readonly GlobalPinInfo[], void> {
+  const listings = [{ infos: statuses.all({ statuses: ARRIVING, signal }), isHolder: false }]
+  // The other peers may not look for the content of pins that this peer has to hold.
+  if (await holdsPins(consensus, peerId)) listings.push({ infos: statuses.all({ signal }), isHolder: true })
+  let page: GlobalPinInfo[] = []
+  for (const { infos, isHolder } of listings) {
+    for await (const info of infos) {
+      if (info.allocations.includes(peerId) !== isHolder || isOnOther(info, peerId)) continue
+      page.push(info)
+      if (page.length < MAX_CIDS_PER_REQUEST) continue
+      yield page
+      page = []
+    }
+  }
+  if (page.length > 0) yield page
 }
 
 async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<boolean> {
@@ -128,6 +166,10 @@ async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): P
   return view.held(peerId).allocated > 0
 }
 
+/** A peer that is no holder also counts if it has found a copy of its own, and waits to hand it over. */
 function isOnOther({ peers }: GlobalPinInfo, peerId: PeerId): boolean {
-  return peers.some((peer) => peer.peerId !== peerId && peer.status === 'pinned')
+  return peers.some(
+    ({ peerId: id, status, attemptCount }) =>
+      id !== peerId && (status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0)),
+  )
 }

@@ -12,6 +12,7 @@ import {
   type LinksAnswer,
   MAX_UNFINISHED,
   type PeerAnswer,
+  NEVER_FOUND,
   type PinInfoAnswer,
   REBALANCE,
   RECOVER,
@@ -32,6 +33,7 @@ export function answerMembers(components: ClusterComponents, init: ClusterInit):
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, false, signal)),
     rpc.handle(CHECK, (cids, { signal }) => statusesOf(components, cids, true, signal)),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
+    rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     rpc.handle(RECOVER, async (cid) => {
       tracker.recover(cid)
       return null

@@ -104,9 +104,12 @@ export class JobRunner {
       const onProgress = (progress: PinProgress): void => {
         if (attempt === null) return
         attempt.progress = progress
+        // An IPFS node may count the first block before it has come.
+        if (progress.bytes > 0 || progress.blocks > 1) jobs.setSearch(cid, 'unknown')
         jobs.changed.add(cid)
       }
       const onSearch = (found: string): void => void (attempt !== null && (attempt.searched = found))
+      jobs.searchBegins(work, pin)
       await ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch })
     } catch (error) {
       if (!signal.aborted) await watch.check()

@@ -27,7 +27,7 @@ import {
   STATUSES_OF_LINE,
   waitMs,
 } from './line.ts'
-import { statusOf, type Work, WorkTable } from './work-table.ts'
+import { type Search, statusOf, type Work, WorkTable } from './work-table.ts'
 
 export interface JobsInit {
   /** The number of jobs that may run at the same time, for each queue. */
@@ -61,6 +61,9 @@ const UNPINNED = ['pin_queued', 'pinning', 'pin_error'] as const
 
 /** If more content is added and not pinned, the oldest has only its temporary pin. */
 const MAX_ADDED = 10_000
+
+/** A search that begins so soon after the date of a pin gives other peers no head start. */
+const AT_ONCE_MS = 10_000
 
 const CHANGED = new Error('the pinset has changed')
 
@@ -186,6 +189,19 @@ export class Jobs {
     return [...this.#added].filter((key) => this.#inMemory.get(key)?.work.wanted === 'pin').length
   }
 
+  /** Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. */
+  async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
+    const jobs = cids.map((cid) => this.#inMemory.get(cidKey(cid)))
+    const rows = await this.#openTable().get(cids)
+    const { records } = await this.#consensus.find(cids, { signal: this.#init.signal })
+    return cids.filter((_, at) => {
+      const work = jobs[at] === undefined ? rows[at] : workLeft(jobs[at])
+      // A change that the tracker has missed may be an upload.
+      if (work === undefined || work.revision < (records[at]?.modifiedIndex ?? 0)) return false
+      return (work.search ?? rows[at]?.search) === 'not-found'
+    })
+  }
+
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   async list(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
     const table = this.#openTable()
@@ -227,9 +243,11 @@ export class Jobs {
    * @param pin - see `Job.pin`.
    */
   change(cid: CID, wanted: Work['wanted'], pin: Pin | null | undefined, dueMs = 0): void {
-    const work = { cid, wanted, revision: this.revision, sinceMs: Date.now(), attempts: 0, error: '', dueMs }
     const key = cidKey(cid)
-    const job = this.#inMemory.get(key) ?? this.#add(key, work, pin, undefined)
+    const known = this.#inMemory.get(key)
+    const search = wanted === 'pin' && known?.state !== 'done' ? known?.work.search : 'unknown'
+    const work = { cid, wanted, revision: this.revision, sinceMs: Date.now(), attempts: 0, error: '', dueMs, search }
+    const job = known ?? this.#add(key, work, pin, undefined)
     const isArriving = job.work.wanted === wanted && job.attempt?.progress !== undefined
     job.pin = pin
     this.#update(job, work)
@@ -237,6 +255,22 @@ export class Jobs {
     // perhaps with other origins.
     if (job.attempt === null) this.queue(job)
     else if (!isArriving) job.attempt.abort.abort(CHANGED)
+  }
+
+  /** See `Search`. Does nothing unless the CID has a job in memory that pins it. */
+  setSearch(cid: CID, search: Search): void {
+    const job = this.#inMemory.get(cidKey(cid))
+    if (job?.work.wanted !== 'pin' || job.work.search === search) return
+    job.work.search = search
+    this.#update(job, job.work)
+  }
+
+  /** An attempt to fetch the content begins. */
+  searchBegins({ cid, search }: Work, { timestampMs }: Pin): void {
+    if (search !== 'new') return
+    const isAtOnce = Math.abs(Date.now() - timestampMs) < AT_ONCE_MS
+    if (isAtOnce || this.#consensus.status().members.every(({ reachable }) => reachable))
+      this.setSearch(cid, 'not-found')
   }
 
   /** Adds jobs for CIDs without a job. Resolves when there is room for more. @returns the number of new jobs. */
@@ -336,12 +370,18 @@ export class Jobs {
     const unread = jobs.filter(({ stored }) => stored === undefined)
     const rows = await table.get(unread.map(({ work }) => work.cid))
     for (let at = 0; at < unread.length; at++) (unread[at] as Job).stored = rows[at] ?? null
-    const changes = jobs.map((job) => ({ job, before: job.stored ?? null, after: workLeft(job) ?? null }))
+    for (const { work, stored } of jobs) work.search ??= stored?.search ?? 'unknown'
+    const changes = jobs.map((job) => ({
+      job,
+      before: job.stored ?? null,
+      after: workLeft(job) ?? null,
+      search: job.work.search,
+    }))
     await table.write(changes, revision)
-    for (const { job, after } of changes) {
+    for (const { job, after, search } of changes) {
       job.stored = after
       // The job may have changed again in the meantime.
-      if (after === (workLeft(job) ?? null)) this.#unwritten.delete(job)
+      if (after === (workLeft(job) ?? null) && search === job.work.search) this.#unwritten.delete(job)
       this.#forget(job)
     }
     this.#written.resolve()

@@ -123,11 +123,17 @@ export class PinTracker implements Startable {
     await jobs.open(environment)
     // These listeners only change memory, so a slow IPFS node or disk never delays consensus.
     this.#unsubscribe.push(
-      consensus.events.on('pin:apply', ({ revision, pinned, moved, unpinned }) => {
+      consensus.events.on('pin:apply', ({ revision, pinned, moved, unpinned, changes }) => {
         jobs.followed(revision)
         for (const pin of pinned) if (jobs.wantedOf(pin) === 'pin') jobs.change(pin.cid, 'pin', pin)
         for (const pin of moved) if (jobs.wantedOf(pin) !== 'pin') jobs.change(pin.cid, 'hand-over', pin)
         for (const cid of unpinned) jobs.change(cid, 'unpin', null)
+        for (const change of changes) {
+          if (change.kind !== 'pin' || (!change.isNew && change.isUpload !== true)) continue
+          // A peer that catches up sees old pins as new ones.
+          const isNew = change.isUpload !== true && this.#hasCaughtUp
+          jobs.setSearch(change.pin.cid, isNew ? 'new' : 'unknown')
+        }
       }),
       consensus.events.on('snapshot:install', ({ revision }) => {
         jobs.followed(revision)
@@ -191,6 +197,11 @@ export class PinTracker implements Startable {
   /** See `Jobs.addedPins`. */
   get addedPins(): number {
     return this.#jobs.addedPins
+  }
+
+  /** See `Jobs.neverFound`. None if the IPFS node does not work. */
+  async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
+    return this.#components.watch.error !== null ? [] : await this.#jobs.neverFound(cids)
   }
 
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */

@@ -31,7 +31,18 @@ export interface Work {
   readonly error: string
   /** When to try again, in Unix milliseconds. 0: now. */
   readonly dueMs: number
+  /** It outlasts changes of the pin, and changes while an attempt runs. Undefined: the row on disk has it, and is not read yet. */
+  search?: Search | undefined
 }
+
+/**
+ * Whether this peer can tell that nobody ever had the content. Then the removal of a dead peer costs no copy.
+ *
+ * - `new`: this peer saw the CID being pinned without an upload, and is a holder since then.
+ * - `not-found`: it also began to search at once, or while all members answered. No data has come.
+ * - `unknown`: anything else. Another peer may have the content.
+ */
+export type Search = 'new' | 'not-found' | 'unknown'
 
 /** A row before and after a change. Null: no row. */
 export interface WorkChange {
@@ -47,6 +58,7 @@ const { encode: encodeWork, decode: decodeWork } = message('work', {
   attempts: [4, field.uint()],
   error: [5, field.note(4096)],
   dueMs: [6, field.uint()],
+  search: [7, field.word<Search>({ unknown: 1, new: 2, 'not-found': 3 })],
 })
 
 /** The status of a CID while no attempt runs. */
@@ -150,7 +162,11 @@ export class WorkTable {
       const from = before && statusOf(before)
       const to = after && statusOf(after)
       if (after && to) {
-        operations.push({ kind: 'put', key: rowKey(to, after.cid), value: encodeWork(after) })
+        operations.push({
+          kind: 'put',
+          key: rowKey(to, after.cid),
+          value: encodeWork({ ...after, search: after.search ?? 'unknown' }),
+        })
         counts[to] = (counts[to] ?? 0) + 1
       }
       if (before && from) {

@@ -31,6 +31,8 @@ export class FakeConsensus implements Consensus {
   readonly #listeners = new Map<string, Set<(event: never) => void>>()
   readonly members: Member[] = []
   readonly storedUsers: StoredUser[] = []
+  /** Whether the members answer. */
+  isReachable = true
   openViews = 0
   viewsOpened = 0
   /** `ready` waits for this promise. */
@@ -69,7 +71,7 @@ export class FakeConsensus implements Consensus {
     return [...this.#pins.values()].map(({ pin }) => pin)
   }
 
-  put(pin: Pin): void {
+  put(pin: Pin, { isUpload = false } = {}): void {
     const before = this.#pins.get(pin.cid.toString())?.pin.allocations
     this.putSilently(pin)
     const moved = before === undefined || before.join() === pin.allocations.join() ? [] : [pin]
@@ -79,7 +81,7 @@ export class FakeConsensus implements Consensus {
       pinned: [pin],
       moved,
       unpinned: [],
-      changes: [{ kind: 'pin', revision, pin, isNew: before === undefined }],
+      changes: [{ kind: 'pin', revision, pin, isNew: before === undefined, ...(isUpload && { isUpload }) }],
     })
   }
 
@@ -227,7 +229,12 @@ export class FakeConsensus implements Consensus {
   }
 
   status(): ClusterStatus {
-    const progress = { reachable: true, matchIndex: this.#revision, appliedIndex: this.#revision, answeredAtMs: null }
+    const progress = {
+      reachable: this.isReachable,
+      matchIndex: this.#revision,
+      appliedIndex: this.#revision,
+      answeredAtMs: null,
+    }
     const members = this.members.map((member) => ({ ...member, ...progress }))
     const status: Partial<ClusterStatus> = {
       members,
