@@ -79,6 +79,7 @@ function metadataOfRequest(id: string): PinRequest['metadata'] {
  * Reads `pin x by=a/1 name=one mode=direct if=3 key=k1` or `unpin x by=a/2 …`.
  *
  * `request=1` adds or removes only this request of the Pinning Service API. `requests=(1 2)` pins the CID with these requests, as an import does.
+ * `date=7` gives the pin this date, in Unix milliseconds.
  */
 export function readOperation(command: Command, timeMs: number): Operation {
   const { verb } = command
@@ -111,5 +112,5 @@ export function readOperation(command: Command, timeMs: number): Operation {
     ifModifiedIndex,
   }
   if (verb === 'unpin') return { kind: 'unpin', version, envelope, cid }
-  return pinOperation(envelope, { ...pin, allocations: [], timestampMs: 0 }, version)
+  return pinOperation(envelope, { ...pin, allocations: [], timestampMs: command.integer('date') ?? 0 }, version)
 }
