@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
@@ -36,8 +35,8 @@ export default defineConfig({
           include: [`packages/${name}/test/**/*.test.ts`],
           testTimeout: 20_000,
           hookTimeout: 20_000,
-          // Load the modules once for all files of a package. A fixture of `peer` adds its hooks when it is loaded, so each file must load it.
-          isolate: name === 'peer',
+          // Load the modules once for all files of a package. Fixtures of these two add their hooks when they are loaded, so each file must load them.
+          isolate: name === 'cluster' || name === 'peer',
           maxWorkers: '100%',
           sequence: { groupOrder: 0 },
         },

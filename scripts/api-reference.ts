@@ -1,7 +1,7 @@
 /**
  * Writes the tables of endpoints and options into docs/API.md: `node scripts/api-reference.ts`. With `--check`, it only compares.
  */
-import { type Declaration, type Options, PIN_OPTIONS, SECTIONS } from '@pinset/endpoints'
+import { type RouteDefinition, type Options, PIN_OPTIONS, SECTIONS } from '@pinset/endpoints'
 
 import { updateWrittenPart } from './written-part.ts'
 
@@ -12,7 +12,7 @@ function isForOldClients(description = ''): boolean {
   return /^(?:Has no effect|Refused)/u.test(description)
 }
 
-function endpointRow({ method, path, scope, summary, query }: Declaration): string {
+function endpointRow({ method, path, scope, summary, query }: RouteDefinition): string {
   const own = Object.entries(query)
     .filter(([, option]) => !ofPins.has(option) && !isForOldClients(option.schema['description'] as string | undefined))
     .map(([name]) => name)
@@ -48,11 +48,11 @@ function reference(): string {
       `### ${title}\n`,
       '| endpoint | scope | | options |',
       '|---|---|---|---|',
-      ...Object.values<Declaration>(endpoints).map(endpointRow),
+      ...Object.values<RouteDefinition>(endpoints).map(endpointRow),
       '',
     ].join('\n'),
   )
-  const all = Object.values(SECTIONS).flatMap((endpoints) => Object.values<Declaration>(endpoints))
+  const all = Object.values(SECTIONS).flatMap((endpoints) => Object.values<RouteDefinition>(endpoints))
   const others = all.map(({ query }) =>
     Object.fromEntries(Object.entries(query).filter(([, option]) => !ofPins.has(option))),
   )

@@ -7,7 +7,6 @@
 import { execFileSync } from 'node:child_process'
 import { globSync, readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
-
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 

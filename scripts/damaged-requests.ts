@@ -8,9 +8,9 @@ const heapMb = (): number => {
 }
 const before = heapMb()
 const start = performance.now()
-const { answers, failures } = await sendMutated({ count, seed })
+const { responses, failures } = await sendMutated({ count, seed })
 const seconds = Math.round((performance.now() - start) / 1000)
 process.stdout.write(`${count} requests with seed ${seed} in ${seconds} s, heap ${before} → ${heapMb()} MB\n`)
-process.stdout.write(`${JSON.stringify(answers)}\n`)
+process.stdout.write(`${JSON.stringify(responses)}\n`)
 for (const failure of failures) process.stderr.write(`${failure}\n`)
 if (failures.length > 0) process.exit(1)

@@ -261,8 +261,8 @@ async function alreadyRunning(): Promise<{ readonly name: string; readonly pid: 
   for (let peer = 1; peer <= count; peer += 1) {
     try {
       const { pid, peerId, api } = runFileOf(peer)
-      const answer = await fetch(`${api}/cluster`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
-      if (((await answer.json()) as { peerId: string }).peerId === peerId) found.push({ name: `peer-${peer}`, pid })
+      const response = await fetch(`${api}/cluster`, { signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) })
+      if (((await response.json()) as { peerId: string }).peerId === peerId) found.push({ name: `peer-${peer}`, pid })
     } catch {
       // This peer does not run.
     }

@@ -5,7 +5,6 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { chromium } from 'playwright-core'
 
 import { bytesOf, TestCluster } from '../test/end-to-end/harness.ts'

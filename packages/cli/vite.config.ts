@@ -4,7 +4,6 @@
  */
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { defineConfig } from 'vite'
 
 const bundle = join(import.meta.dirname, 'bundle')

@@ -1,6 +1,5 @@
 /** Pins CIDs while a fault happens, and checks that no acknowledged pin is lost. */
 import { setTimeout as sleep } from 'node:timers/promises'
-
 import { expect } from 'vitest'
 
 import { cidOf, type TestPeer } from './harness.ts'
@@ -23,7 +22,7 @@ export function streamOfPins(
         if (response.ok) acknowledged.push(cid)
         await response.arrayBuffer()
       } catch {
-        // The peer may have stopped. A pin without an answer was not acknowledged.
+        // The peer may have stopped. A pin without a response was not acknowledged.
       }
       await sleep(PAUSE_MS)
     }

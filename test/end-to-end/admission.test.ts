@@ -2,10 +2,9 @@
 import { once } from 'node:events'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
-import { invitationToToken, tokenToInvitation } from '../../packages/peer/src/invitation-text.ts'
+import { invitationToToken, tokenToInvitation } from '../../packages/peer/src/auth/invitation-text.ts'
 import { PINSET, PinsetCluster, type TestPeer, until } from './harness.ts'
 
 /** Resolves when the peer has logged why the cluster refuses it. */

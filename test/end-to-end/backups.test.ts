@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { bytesOf, cidOf, PinsetCluster, TestCluster, type TestPeer, until } from './harness.ts'

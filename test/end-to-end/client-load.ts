@@ -1,6 +1,5 @@
 /** Programs that pin and unpin while a test changes the cluster. They know what the pinset must contain afterwards. */
 import { setTimeout as sleep } from 'node:timers/promises'
-
 import { expect } from 'vitest'
 
 import { inlineCidOf, type TestPeer } from './harness.ts'
@@ -77,12 +76,12 @@ export class ClientLoad implements AsyncDisposable {
       if (peer === undefined) throw new Error('the clients know no other peer')
       first = peer
       try {
-        const response = await peer.fetch(`/pins/${cid}`, { method })
-        const answer = await response.text()
-        const isMissing = method === 'DELETE' && response.status === 404
+        const res = await peer.fetch(`/pins/${cid}`, { method })
+        const response = await res.text()
+        const isMissing = method === 'DELETE' && res.status === 404
         // Otherwise, the first attempt may have removed the pin already.
         if (isMissing && attempt === 0 && this.expected.get(cid) === true) this.lost.push(`${cid} on ${peer.name}`)
-        if (response.ok || isMissing) {
+        if (res.ok || isMissing) {
           this.expected.set(cid, method === 'POST')
           this.repeated += attempt
           this.acknowledged += 1
@@ -90,7 +89,7 @@ export class ClientLoad implements AsyncDisposable {
           this.#acknowledgedAtMs = performance.now()
           return
         }
-        problems.push(`${peer.name}: ${answer}`)
+        problems.push(`${peer.name}: ${response}`)
       } catch (error) {
         problems.push(`${peer.name}: ${String(error)}`)
       }

@@ -1,14 +1,12 @@
 /** Programs that were written for IPFS Cluster and for Kubo use a cluster of three peers. They are unchanged. */
+import { Cluster } from '@nftstorage/ipfs-cluster'
 import { once } from 'node:events'
 import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-
-import { Cluster } from '@nftstorage/ipfs-cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, ipfs } from '../kubo/test-kubo.ts'
-
 import { bytesOf, cidOf, TestCluster, until } from './harness.ts'
 
 let cluster: TestCluster

@@ -1,7 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { ipfsNodeOf, bytesOf, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
@@ -108,8 +107,8 @@ describe('content: add, pin, read (N=3)', () => {
       expect((await leader.fetch(`/pins/${cidOf(`disk ${n}`)}`, { method: 'POST' })).status).toBe(200)
     expect(await cluster.leader()).toBe(leader)
     left.abort()
-    const answers = await Promise.allSettled(reads)
-    expect(answers.filter((answer) => answer.status === 'fulfilled' && answer.value.ok)).toEqual([])
+    const responses = await Promise.allSettled(reads)
+    expect(responses.filter((response) => response.status === 'fulfilled' && response.value.ok)).toEqual([])
     expect(await leader.stop()).toBe(0)
   })
 })

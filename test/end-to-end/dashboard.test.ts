@@ -1,8 +1,7 @@
 /** The web page in a browser, with three real peers. Each test continues with the cluster that the one before has left, and leaves all peers running. */
+import axe from 'axe-core'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
-import axe from 'axe-core'
 import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 

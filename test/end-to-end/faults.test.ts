@@ -1,9 +1,8 @@
 /** All tests use one cluster, in this order. */
+import { createClient } from '@pinset/client'
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-
-import { createClient } from '@pinset/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { checkKey } from '../linearizability/checker.ts'
@@ -65,7 +64,7 @@ function expectLinearizable(operations: readonly Operation[]): void {
 }
 
 describe('fault: repeated kill -9 (N=3, one or two peers at a time)', () => {
-  it('each pin has the last acknowledged value or a later one, the answers to all clients are linearizable, and a client that follows misses nothing', async () => {
+  it('each pin has the last acknowledged value or a later one, the responses to all clients are linearizable, and a client that follows misses nothing', async () => {
     const stop = new AbortController()
     const recorder = new Recorder()
     const registers = Array.from({ length: 8 }, (_, n) => new Register(n, recorder))
@@ -119,8 +118,8 @@ function expectEachOnce({ changes, listed, breaks }: Follower, operations: reado
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
   expect(new Set(changes).size).toBe(changes.length)
   const written = operations.flatMap(({ key, call, fate }) => {
-    if (call.kind !== 'pin' || fate.kind !== 'answered' || fate.answer.kind !== 'pinned') return []
-    const { revision, modifiedIndex } = fate.answer
+    if (call.kind !== 'pin' || fate.kind !== 'answered' || fate.response.kind !== 'pinned') return []
+    const { revision, modifiedIndex } = fate.response
     return revision === modifiedIndex && Number(revision) > listed ? `${revision} ${key} ${call.content}` : []
   })
   expect(written.length).toBeGreaterThan(0)

@@ -1,6 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
@@ -18,13 +17,13 @@ async function addAndAnnounce(kubo: TestKubo, seed: string): Promise<string> {
 describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)', () => {
   const stack = new AsyncDisposableStack()
   let cluster: TestCluster
-  let holder: TestKubo
+  let allocatedPeer: TestKubo
   /** No routing server knows this node. */
   let user: TestKubo
 
   beforeAll(async () => {
     const server = stack.use(await TestKubo.start({ dht: '' }))
-    holder = stack.use(await TestKubo.start({ dht: await server.address() }))
+    allocatedPeer = stack.use(await TestKubo.start({ dht: await server.address() }))
     user = stack.use(await TestKubo.start())
     const routing = [await server.gateway()]
     const setRouting = ({ directory }: TestPeer): void => {
@@ -46,7 +45,7 @@ describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)',
   }
 
   it('all peers pin it with a routing server or --origin, and the status explains a pin without content', async () => {
-    const film = await addAndAnnounce(holder, 'film')
+    const film = await addAndAnnounce(allocatedPeer, 'film')
     await cluster.peer(2).must('pin', 'add', film, '--wait')
     const song = await addAndAnnounce(user, 'song')
     await cluster.peer(3).must('pin', 'add', song, '--wait', '--origin', await user.address())

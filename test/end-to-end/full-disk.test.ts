@@ -2,7 +2,6 @@ import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:chi
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
@@ -109,8 +108,8 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
     const cid = await until('the peer takes part again, without a restart by hand', addNote)
     process.kill(ipfsNodeOf(peer), 'SIGKILL')
     const back = await until('the IPFS node is back', async () => {
-      const answer = await peer.fetch(`/ipfs/${cid}`)
-      return answer.ok && new Uint8Array(await answer.arrayBuffer())
+      const response = await peer.fetch(`/ipfs/${cid}`)
+      return response.ok && new Uint8Array(await response.arrayBuffer())
     })
     expect(Buffer.compare(back, readFileSync(note))).toBe(0)
   })

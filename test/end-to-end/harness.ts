@@ -4,6 +4,8 @@
  *
  * A harness owns its directory and its processes. `await using` removes both.
  */
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -13,14 +15,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 
-import { CID } from 'multiformats/cid'
-import { create as createDigest } from 'multiformats/hashes/digest'
-
 export const PINSET = join(import.meta.dirname, '..', '..', 'packages', 'cli', 'bin', 'pinset.js')
 
 /** A condition that is not true after this time is a failure. */
 const CONDITION_TIMEOUT_MS = 60_000
-/** Each question takes CPU time from the peers that the test waits for. */
+/** Each request takes CPU time from the peers that the test waits for. */
 const CHECK_PAUSE_MS = 100
 
 export interface RunResult {
@@ -366,14 +365,14 @@ export function bytesOf(seed: string, length: number): Uint8Array {
   return bytes
 }
 
-/** What the owner of the machine can do. @param call - such as `pin/rm?arg=CID`. @returns the answer of the built-in IPFS node. */
+/** What the owner of the machine can do. @param call - such as `pin/rm?arg=CID`. @returns the response of the built-in IPFS node. */
 export async function callIpfsNode(peer: TestPeer, call: string): Promise<string> {
   const socketPath = join(peer.directory, 'ipfs', 'api')
   const request = httpRequest({ socketPath, path: `/api/v0/${call}`, method: 'POST' }).end()
-  const [response] = (await once(request, 'response')) as [IncomingMessage]
-  const answer = await text(response)
-  if (response.statusCode !== 200) throw new Error(`${call}: ${answer}`)
-  return answer
+  const [res] = (await once(request, 'response')) as [IncomingMessage]
+  const response = await text(res)
+  if (res.statusCode !== 200) throw new Error(`${call}: ${response}`)
+  return response
 }
 
 /** The process of the IPFS node: the only child of the peer's process. */

@@ -1,7 +1,6 @@
 import { statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-
 import { describe, expect, it } from 'vitest'
 
 import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'

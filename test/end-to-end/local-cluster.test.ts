@@ -3,7 +3,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasTerminal, TestTerminal } from '../../packages/cli/test/terminal.ts'

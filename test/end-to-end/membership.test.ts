@@ -1,8 +1,7 @@
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-
 import { signedPath } from '@pinset/endpoints'
 import { CID } from 'multiformats/cid'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, PinsetCluster, type TestPeer, TestCluster, until } from './harness.ts'

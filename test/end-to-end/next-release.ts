@@ -5,7 +5,6 @@
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { build } from 'vite'
 
 import config from '../../packages/cli/vite.config.ts'

@@ -140,7 +140,7 @@ export class Machines extends TestCluster {
     }
   }
 
-  /** Runs commands in a terminal, answers a question with yes, and returns the output. */
+  /** Runs commands in a terminal, answers a request with yes, and returns the output. */
   protected shell(machine: TestPeer, commands: string): Promise<string> {
     const home = this.directoryOf(machine.name)
     const env = {

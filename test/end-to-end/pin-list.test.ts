@@ -36,7 +36,7 @@ describe('a list of 30,000 pins (N=3)', () => {
   })
   afterAll(() => cluster[Symbol.asyncDispose]())
 
-  it('is recorded as far as the answer said when the peer that received it is killed', async () => {
+  it('is recorded as far as the response said when the peer that received it is killed', async () => {
     const peer = await cluster.follower()
     const { recorded, error } = await pinList(peer, CIDS.length / 3, () => peer.kill())
 

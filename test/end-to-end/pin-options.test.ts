@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { callIpfsNode, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
@@ -52,7 +51,7 @@ describe('options of pins (N=3)', () => {
   }
 
   /** The peers whose IPFS nodes have pinned this CID. */
-  async function holdersOf(cid: string): Promise<TestPeer[]> {
+  async function allocatedPeersOf(cid: string): Promise<TestPeer[]> {
     const found = await Promise.all(cluster.peers.map((each) => isOnIpfsNode(each, cid)))
     return cluster.peers.filter((_, at) => found[at])
   }
@@ -60,12 +59,12 @@ describe('options of pins (N=3)', () => {
   it('--wait ends when enough peers have the content, and after --wait-timeout the pin stays', async () => {
     const cid = await add('enough copies', '--no-pin')
     expect(await peer.cli('pin', 'add', cid, '--replication', '2', '--wait')).toMatchObject({ code: 0 })
-    expect((await holdersOf(cid)).length).toBeGreaterThanOrEqual(2)
+    expect((await allocatedPeersOf(cid)).length).toBeGreaterThanOrEqual(2)
 
     const missing = cidOf('nobody has this')
     expect(await peer.cli('pin', 'add', missing, '-r', '1', '--wait', '--wait-timeout', '100ms')).toMatchObject({
       code: 62,
-      // A busy peer may need more time for its first answer.
+      // A busy peer may need more time for its first response.
       stderr: expect.stringMatching(
         /(?:pinned on 0 of 1 peers|its status is not known); it stays in the pinset/,
       ) as string,
@@ -75,9 +74,9 @@ describe('options of pins (N=3)', () => {
 
   it('pin rm --wait ends when no IPFS node has the pin', async () => {
     const cid = await add('to be removed', '--wait')
-    expect(await holdersOf(cid)).toHaveLength(3)
+    expect(await allocatedPeersOf(cid)).toHaveLength(3)
     await peer.must('pin', 'rm', cid, '--wait')
-    expect(await holdersOf(cid)).toEqual([])
+    expect(await allocatedPeersOf(cid)).toEqual([])
   })
 
   it('two of three peers keep a pin with --replication 2, and a peer named with --allocations is one of them', async () => {
@@ -89,12 +88,12 @@ describe('options of pins (N=3)', () => {
     const expected = Object.fromEntries(
       [1, 2, 3].map((n) => [idOf(n), allocations.includes(idOf(n)) ? 'pinned' : 'remote']),
     )
-    // The peer that has received the file keeps its copy until the holders have theirs.
+    // The peer that has received the file keeps its copy until the allocated peers have theirs.
     await until('two peers have it, and the third does not need it', async () =>
       isDeepStrictEqual(await peer.statuses(cid), expected),
     )
-    const holders = (await holdersOf(cid)).map((each) => each.runFile.peerId)
-    expect(holders.sort()).toEqual([...allocations].sort())
+    const allocatedPeers = (await allocatedPeersOf(cid)).map((each) => each.runFile.peerId)
+    expect(allocatedPeers.sort()).toEqual([...allocations].sort())
   })
 
   it('the default of the cluster holds for new pins only', async () => {
@@ -113,8 +112,8 @@ describe('options of pins (N=3)', () => {
     await peer.must('pin', 'add', cid, '--replication', '1')
     const { allocations } = await pinOf(peer, cid)
 
-    await until('only one copy is left', async () => (await holdersOf(cid)).length === 1)
-    expect((await holdersOf(cid)).map((each) => each.runFile.peerId)).toEqual(allocations)
+    await until('only one copy is left', async () => (await allocatedPeersOf(cid)).length === 1)
+    expect((await allocatedPeersOf(cid)).map((each) => each.runFile.peerId)).toEqual(allocations)
   })
 
   it('a pin has none of the options of the pins before it, on any peer, also after kill -9', async () => {
@@ -154,10 +153,10 @@ describe('options of pins (N=3)', () => {
 
     await until('the pin has expired', async () => !(await peer.pins()).has(cid))
     expect(await entries()).toBeLessThanOrEqual(before + 2)
-    await until('no IPFS node keeps it', async () => (await holdersOf(cid)).length === 0)
+    await until('no IPFS node keeps it', async () => (await allocatedPeersOf(cid)).length === 0)
   })
 
-  it('a pin is refused when too few peers are there for its minimum, and else gets as many holders as there are', async () => {
+  it('a pin is refused when too few peers are there for its minimum, and else gets as many allocated peers as there are', async () => {
     const stopped = await cluster.leader()
     const others = cluster.peers.filter((each) => each !== stopped)
     await stopped.kill()
@@ -188,8 +187,8 @@ describe('options of pins (N=3)', () => {
     expect(after).toMatchObject({ name, metadata, allocations, replication_factor_min })
 
     const orphan = cidOf('new version of nothing')
-    const answer = await peer.fetch(`/pins/${orphan}?pin-update=${cidOf('nothing')}`, { method: 'POST' })
-    expect(answer.status).toBe(404)
+    const response = await peer.fetch(`/pins/${orphan}?pin-update=${cidOf('nothing')}`, { method: 'POST' })
+    expect(response.status).toBe(404)
     expect(await peer.pins()).not.toContain(orphan)
   })
 

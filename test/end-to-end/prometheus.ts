@@ -108,10 +108,10 @@ export class TestPrometheus implements AsyncDisposable {
   }
 
   async #get<Data>(path: string): Promise<Data> {
-    const response = await fetch(`${this.#url}/api/v1/${path}`, { signal: AbortSignal.timeout(10_000) })
-    const answer = (await response.json()) as { readonly status: string; readonly error?: string; readonly data: Data }
-    if (answer.status !== 'success') throw new Error(`${path}: ${answer.error}`)
-    return answer.data
+    const res = await fetch(`${this.#url}/api/v1/${path}`, { signal: AbortSignal.timeout(10_000) })
+    const response = (await res.json()) as { readonly status: string; readonly error?: string; readonly data: Data }
+    if (response.status !== 'success') throw new Error(`${path}: ${response.error}`)
+    return response.data
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

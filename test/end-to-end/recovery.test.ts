@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, PinsetCluster, TestPeer, until } from './harness.ts'

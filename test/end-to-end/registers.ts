@@ -1,7 +1,7 @@
 /**
  * Clients that change the names of pins and read them, through one peer after the other, and record what they see.
  *
- * The HTTP status says whether a write was done. With 4xx, 502, 503 and 507, and with a refused connection, it was not done. Without an answer,
+ * The HTTP status says whether a write was done. With 4xx, 502, 503 and 507, and with a refused connection, it was not done. Without a response,
  * the result is unknown. Before the history of a CID becomes too long to check, the clients use a new CID instead.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -58,7 +58,7 @@ export class Register {
         this.acknowledged = name
         this.open.clear()
         const [revision, modifiedIndex] = [index(response, 'revision'), index(response, 'modified-index')]
-        operation.answered({ kind: 'pinned', changed: null, modifiedIndex, revision })
+        operation.responded({ kind: 'pinned', changed: null, modifiedIndex, revision })
       } else if (isWithoutEffect(response.status)) {
         this.#isNothing(name, operation)
       } else {
@@ -70,7 +70,7 @@ export class Register {
     }
   }
 
-  /** Linearizable. @returns whether there was an answer. */
+  /** Linearizable. @returns whether there was a response. */
   async read(peer: TestPeer, cid: string): Promise<boolean> {
     const operation = this.#recorder.begin(`reader ${this.#number}`, cid, { kind: 'read' }, peer.name)
     this.#operations += 1
@@ -79,11 +79,11 @@ export class Register {
       const value = (await response.json()) as { readonly name?: string }
       const [revision, modifiedIndex] = [index(response, 'revision'), index(response, 'modified-index')]
       if (response.ok) {
-        operation.answered({ kind: 'present', content: value.name ?? '', modifiedIndex, revision })
+        operation.responded({ kind: 'present', content: value.name ?? '', modifiedIndex, revision })
         return true
       }
       if (response.status === 404) {
-        operation.answered({ kind: 'absent', revision })
+        operation.responded({ kind: 'absent', revision })
         return true
       }
     } catch {

@@ -1,6 +1,5 @@
 import { existsSync, readFileSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, type TestPeer, PinsetCluster, until } from './harness.ts'

@@ -82,7 +82,7 @@ export class TestKubo implements AsyncDisposable {
     return Addresses.find((address) => address.startsWith('/ip4/127.0.0.1/tcp/')) ?? ''
   }
 
-  /** What the owner of the node does. @param call - such as `pin/add?arg=CID`. @returns the answer. */
+  /** What the owner of the node does. @param call - such as `pin/add?arg=CID`. @returns the response. */
   async call(call: string, body?: FormData): Promise<string> {
     const response = await fetch(`${await this.url()}/api/v0/${call}`, { method: 'POST', ...(body && { body }) })
     const text = await response.text()

@@ -1,9 +1,9 @@
 /**
  * A simple checker for histories with a few operations, which is obviously correct. It tries every order, every choice of unknown operations that
  * happened, and every relevant log index for operations with an unknown index. It shares no code with the real checker: it runs a simple machine, and
- * compares the answers of the machine with the history.
+ * compares the responses of the machine with the history.
  */
-import type { Answer, Call, Operation } from './history.ts'
+import type { Reply, Call, Operation } from './history.ts'
 
 interface Machine {
   readonly pin: { readonly content: string; readonly direct: boolean; readonly modifiedIndex: number } | null
@@ -28,25 +28,25 @@ function canFinish(machine: Machine, left: readonly Operation[], mentioned: read
     }
     const rest = left.filter((other) => other !== next)
     return possibleIndexes(machine, next, mentioned).some((index) => {
-      const { answer, after } = run(machine, next.call, index)
-      return (next.fate.kind !== 'answered' || agree(answer, next.fate.answer)) && canFinish(after, rest, mentioned)
+      const { response, after } = run(machine, next.call, index)
+      return (next.fate.kind !== 'answered' || agree(response, next.fate.response)) && canFinish(after, rest, mentioned)
     })
   })
 }
 
 function possibleIndexes({ index }: Machine, { call, fate }: Operation, mentioned: readonly number[]): number[] {
   const first = call.kind === 'read' ? index : index + 1
-  const told = fate.kind === 'answered' ? fate.answer.revision : null
+  const told = fate.kind === 'answered' ? fate.response.revision : null
   const candidates = told === null ? [first, ...mentioned] : [told]
   return [...new Set(candidates)].filter((candidate) => candidate >= first)
 }
 
-function run(machine: Machine, call: Call, revision: number): { readonly answer: Answer; readonly after: Machine } {
+function run(machine: Machine, call: Call, revision: number): { readonly response: Reply; readonly after: Machine } {
   const { pin } = machine
   const same = { ...machine, index: revision }
   if (call.kind === 'read') {
     return {
-      answer:
+      response:
         pin === null
           ? { kind: 'absent', revision }
           : { kind: 'present', content: pin.content, modifiedIndex: pin.modifiedIndex, revision },
@@ -55,33 +55,33 @@ function run(machine: Machine, call: Call, revision: number): { readonly answer:
   }
   const modifiedIndex = pin === null ? 0 : pin.modifiedIndex
   if (call.ifModifiedIndex !== null && call.ifModifiedIndex !== modifiedIndex) {
-    return { answer: { kind: 'conflict', modifiedIndex, revision }, after: same }
+    return { response: { kind: 'conflict', modifiedIndex, revision }, after: same }
   }
   if (call.kind === 'unpin') {
     return pin === null
-      ? { answer: { kind: 'not-pinned', revision }, after: same }
-      : { answer: { kind: 'unpinned', content: pin.content, revision }, after: { ...same, pin: null } }
+      ? { response: { kind: 'not-pinned', revision }, after: same }
+      : { response: { kind: 'unpinned', content: pin.content, revision }, after: { ...same, pin: null } }
   }
   if (pin !== null && pin.content === call.content) {
-    return { answer: { kind: 'pinned', changed: false, modifiedIndex, revision }, after: same }
+    return { response: { kind: 'pinned', changed: false, modifiedIndex, revision }, after: same }
   }
   const direct = call.mode === 'direct'
   if (pin !== null && !pin.direct && direct) {
-    return { answer: { kind: 'refused', revision }, after: same }
+    return { response: { kind: 'refused', revision }, after: same }
   }
   return {
-    answer: { kind: 'pinned', changed: true, modifiedIndex: revision, revision },
+    response: { kind: 'pinned', changed: true, modifiedIndex: revision, revision },
     after: { ...same, pin: { content: call.content, direct, modifiedIndex: revision } },
   }
 }
 
-function agree(answer: Answer, told: Answer): boolean {
-  const fields = new Map<string, unknown>(Object.entries(answer))
+function agree(response: Reply, told: Reply): boolean {
+  const fields = new Map<string, unknown>(Object.entries(response))
   return Object.entries(told).every(([name, value]) => value === null || fields.get(name) === value)
 }
 
 function indexesOf({ call, fate }: Operation): number[] {
-  const told = fate.kind === 'answered' ? fate.answer : null
+  const told = fate.kind === 'answered' ? fate.response : null
   return [
     call.kind === 'read' ? null : call.ifModifiedIndex,
     told?.revision,

@@ -40,9 +40,9 @@ describe('checkKey', () => {
       )
       const { client, invokedAt, fate } = operations[n] as Operation
       if (fate.kind === 'answered') {
-        const { revision } = fate.answer
-        const answer = { kind: 'present', content: 'never', modifiedIndex: null, revision } as const
-        operations[n] = { ...at(client, invokedAt, fate.returnedAt, read, answer), key: 'k' }
+        const { revision } = fate.response
+        const response = { kind: 'present', content: 'never', modifiedIndex: null, revision } as const
+        operations[n] = { ...at(client, invokedAt, fate.returnedAt, read, response), key: 'k' }
       }
       expect(checkKey(operations).kind).toBe('not-linearizable')
     }

@@ -1,5 +1,5 @@
 /**
- * Searches for an order of the operations on one CID that explains every answer. The algorithm is that of Wing and Gong, with Lowe's memory of failed
+ * Searches for an order of the operations on one CID that explains every response. The algorithm is that of Wing and Gong, with Lowe's memory of failed
  * attempts.
  *
  * - An operation has its place in the order between its call and its return. If one operation returned before another was called, it comes first. An
@@ -10,7 +10,7 @@
  *   that is too long to be searched.
  * - Answers that contain their revision must be in the order of the revisions. Other orders are not tried.
  */
-import { isAnswered, partitionByKey, type Answered, type Operation } from './history.ts'
+import { hasResponse, partitionByKey, type Responded, type Operation } from './history.ts'
 import { hashState, NOTHING_PINNED, placeOf, sameState, step, type PinState } from './model.ts'
 
 export interface SearchLimits {
@@ -43,12 +43,12 @@ export function checkHistory(operations: readonly Operation[], limits: SearchLim
 /** @param operations - of one CID, as `partitionByKey` gives them. */
 export function checkKey(operations: readonly Operation[], limits: SearchLimits = {}): Verdict {
   const { maxOperations = 2000, maxUnknown = 12, maxSteps = 1_000_000 } = limits
-  const answered = operations.filter(isAnswered)
+  const responded = operations.filter(hasResponse)
   const unknown = operations.filter(({ fate }) => fate.kind === 'unknown')
   if (operations.length > maxOperations || unknown.length > Math.min(maxUnknown, 30)) {
     return { kind: 'too-large', operations: operations.length, unknown: unknown.length }
   }
-  return new Search(answered, unknown, maxSteps).run()
+  return new Search(responded, unknown, maxSteps).run()
 }
 
 /** A place in the order, and what was before it. */
@@ -58,12 +58,12 @@ type Placed = { readonly before: PinState } & (
 )
 
 class Search {
-  readonly #answered: readonly Answered[]
+  readonly #responded: readonly Responded[]
   readonly #unknown: readonly Operation[]
   readonly #maxSteps: number
   readonly #events: EventList
   readonly #done: OperationSet
-  readonly #places: Places
+  readonly #places: Semaphore
   /** Unknown operations in the order, as bits. */
   #used = 0
   readonly #seen = new Map<number, { readonly done: Uint32Array; readonly state: PinState; used: number[] }[]>()
@@ -73,29 +73,29 @@ class Search {
   #mostDone = 0
   #steps = 0
 
-  constructor(answered: readonly Answered[], unknown: readonly Operation[], maxSteps: number) {
-    this.#answered = answered
+  constructor(responded: readonly Responded[], unknown: readonly Operation[], maxSteps: number) {
+    this.#responded = responded
     this.#unknown = unknown
     this.#maxSteps = maxSteps
-    this.#events = new EventList(answered)
-    this.#done = new OperationSet(answered.length)
-    this.#places = new Places(answered)
+    this.#events = new EventList(responded)
+    this.#done = new OperationSet(responded.length)
+    this.#places = new Semaphore(responded)
   }
 
   run(): Verdict {
     let event = this.#events.after(HEAD)
     let nextUnknown = 0
-    while (this.#done.count < this.#answered.length) {
+    while (this.#done.count < this.#responded.length) {
       if (this.#steps >= this.#maxSteps) {
         return { kind: 'exceeded', steps: this.#steps }
       }
       const operation = calledBy(event)
       if (operation !== null) {
-        event = this.#tryAnswered(operation) ? this.#events.after(HEAD) : this.#events.after(event)
+        event = this.#tryResponded(operation) ? this.#events.after(HEAD) : this.#events.after(event)
         continue
       }
       // Some operation must have its place before this return. Try unknown operations only if no answered one fits.
-      if (this.#tryUnknown(nextUnknown, this.#answered[returnedBy(event)]?.fate.returnedAt ?? 0)) {
+      if (this.#tryUnknown(nextUnknown, this.#responded[returnedBy(event)]?.fate.returnedAt ?? 0)) {
         event = this.#events.after(HEAD)
         nextUnknown = 0
         continue
@@ -110,13 +110,13 @@ class Search {
     return { kind: 'linearizable', steps: this.#steps, ...this.#progress() }
   }
 
-  #tryAnswered(operation: number): boolean {
+  #tryResponded(operation: number): boolean {
     this.#steps += 1
     if (!this.#places.allows(operation)) {
       return false
     }
-    const { call, fate } = this.#answered[operation] as Answered
-    const state = step(this.#state, call, fate.answer)
+    const { call, fate } = this.#responded[operation] as Responded
+    const state = step(this.#state, call, fate.response)
     if (state === null) {
       return false
     }
@@ -194,7 +194,7 @@ class Search {
 
   #progress(): Progress {
     const order = this.#order.map(
-      ({ kind, operation }) => (kind === 'answered' ? this.#answered : this.#unknown)[operation] as Operation,
+      ({ kind, operation }) => (kind === 'answered' ? this.#responded : this.#unknown)[operation] as Operation,
     )
     return { order, state: this.#state }
   }
@@ -224,7 +224,7 @@ class EventList {
   readonly #next: Int32Array
   readonly #previous: Int32Array
 
-  constructor(operations: readonly Answered[]) {
+  constructor(operations: readonly Responded[]) {
     this.#next = new Int32Array(2 * operations.length + 1)
     this.#previous = new Int32Array(2 * operations.length + 1)
     const events = operations.flatMap(({ invokedAt, fate }, n) => [
@@ -279,8 +279,8 @@ class EventList {
   }
 }
 
-/** which operation may be next by the places that the answers tell. */
-class Places {
+/** which operation may be next by the places that the responses tell. */
+class Semaphore {
   readonly #placeOf: readonly (number | null)[]
   /** Operations that tell their place, in its order. */
   readonly #sorted: readonly number[]
@@ -289,8 +289,8 @@ class Places {
   /** Of the first in `#sorted` that is not taken. */
   #first = 0
 
-  constructor(operations: readonly Answered[]) {
-    const places = operations.map(({ fate }) => placeOf(fate.answer))
+  constructor(operations: readonly Responded[]) {
+    const places = operations.map(({ fate }) => placeOf(fate.response))
     const sorted = Array.from(operations.keys()).filter((operation) => places[operation] !== null)
     sorted.sort((one, other) => (places[one] ?? 0) - (places[other] ?? 0))
     this.#placeOf = places

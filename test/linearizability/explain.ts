@@ -4,11 +4,11 @@
  * - It shows the shortest part that fails: everything up to the first return after which no order exists. Every part of a linearizable history is
  *   linearizable, so a binary search finds this return.
  * - In a part, operations that have not returned yet count as unknown.
- * - Everything before this return has an order. The explanation shows one such order, and the places where the last answer would have to fit.
+ * - Everything before this return has an order. The explanation shows one such order, and the places where the last response would have to fit.
  */
 import { checkKey, type SearchLimits } from './checker.ts'
-import { describeAnswer, describeCall, isAnswered, type Answered, type Operation } from './history.ts'
-import { describeState, expectedAnswer, NOTHING_PINNED, placeOf, step, type PinState } from './model.ts'
+import { describeResponse, describeCall, hasResponse, type Responded, type Operation } from './history.ts'
+import { describeState, expectedResponse, NOTHING_PINNED, placeOf, step, type PinState } from './model.ts'
 import { drawTimeline } from './timeline.ts'
 
 /** Operations shown of the order, counted from its end. */
@@ -16,7 +16,7 @@ const SHOWN = 12
 
 /** @param operations - of one CID, which `checkKey` found not linearizable with the same limits. */
 export function explain(operations: readonly Operation[], limits: SearchLimits = {}): string {
-  const returns = operations.filter(isAnswered).sort((one, other) => one.fate.returnedAt - other.fate.returnedAt)
+  const returns = operations.filter(hasResponse).sort((one, other) => one.fate.returnedAt - other.fate.returnedAt)
   const { failing, order } = shortestFailure(operations, returns, limits)
   const misfit = returns[failing - 1]
   if (misfit === undefined) {
@@ -40,7 +40,7 @@ export function explain(operations: readonly Operation[], limits: SearchLimits =
 /** how many returns fail, and an order of one less. */
 function shortestFailure(
   operations: readonly Operation[],
-  returns: readonly Answered[],
+  returns: readonly Responded[],
   limits: SearchLimits,
 ): { readonly failing: number; readonly order: readonly Operation[] } {
   let order: readonly Operation[] = []
@@ -62,7 +62,7 @@ function shortestFailure(
 }
 
 /** @param returned - in the order of their returns. */
-function partOf(operations: readonly Operation[], returned: readonly Answered[]): Operation[] {
+function partOf(operations: readonly Operation[], returned: readonly Responded[]): Operation[] {
   const isReturned = new Set<Operation>(returned)
   const moment = returned.at(-1)?.fate.returnedAt ?? 0
   return operations
@@ -74,7 +74,7 @@ function partOf(operations: readonly Operation[], returned: readonly Answered[])
 }
 
 /** When others have seen its effect it has its place already, and only that one. */
-function describePlaces(order: readonly Operation[], misfit: Answered): string[] {
+function describePlaces(order: readonly Operation[], misfit: Responded): string[] {
   const own = order.findIndex(({ call, client, invokedAt }) => {
     return call === misfit.call && client === misfit.client && invokedAt === misfit.invokedAt
   })
@@ -98,13 +98,13 @@ function describePlaces(order: readonly Operation[], misfit: Answered): string[]
   }
 }
 
-function describeMisfit(state: PinState, misfit: Answered, rest: readonly Operation[]): string {
+function describeMisfit(state: PinState, misfit: Responded, rest: readonly Operation[]): string {
   let later = after(state, misfit)
   if (later === null) {
-    const { answer } = misfit.fate
-    const isPast = (placeOf(answer) ?? state.position) < state.position
-    const revision = isPast ? `; the log is beyond revision ${answer.revision} already` : ''
-    return `expected ${expectedAnswer(state, misfit.call)}, seen ${describeAnswer(answer)}${revision}`
+    const { response } = misfit.fate
+    const isPast = (placeOf(response) ?? state.position) < state.position
+    const revision = isPast ? `; the log is beyond revision ${response.revision} already` : ''
+    return `expected ${expectedResponse(state, misfit.call)}, seen ${describeResponse(response)}${revision}`
   }
   for (const next of rest) {
     later = after(later, next)
@@ -116,7 +116,7 @@ function describeMisfit(state: PinState, misfit: Answered, rest: readonly Operat
 }
 
 function after(state: PinState, { call, fate }: Operation): PinState | null {
-  return step(state, call, fate.kind === 'answered' ? fate.answer : null)
+  return step(state, call, fate.kind === 'answered' ? fate.response : null)
 }
 
 function isBefore(fate: Operation['fate'], { invokedAt }: Operation): boolean {
@@ -124,6 +124,6 @@ function isBefore(fate: Operation['fate'], { invokedAt }: Operation): boolean {
 }
 
 function describe({ client, call, fate, note }: Operation): string {
-  const outcome = fate.kind === 'answered' ? describeAnswer(fate.answer) : 'open then, taken to have happened'
+  const outcome = fate.kind === 'answered' ? describeResponse(fate.response) : 'open then, taken to have happened'
   return `${client} ${describeCall(call)} -> ${outcome}${note === '' ? '' : `  (${note})`}`
 }

@@ -9,11 +9,11 @@ describe('Recorder', () => {
     const one = recorder.begin('a', 'k', pin('x'), 'through 1')
     const other = recorder.begin('b', 'k', read)
     other.unknown()
-    one.answered(pinned(4), '2 attempts')
+    one.responded(pinned(4), '2 attempts')
     recorder.begin('b', 'k', pin('y')).notHappened()
     recorder.begin('b', 'k', pin('z'))
     expect(recorder.operations.map(({ invokedAt, fate, note }) => [invokedAt, fate, note])).toEqual([
-      [1, { kind: 'answered', returnedAt: 3, answer: pinned(4) }, 'through 1, 2 attempts'],
+      [1, { kind: 'answered', returnedAt: 3, response: pinned(4) }, 'through 1, 2 attempts'],
       [2, { kind: 'unknown' }, ''],
       [4, { kind: 'not-happened' }, ''],
       [5, { kind: 'unknown' }, ''],
@@ -23,17 +23,17 @@ describe('Recorder', () => {
   it('takes one fate for each operation', () => {
     const operation = new Recorder().begin('a', 'k', pin('x'))
     operation.unknown()
-    expect(() => operation.answered(pinned(1))).toThrow(/told twice/)
+    expect(() => operation.responded(pinned(1))).toThrow(/told twice/)
   })
 })
 
 describe('partitionByKey', () => {
-  it('leaves out what did not happen and reads without an answer', () => {
+  it('leaves out what did not happen and reads without a response', () => {
     const recorder = new Recorder()
     recorder.begin('a', 'k', pin('x'))
     recorder.begin('a', 'l', read)
     recorder.begin('b', 'k', pin('y')).notHappened()
-    recorder.begin('b', 'm', pin('y')).answered(pinned(1))
+    recorder.begin('b', 'm', pin('y')).responded(pinned(1))
     expect([...partitionByKey(recorder.operations)].map(([key, of]) => [key, of.length])).toEqual([
       ['k', 1],
       ['m', 1],

@@ -3,8 +3,8 @@
  *
  * - All times come from one clock. One operation is before another only if it returned strictly before the other was called.
  * - An operation with an unknown result stays open until the end of the history: it may take effect at any later time, or never.
- * - All attempts with the same idempotency key are one operation, from the first call to the last answer.
- * - Operations that certainly did not happen, and reads without an answer, are left out, because they prove nothing.
+ * - All attempts with the same idempotency key are one operation, from the first call to the last response.
+ * - Operations that certainly did not happen, and reads without a response, are left out, because they prove nothing.
  */
 
 export type Mode = 'recursive' | 'direct'
@@ -17,7 +17,7 @@ export type Call =
   | { readonly kind: 'read' }
 
 /** A field is null when the client was not told. `revision` is the log index of a decision, or what a view shows. */
-export type Answer =
+export type Reply =
   | {
       readonly kind: 'pinned'
       readonly changed: boolean | null
@@ -38,7 +38,7 @@ export type Answer =
   | { readonly kind: 'absent'; readonly revision: number | null }
 
 export type Fate =
-  | { readonly kind: 'answered'; readonly returnedAt: number; readonly answer: Answer }
+  | { readonly kind: 'answered'; readonly returnedAt: number; readonly response: Reply }
   | { readonly kind: 'unknown' }
   | { readonly kind: 'not-happened' }
 
@@ -53,16 +53,16 @@ export interface Operation {
   readonly note: string
 }
 
-export type Answered = Operation & { readonly fate: { readonly kind: 'answered' } }
+export type Responded = Operation & { readonly fate: { readonly kind: 'answered' } }
 
-export function isAnswered(operation: Operation): operation is Answered {
+export function hasResponse(operation: Operation): operation is Responded {
   return operation.fate.kind === 'answered'
 }
 
 /** An operation that is under way. */
 export interface OpenOperation {
   /** Tell the fate once; later words are a mistake of the caller. */
-  answered(answer: Answer, note?: string): void
+  responded(response: Reply, note?: string): void
   unknown(note?: string): void
   notHappened(): void
 }
@@ -85,7 +85,7 @@ export class Recorder {
       this.#operations[at] = { ...begun, fate, note: [note, more].filter((text) => text !== '').join(', ') }
     }
     return {
-      answered: (answer, more = '') => close({ kind: 'answered', returnedAt: this.#next(), answer }, more),
+      responded: (response, more = '') => close({ kind: 'answered', returnedAt: this.#next(), response }, more),
       unknown: (more = '') => close({ kind: 'unknown' }, more),
       notHappened: () => close({ kind: 'not-happened' }, ''),
     }
@@ -131,17 +131,17 @@ export function describeCall(call: Call): string {
 }
 
 /** For people. */
-export function describeAnswer(answer: Answer): string {
-  const { kind, revision } = answer
+export function describeResponse(response: Reply): string {
+  const { kind, revision } = response
   const parts: string[] = [kind]
-  if ((kind === 'present' || kind === 'unpinned') && answer.content !== null) {
-    parts[0] = `${kind} ${answer.content}`
+  if ((kind === 'present' || kind === 'unpinned') && response.content !== null) {
+    parts[0] = `${kind} ${response.content}`
   }
-  if (kind === 'pinned' && answer.changed !== null) {
-    parts.push(answer.changed ? 'changed' : 'unchanged')
+  if (kind === 'pinned' && response.changed !== null) {
+    parts.push(response.changed ? 'changed' : 'unchanged')
   }
-  if ('modifiedIndex' in answer && answer.modifiedIndex !== null) {
-    parts.push(`modifiedIndex ${answer.modifiedIndex}`)
+  if ('modifiedIndex' in response && response.modifiedIndex !== null) {
+    parts.push(`modifiedIndex ${response.modifiedIndex}`)
   }
   if (revision !== null) {
     parts.push(`revision ${revision}`)

@@ -7,7 +7,7 @@
  *   next write.
  * - An unknown write is applied only if it changes something. Otherwise it is the same as a write that never happened.
  */
-import type { Answer, Call, Mode } from './history.ts'
+import type { Reply, Call, Mode } from './history.ts'
 
 export interface PinState {
   /** Null when there is no pin. */
@@ -24,37 +24,37 @@ export interface PinState {
 
 export const NOTHING_PINNED: PinState = { content: null, mode: 'recursive', low: 0, high: 0, position: 1, beyond: 0 }
 
-/** The state after the operation; null when this answer cannot be given here. @param answer - null when it is unknown. */
-export function step(state: PinState, call: Call, answer: Answer | null): PinState | null {
+/** The state after the operation; null when this response cannot be given here. @param response - null when it is unknown. */
+export function step(state: PinState, call: Call, response: Reply | null): PinState | null {
   if (call.kind === 'read') {
-    return answer === null ? null : stepRead(state, answer)
+    return response === null ? null : stepRead(state, response)
   }
-  const here = place(state, answer === null ? null : placeOf(answer), nextWrite)
+  const here = place(state, response === null ? null : placeOf(response), nextWrite)
   if (here === null) {
     return null
   }
-  if (answer?.kind === 'conflict') {
-    return stepConflict(here, call, answer.modifiedIndex)
+  if (response?.kind === 'conflict') {
+    return stepConflict(here, call, response.modifiedIndex)
   }
   const current = call.ifModifiedIndex === null ? here : narrow(here, call.ifModifiedIndex)
   if (current === null) {
     return null
   }
-  return call.kind === 'pin' ? stepPin(current, call, answer) : stepUnpin(current, answer)
+  return call.kind === 'pin' ? stepPin(current, call, response) : stepUnpin(current, response)
 }
 
-function stepRead(state: PinState, answer: Answer): PinState | null {
-  const here = place(state, placeOf(answer), afterRead)
+function stepRead(state: PinState, response: Reply): PinState | null {
+  const here = place(state, placeOf(response), afterRead)
   if (here === null) {
     return null
   }
-  if (answer.kind === 'absent') {
+  if (response.kind === 'absent') {
     return here.content === null ? here : null
   }
-  if (answer.kind !== 'present' || here.content !== answer.content) {
+  if (response.kind !== 'present' || here.content !== response.content) {
     return null
   }
-  return answer.modifiedIndex === null ? here : narrow(here, answer.modifiedIndex)
+  return response.modifiedIndex === null ? here : narrow(here, response.modifiedIndex)
 }
 
 function stepConflict(here: PinState, call: Exclude<Call, { kind: 'read' }>, found: number): PinState | null {
@@ -62,47 +62,50 @@ function stepConflict(here: PinState, call: Exclude<Call, { kind: 'read' }>, fou
   return ifModifiedIndex === null || ifModifiedIndex === found ? null : narrow(here, found)
 }
 
-function stepPin(current: PinState, call: Call & { kind: 'pin' }, answer: Answer | null): PinState | null {
+function stepPin(current: PinState, call: Call & { kind: 'pin' }, response: Reply | null): PinState | null {
   const changes = current.content !== call.content
   const isRefused = changes && current.content !== null && current.mode === 'recursive' && call.mode === 'direct'
-  if (answer?.kind === 'refused') {
+  if (response?.kind === 'refused') {
     return isRefused ? current : null
   }
-  if (isRefused || (answer !== null && answer.kind !== 'pinned')) {
+  if (isRefused || (response !== null && response.kind !== 'pinned')) {
     return null
   }
   if (!changes) {
-    if (answer === null || answer.changed === true) {
+    if (response === null || response.changed === true) {
       return null
     }
-    return answer.modifiedIndex === null ? current : narrow(current, answer.modifiedIndex)
+    return response.modifiedIndex === null ? current : narrow(current, response.modifiedIndex)
   }
-  if (answer?.changed === false) {
+  if (response?.changed === false) {
     return null
   }
   const written = {
     content: call.content,
     mode: call.mode,
     low: current.position / 2,
-    high: answer?.revision ?? Number.POSITIVE_INFINITY,
+    high: response?.revision ?? Number.POSITIVE_INFINITY,
     position: current.position,
     beyond: 0,
   }
-  return answer === null || answer.modifiedIndex === null ? written : narrow(written, answer.modifiedIndex)
+  return response === null || response.modifiedIndex === null ? written : narrow(written, response.modifiedIndex)
 }
 
-function stepUnpin(current: PinState, answer: Answer | null): PinState | null {
+function stepUnpin(current: PinState, response: Reply | null): PinState | null {
   if (current.content === null) {
-    return answer?.kind === 'not-pinned' ? current : null
+    return response?.kind === 'not-pinned' ? current : null
   }
-  if (answer !== null && (answer.kind !== 'unpinned' || (answer.content ?? current.content) !== current.content)) {
+  if (
+    response !== null &&
+    (response.kind !== 'unpinned' || (response.content ?? current.content) !== current.content)
+  ) {
     return null
   }
   return { ...NOTHING_PINNED, position: current.position }
 }
 
-/** The position of an operation in the log, from its answer. Operations with a position are in the order of their positions. */
-export function placeOf({ kind, revision }: Answer): number | null {
+/** The position of an operation in the log, from its response. Operations with a position are in the order of their positions. */
+export function placeOf({ kind, revision }: Reply): number | null {
   const isRead = kind === 'present' || kind === 'absent'
   return revision === null ? null : 2 * revision + (isRead ? 1 : 0)
 }
@@ -174,8 +177,8 @@ export function describeState({ content, low, high, position }: PinState): strin
   return `pinned as ${content}, written ${written}, ${revision}`
 }
 
-/** The answer that the operation would have to get in this state, without its revision. */
-export function expectedAnswer(state: PinState, call: Call): string {
+/** The response that the operation would have to get in this state, without its revision. */
+export function expectedResponse(state: PinState, call: Call): string {
   const { content, low, high } = state
   const index = low === high ? `${low}` : `one of ${low}..${Number.isFinite(high) ? high : ''}`
   if (call.kind === 'read') {

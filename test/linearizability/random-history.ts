@@ -1,6 +1,6 @@
 /** Creates small random histories of one CID. They are first correct, because a simple register produces them. Then one detail may be changed. */
 import { Random } from '../simulator/random.ts'
-import type { Answer, Call, Fate, Mode, Operation } from './history.ts'
+import type { Reply, Call, Fate, Mode, Operation } from './history.ts'
 
 interface Plan {
   readonly client: string
@@ -8,7 +8,7 @@ interface Plan {
   readonly invokedAt: number
   readonly effectAt: number
   readonly returnedAt: number
-  /** The client does not learn the result. `nothing`: the operation does not take effect either. Null: the client gets an answer. */
+  /** The client does not learn the result. `nothing`: the operation does not take effect either. Null: the client gets a response. */
   readonly unknown: 'effect' | 'nothing' | null
 }
 
@@ -27,7 +27,7 @@ export interface Shape {
   readonly unknown: number
   /** The chance that an operation is unknown, until the limit is reached. */
   readonly unknownRate: number
-  /** The chance that a field of an answer is missing. */
+  /** The chance that a field of a response is missing. */
   readonly vague: number
 }
 
@@ -48,10 +48,10 @@ export function randomHistory(seed: number): Operation[] {
 /** This history is always linearizable. */
 export function registerHistory(random: Random, shape: Shape): Operation[] {
   const plans = planOperations(random, shape)
-  const answers = runRegister(random, plans)
+  const responses = runRegister(random, plans)
   return plans.map(({ client, call, invokedAt, returnedAt, unknown }, n): Operation => {
-    const answer = blur(random, shape.vague, answers[n])
-    const fate: Fate = unknown === null ? { kind: 'answered', returnedAt, answer } : { kind: 'unknown' }
+    const response = blur(random, shape.vague, responses[n])
+    const fate: Fate = unknown === null ? { kind: 'answered', returnedAt, response } : { kind: 'unknown' }
     return { client, key: 'k', call, invokedAt, fate, note: '' }
   })
 }
@@ -90,9 +90,9 @@ function randomCall(random: Random): Call {
   ])()
 }
 
-/** The answers of a register that applies the operations in the order of their effects. */
-function runRegister(random: Random, plans: readonly Plan[]): Answer[] {
-  const answers: Answer[] = []
+/** The responses of a register that applies the operations in the order of their effects. */
+function runRegister(random: Random, plans: readonly Plan[]): Reply[] {
+  const responses: Reply[] = []
   const inOrder = Array.from(plans.entries()).filter(([, { unknown }]) => unknown !== 'nothing')
   inOrder.sort(([, one], [, other]) => one.effectAt - other.effectAt)
   let pin = null as { readonly content: string; readonly mode: Mode; readonly modifiedIndex: number } | null
@@ -100,7 +100,7 @@ function runRegister(random: Random, plans: readonly Plan[]): Answer[] {
   for (const [n, { call }] of inOrder) {
     if (call.kind === 'read') {
       index += random.pick([0, 0, 1])
-      answers[n] =
+      responses[n] =
         pin === null
           ? { kind: 'absent', revision: index }
           : { kind: 'present', content: pin.content, modifiedIndex: pin.modifiedIndex, revision: index }
@@ -109,37 +109,37 @@ function runRegister(random: Random, plans: readonly Plan[]): Answer[] {
     index += random.pick([1, 1, 2])
     const now = pin === null ? 0 : pin.modifiedIndex
     if (call.ifModifiedIndex !== null && call.ifModifiedIndex !== now) {
-      answers[n] = { kind: 'conflict', modifiedIndex: now, revision: index }
+      responses[n] = { kind: 'conflict', modifiedIndex: now, revision: index }
     } else if (call.kind === 'unpin') {
-      answers[n] =
+      responses[n] =
         pin === null
           ? { kind: 'not-pinned', revision: index }
           : { kind: 'unpinned', content: pin.content, revision: index }
       pin = null
     } else if (pin?.content === call.content) {
-      answers[n] = { kind: 'pinned', changed: false, modifiedIndex: now, revision: index }
+      responses[n] = { kind: 'pinned', changed: false, modifiedIndex: now, revision: index }
     } else if (pin?.mode === 'recursive' && call.mode === 'direct') {
-      answers[n] = { kind: 'refused', revision: index }
+      responses[n] = { kind: 'refused', revision: index }
     } else {
       pin = { content: call.content, mode: call.mode, modifiedIndex: index }
-      answers[n] = { kind: 'pinned', changed: true, modifiedIndex: index, revision: index }
+      responses[n] = { kind: 'pinned', changed: true, modifiedIndex: index, revision: index }
     }
   }
-  return answers
+  return responses
 }
 
-/** Replaces some fields of an answer by null. */
-function blur(random: Random, chance: number, answer: Answer | undefined): Answer {
-  const told = { ...answer } as Record<string, unknown>
+/** Replaces some fields of a response by null. */
+function blur(random: Random, chance: number, response: Reply | undefined): Reply {
+  const told = { ...response } as Record<string, unknown>
   for (const name of ['changed', 'modifiedIndex', 'revision']) {
     if (name in told && !(name === 'modifiedIndex' && told['kind'] === 'conflict') && random.chance(chance)) {
       told[name] = null
     }
   }
-  return told as Answer
+  return told as Reply
 }
 
-/** Changes one detail: an answer, a field of an answer, or its time. The history may still be linearizable. */
+/** Changes one detail: a response, a field of a response, or its time. The history may still be linearizable. */
 function falsify(random: Random, operations: readonly Operation[]): Operation[] {
   const at = random.int(operations.length)
   return operations.map((operation, n) => {
@@ -147,11 +147,11 @@ function falsify(random: Random, operations: readonly Operation[]): Operation[] 
       return operation
     }
     const { fate, call } = operation
-    const { answer } = fate
+    const { response } = fate
     const change = random.pick<() => Partial<Operation>>([
-      () => ({ fate: { ...fate, answer: otherAnswer(random, call, answer) } }),
-      () => ({ fate: { ...fate, answer: otherAnswer(random, call, answer) } }),
-      () => ({ fate: { ...fate, answer: { ...answer, revision: random.int(10) } } }),
+      () => ({ fate: { ...fate, response: otherResponse(random, call, response) } }),
+      () => ({ fate: { ...fate, response: otherResponse(random, call, response) } }),
+      () => ({ fate: { ...fate, response: { ...response, revision: random.int(10) } } }),
       () => ({ invokedAt: operation.invokedAt + 30, fate: { ...fate, returnedAt: fate.returnedAt + 30 } }),
       () => ({ invokedAt: operation.invokedAt - 30, fate: { ...fate, returnedAt: fate.returnedAt - 30 } }),
     ])
@@ -159,11 +159,11 @@ function falsify(random: Random, operations: readonly Operation[]): Operation[] 
   })
 }
 
-function otherAnswer(random: Random, call: Call, answer: Answer): Answer {
-  const { revision } = answer
+function otherResponse(random: Random, call: Call, response: Reply): Reply {
+  const { revision } = response
   const modifiedIndex = random.int(8)
   const { content } = random.pick(contents)
-  const answers: Answer[] =
+  const responses: Reply[] =
     call.kind === 'read'
       ? [
           { kind: 'absent', revision },
@@ -172,13 +172,13 @@ function otherAnswer(random: Random, call: Call, answer: Answer): Answer {
         ]
       : [{ kind: 'conflict', modifiedIndex, revision }]
   if (call.kind === 'pin') {
-    answers.push(
+    responses.push(
       { kind: 'refused', revision },
       { kind: 'pinned', changed: true, modifiedIndex: revision, revision },
       { kind: 'pinned', changed: false, modifiedIndex, revision },
     )
   } else if (call.kind === 'unpin') {
-    answers.push({ kind: 'not-pinned', revision }, { kind: 'unpinned', content, revision })
+    responses.push({ kind: 'not-pinned', revision }, { kind: 'unpinned', content, revision })
   }
-  return random.pick(answers)
+  return random.pick(responses)
 }

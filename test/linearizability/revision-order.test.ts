@@ -34,7 +34,7 @@ describe('findRevisionOutOfOrder', () => {
     expect(findRevisionOutOfOrder(operations)).toContain('b read of l')
   })
 
-  it('finds a write whose revision is not later than an answer from before its call', () => {
+  it('finds a write whose revision is not later than a response from before its call', () => {
     const operations = [of('k', at('a', 1, 2, read, absent(5))), of('l', at('b', 3, 4, pin('x'), pinned(5)))]
     expect(findRevisionOutOfOrder(operations)).toContain('b pin x of l')
   })

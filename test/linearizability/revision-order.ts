@@ -2,17 +2,17 @@
  * Checks that revisions follow real time, in a whole history with all its CIDs.
  *
  * - A read that begins after a write has returned shows at least the revision of the write. It also shows at least the revision of any earlier read.
- * - A write that begins after an answer gets a later revision than this answer.
+ * - A write that begins after a response gets a later revision than this response.
  */
-import { describeAnswer, describeCall, isAnswered, type Answered, type Operation } from './history.ts'
+import { describeResponse, describeCall, hasResponse, type Responded, type Operation } from './history.ts'
 
 /** What is wrong with the first operation that breaks a rule; null when none does. Cost: sorting the history. */
 export function findRevisionOutOfOrder(operations: readonly Operation[]): string | null {
-  const answered = operations.filter(isAnswered).filter(({ fate }) => fate.answer.revision !== null)
-  const byCall = answered.toSorted((one, other) => one.invokedAt - other.invokedAt)
-  const byReturn = answered.toSorted((one, other) => one.fate.returnedAt - other.fate.returnedAt)
+  const responded = operations.filter(hasResponse).filter(({ fate }) => fate.response.revision !== null)
+  const byCall = responded.toSorted((one, other) => one.invokedAt - other.invokedAt)
+  const byReturn = responded.toSorted((one, other) => one.fate.returnedAt - other.fate.returnedAt)
   let returned = 0
-  let newest: Answered | null = null
+  let newest: Responded | null = null
   for (const operation of byCall) {
     for (;;) {
       const next = byReturn[returned]
@@ -33,10 +33,10 @@ export function findRevisionOutOfOrder(operations: readonly Operation[]): string
   return null
 }
 
-function revisionOf({ fate }: Answered): number {
-  return fate.answer.revision ?? 0
+function revisionOf({ fate }: Responded): number {
+  return fate.response.revision ?? 0
 }
 
-function describe({ client, key, call, fate, note }: Answered): string {
-  return `${client} ${describeCall(call)} of ${key} -> ${describeAnswer(fate.answer)}${note === '' ? '' : ` (${note})`}`
+function describe({ client, key, call, fate, note }: Responded): string {
+  return `${client} ${describeCall(call)} of ${key} -> ${describeResponse(fate.response)}${note === '' ? '' : ` (${note})`}`
 }

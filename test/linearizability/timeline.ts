@@ -1,5 +1,5 @@
 /** Draws operations over time. Each operation has a line, and each moment at which one begins or ends has a column. */
-import { describeAnswer, describeCall, type Operation } from './history.ts'
+import { describeResponse, describeCall, type Operation } from './history.ts'
 
 const COLUMNS = 64
 
@@ -31,6 +31,6 @@ function endOf({ fate }: Operation, until: number): number | null {
 
 function label({ call, fate }: Operation, hasEnded: boolean): string {
   return hasEnded && fate.kind === 'answered'
-    ? `${describeCall(call)}: ${describeAnswer(fate.answer)}`
+    ? `${describeCall(call)}: ${describeResponse(fate.response)}`
     : describeCall(call)
 }

@@ -1,8 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs'
 import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, pinset, until } from '../end-to-end/harness.ts'

@@ -105,10 +105,10 @@ class Machine implements Host {
   fetch(url: string, init: RequestInit): Promise<Response> {
     const id = (this.#requests += 1)
     const { promise, resolve, reject } = Promise.withResolvers<Response>()
-    const receive = (answer: { id: number; status: number; text: string; error?: string }): void => {
-      if (answer.id !== id) return
-      if (answer.error === undefined) resolve(new Response(answer.text, { status: answer.status }))
-      else reject(new Error(`${url} on ${this.#name}: ${answer.error}`))
+    const receive = (response: { id: number; status: number; text: string; error?: string }): void => {
+      if (response.id !== id) return
+      if (response.error === undefined) resolve(new Response(response.text, { status: response.status }))
+      else reject(new Error(`${url} on ${this.#name}: ${response.error}`))
     }
     const abort = (): void => reject(init.signal?.reason)
     this.#agent.on('message', receive)

@@ -9,8 +9,8 @@ interface Request {
 
 process.on('message', ({ id, url, ...init }: Request) => {
   fetch(url, { ...init, signal: AbortSignal.timeout(60_000) })
-    .then(async (response) => ({ id, status: response.status, text: await response.text() }))
+    .then(async (res) => ({ id, status: res.status, text: await res.text() }))
     .catch((error: unknown) => ({ id, error: String((error as Error).cause ?? error) }))
-    .then((answer) => process.send?.(answer))
+    .then((response) => process.send?.(response))
     .catch(() => process.exit(1))
 })

@@ -1,6 +1,5 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { expectAllHold, streamOfPins } from '../end-to-end/acknowledged-pins.ts'

@@ -54,9 +54,10 @@ export const catchers: readonly Catcher[] = [
     '/level/lost-writes',
   ]),
   suite('damaged-files', ['storage'], 'storage', ['/level/level-damage']),
-  suite('pins and users', ['peer'], 'peer', ['/hand-over', '/pin-many', '/users']),
+  suite('pins', ['cluster'], 'cluster', ['/hand-over', '/pin-many']),
+  suite('users', ['peer'], 'peer', ['/users']),
   simulator('raft', ['raft']),
-  simulator('peers', ['raft', 'storage', 'consensus', 'peer']),
+  simulator('peers', ['raft', 'storage', 'consensus', 'cluster']),
 ]
 
 /** The unit tests of the package. They are only for information. */
@@ -74,7 +75,7 @@ interface Ended {
 async function run(
   directory: string,
   args: readonly string[],
-  options: { readonly silenceMs: number; readonly signal: AbortSignal; readonly onLine?: (line: string) => void },
+  options: { readonly idleTimeoutMs: number; readonly signal: AbortSignal; readonly onLine?: (line: string) => void },
 ): Promise<Ended> {
   options.signal.throwIfAborted()
   const child = spawn(process.execPath, args, {
@@ -95,7 +96,7 @@ async function run(
     setTimeout(() => {
       timedOut = true
       kill()
-    }, options.silenceMs)
+    }, options.idleTimeoutMs)
   let timer = give()
   let rest = ''
   let stderr = ''
@@ -150,7 +151,7 @@ async function runSuite(
   await rm(output, { force: true })
   const args = ['run', '--project', project, ...paths, '--bail', '1', '--maxWorkers', '1', '--reporter', 'json']
   const ended = await run(directory, [vitestOf(directory), ...args, '--outputFile', output], {
-    silenceMs: SUITE_MS,
+    idleTimeoutMs: SUITE_MS,
     signal,
   })
   if (ended.timedOut) return { kind: 'hang', what: `no end within ${SUITE_MS / 1000} s` }
@@ -203,7 +204,7 @@ async function runSimulator(
   let last: SeekLine = {}
   const args = [...NODE_OPTIONS, 'test/mutants/seek.ts', name, String(seeds.first), String(seeds.last), String(events)]
   const ended = await run(directory, args, {
-    silenceMs: SEED_MS,
+    idleTimeoutMs: SEED_MS,
     signal,
     onLine: (line) => {
       last = line.startsWith('{') ? (JSON.parse(line) as SeekLine) : last

@@ -45,7 +45,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-p39-learner-far-behind-is-promoted',
     breaks: 'P39',
-    file: `${src}/membership/duties.ts`,
+    file: `${src}/membership/leader-tasks.ts`,
     find: 'if (match === null || match === 0 || match < view.lastIndex - CAUGHT_UP_ENTRIES || !view.isReachable(peerId))',
     replace: 'if (match === null || !view.isReachable(peerId))',
     harm: 'A quorum needs a peer that has not caught up yet, and writes wait for it.',
@@ -67,7 +67,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-promotion-waits-for-a-commit',
     breaks: 'P39',
-    file: `${src}/membership/duties.ts`,
+    file: `${src}/membership/leader-tasks.ts`,
     find: 'return view.membershipCommitted ? this.#due(view) : null',
     replace: 'return view.membership.members.length > 0 ? this.#due(view) : null',
     harm: 'A learner is promoted although it stopped long ago, because it had caught up before its addition was committed.',
@@ -90,7 +90,7 @@ export const consensusMembershipMutants: readonly Mutant[] = [
   {
     id: 'c-later-epoch-is-ignored',
     file: `${src}/membership/cluster-members.ts`,
-    find: 'answer.epoch === epoch && peerset.learn(',
+    find: 'response.epoch === epoch && peerset.learn(',
     replace: 'peerset.learn(',
     harm: 'After a recovery, a healthy majority believes that it was removed.',
   },

@@ -1,4 +1,4 @@
-/** Mutants of consensus: the driver, the pinset machine, and the answers to callers. */
+/** Mutants of consensus: the driver, the pinset machine, and the responses to callers. */
 import type { Mutant } from './mutant.ts'
 
 const src = 'packages/consensus/src'
@@ -328,7 +328,7 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p44-unknown-reported-as-not-proposed',
     breaks: 'P44',
     file: `${src}/writes/requests.ts`,
-    find: "if (answer.kind === 'not-now' || answer.kind === 'refused') open.doubts -= 1",
+    find: "if (response.kind === 'not-now' || response.kind === 'refused') open.doubts -= 1",
     replace: 'open.doubts -= 1',
     harm: 'A client learns that nothing was proposed, but the write takes effect.',
   },
@@ -374,8 +374,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-read-joins-a-confirmation-under-way',
     breaks: 'P17',
     file: `${src}/reads.ts`,
-    find: 'const question = this.#questions + 1\n',
-    replace: 'const question = this.#questions\n',
+    find: 'const request = this.#requests + 1\n',
+    replace: 'const request = this.#requests\n',
     harm: 'A read gets an index that was confirmed before it began.',
   },
   {

@@ -1,6 +1,5 @@
 /** Checks that the mutants match the code. `npm run mutants` checks that the tests find them. */
 import { readFileSync } from 'node:fs'
-
 import { describe, expect, it } from 'vitest'
 
 import { mutants } from './list.ts'
@@ -34,7 +33,7 @@ describe('mutants', () => {
   })
 
   it.each(mutants.map((mutant) => [mutant.id, mutant] as const))('%s changes what it means to', (_id, mutant) => {
-    expect(mutant.file).toMatch(/^packages\/(raft|consensus|storage|peer)\/src\//)
+    expect(mutant.file).toMatch(/^packages\/(raft|consensus|storage|cluster|peer)\/src\//)
     for (const [before, after] of changed(mutant).values()) {
       expect(after).not.toBe(before)
     }

@@ -1,34 +1,34 @@
-/** Mutants of what the leader does with pins: it chooses holders, repins, and removes expired pins. */
+/** Mutants of what the leader does with pins: it chooses allocated peers, repins, and removes expired pins. */
 import type { Mutant } from './mutant.ts'
 
 const consensus = 'packages/consensus/src'
-const peer = 'packages/peer/src'
+const cluster = 'packages/cluster/src'
 
 export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-minimum-is-ignored',
-    file: `${peer}/allocation/allocate.ts`,
+    file: `${cluster}/allocator/allocate.ts`,
     find: 'if (fit.length < min) throw tooFewPeers(request, candidates)\n',
     replace: '',
     harm: 'A pin has fewer copies than its minimum, and nobody learns about it.',
   },
   {
     id: 'a-removed-peer-is-chosen',
-    file: `${peer}/allocation/allocate.ts`,
+    file: `${cluster}/allocator/allocate.ts`,
     find: 'return chosen.map(({ peerId }) => peerId).sort()',
     replace: 'return [...new Set([...request.present, ...chosen.map(({ peerId }) => peerId)])].slice(0, max).sort()',
     harm: 'The pins of a peer that was removed never get another holder.',
   },
   {
     id: 'a-pins-of-a-removed-peer-stay',
-    file: `${peer}/allocation/allocator.ts`,
+    file: `${cluster}/allocator/allocator.ts`,
     find: 'leaves: !members.has(peerId) || this.#isLeaving(peerId)',
     replace: 'leaves: members.has(peerId) && this.#isLeaving(peerId)',
     harm: 'After a peer was removed with `--force`, its pins have too few copies for good.',
   },
   {
     id: 'a-repinning-undoes-changes',
-    file: `${peer}/allocation/allocator.ts`,
+    file: `${cluster}/allocator/allocator.ts`,
     find: '{ ifModifiedIndex: modifiedIndex, signal }',
     replace: '{ signal }',
     harm: 'A pin gets its old options back, or comes back after a user has removed it.',
@@ -49,9 +49,9 @@ export const pinMutants: readonly Mutant[] = [
   },
   {
     id: 'a-duties-outlive-the-leadership',
-    file: `${consensus}/leader-duties.ts`,
+    file: `${consensus}/leader-tasks.ts`,
     find: 'this.#ending?.abort(NOT_LEADING)',
-    replace: 'if (this.#duties.size === 0) this.#ending?.abort(NOT_LEADING)',
+    replace: 'if (this.#leaderTasks.size === 0) this.#ending?.abort(NOT_LEADING)',
     harm: 'Several peers repin and expire at the same time, from different knowledge.',
   },
   {
@@ -84,9 +84,9 @@ export const pinMutants: readonly Mutant[] = [
   },
   {
     id: 'a-hand-over-to-a-holder-without-the-content',
-    file: `${peer}/pin-tracker/hand-over.ts`,
-    find: "if (answers[row]?.status === 'pinned')",
-    replace: 'if (answers[row] !== undefined)',
+    file: `${cluster}/tracker/hand-over.ts`,
+    find: "if (responses[row]?.status === 'pinned')",
+    replace: 'if (responses[row] !== undefined)',
     harm: 'The last copy of the content is deleted before another peer has it.',
   },
   {

@@ -53,8 +53,8 @@ export class GreenSeeds {
 
 async function mustNotice(copy: WorkingCopy, catcher: Catcher, name: string, options: CatcherOptions): Promise<void> {
   try {
-    // The tests use only some parts of a peer. All of these parts have keys for CIDs.
-    const source = name === 'peer' ? 'cid-key.ts' : 'index.ts'
+    // The tests of these two packages load only some of their files.
+    const source = { cluster: 'cid-key.ts', peer: 'auth/users.ts' }[name] ?? 'index.ts'
     await copy.edit(`packages/${name}/src/${source}`, (text) => `${text}\nthrow new Error('${POISON}')\n`)
     const verdict = await catcher.run(copy.directory, options)
     if (verdict.kind === 'missed' || !('what' in verdict) || !verdict.what.includes(POISON)) {

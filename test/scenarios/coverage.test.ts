@@ -1,7 +1,6 @@
 /** Checks that every mistake has a scenario with its number. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 const here = import.meta.dirname

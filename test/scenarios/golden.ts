@@ -7,7 +7,6 @@
  */
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { diffLines } from './line-diff.ts'

@@ -7,8 +7,8 @@
 import { Worker } from 'node:worker_threads'
 
 import type { Task } from './campaign-thread.ts'
-import { summaryOfError, Tally, type RunSummary } from './tally.ts'
 import type { WorldName } from './run.ts'
+import { summaryOfError, Tally, type RunSummary } from './tally.ts'
 
 export interface CampaignInit {
   readonly world: WorldName
@@ -28,7 +28,7 @@ export interface CampaignInit {
   readonly thread?: URL
 }
 
-/** A second one waits at each thread, so that none is idle while its answer travels. */
+/** A second one waits at each thread, so that none is idle while its response travels. */
 const tasksPerThread = 2
 
 /** Type stripping, and the packages' sources without a build. */

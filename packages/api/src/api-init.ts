@@ -1,5 +1,5 @@
 /** The settings of an HTTP API, with their defaults. */
-import type { TlsFiles } from './access/certificate.ts'
+import type { TlsFiles } from './plugins/certificate.ts'
 
 export const API_DEFAULTS = {
   host: '127.0.0.1',
@@ -43,7 +43,7 @@ export const API_DEFAULTS = {
   uploadIdleMs: 60_000,
   /** The connection is closed after the client has read nothing for this time. */
   slowReaderMs: 30_000,
-  /** After this time without output, the answer to an upload gets an empty line. */
+  /** After this time without output, the response to an upload gets an empty line. */
   heartbeatMs: 10_000,
   /** Time for a request that is not a stream. */
   deadlineMs: 60_000,

@@ -2,19 +2,19 @@
 import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, STATUS, USERS } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
-import { endpointsOf, type Surface } from './endpoint.ts'
-import { CLUSTER_HANDLERS } from './endpoints/cluster.ts'
-import { CONTENT_HANDLERS } from './endpoints/content.ts'
-import { PAGE_HANDLERS } from './endpoints/page.ts'
-import { HEALTH_HANDLERS } from './endpoints/health.ts'
-import { PEER_HANDLERS } from './endpoints/peers.ts'
-import { PIN_HANDLERS } from './endpoints/pins.ts'
-import { STATUS_HANDLERS } from './endpoints/status.ts'
-import { USER_HANDLERS } from './endpoints/users.ts'
+import { endpointsOf, type ApiDefinition } from './endpoint.ts'
 import { rewriteSiteUrl } from './gateway/site-address.ts'
-import { type Api, type ApiComponents, HttpListener } from './http-listener.ts'
+import { CLUSTER_HANDLERS } from './rest/cluster.ts'
+import { CONTENT_HANDLERS } from './rest/content.ts'
+import { HEALTH_HANDLERS } from './rest/health.ts'
+import { PAGE_HANDLERS } from './rest/page.ts'
+import { PEER_HANDLERS } from './rest/peers.ts'
+import { PIN_HANDLERS } from './rest/pins.ts'
+import { STATUS_HANDLERS } from './rest/status.ts'
+import { USER_HANDLERS } from './rest/users.ts'
+import { type Api, type ApiComponents, HttpListener } from './server/http-listener.ts'
 
-const REST_SURFACE: Surface = {
+const REST_SURFACE: ApiDefinition = {
   endpoints: [
     ...endpointsOf(PINS, PIN_HANDLERS),
     ...endpointsOf(STATUS, STATUS_HANDLERS),

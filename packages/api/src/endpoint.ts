@@ -1,22 +1,22 @@
 /** What handlers of endpoints get and return. The endpoints are declared in `@pinset/endpoints`. Handlers use the cluster, never the HTTP server. */
-import type { Declaration, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
+import type { RouteDefinition, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
 import type { Cluster, Scope } from '@pinset/interface'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
-import type { PageFiles } from './page-files.ts'
 import type { Failure } from './failure.ts'
+import type { PageFiles } from './page-files.ts'
 
-export type AnswerHeaders = Readonly<Record<string, string>>
+export type ResponseHeaders = Readonly<Record<string, string>>
 
 /** The items are values. The listener writes them in the format that the endpoint declares. */
-export type Answer<Item = unknown> =
-  | { readonly kind: 'json'; readonly status?: number; readonly headers?: AnswerHeaders; readonly value: Item }
+export type ApiResponse<Item = unknown> =
+  | { readonly kind: 'json'; readonly status?: number; readonly headers?: ResponseHeaders; readonly value: Item }
   /** No body. @default 204 */
-  | { readonly kind: 'empty'; readonly status?: number; readonly headers?: AnswerHeaders }
+  | { readonly kind: 'empty'; readonly status?: number; readonly headers?: ResponseHeaders }
   /** One JSON document per line. The status is 204 if there are no items. */
   | {
       readonly kind: 'lines'
-      readonly headers?: AnswerHeaders
+      readonly headers?: ResponseHeaders
       readonly items: AsyncIterable<Item>
       /** The status if there are no items. @default 204 */
       readonly emptyStatus?: 200
@@ -26,23 +26,23 @@ export type Answer<Item = unknown> =
   /** Server-sent events. All clients may get the same objects, and each object is written as JSON once. */
   | {
       readonly kind: 'events'
-      readonly headers?: AnswerHeaders
+      readonly headers?: ResponseHeaders
       readonly items: AsyncIterable<Item>
       /** The id with which a client continues after this event. Null: none. */
       readonly idOf: (item: Item) => number | null
     }
   /** The items as one JSON array. */
-  | { readonly kind: 'array'; readonly headers?: AnswerHeaders; readonly items: AsyncIterable<Item> }
+  | { readonly kind: 'array'; readonly headers?: ResponseHeaders; readonly items: AsyncIterable<Item> }
   | {
       readonly kind: 'bytes'
       readonly status?: number
-      readonly headers?: AnswerHeaders
+      readonly headers?: ResponseHeaders
       readonly chunks: AsyncIterable<Uint8Array>
       /** Called after the last chunk. */
-      readonly trailers?: () => AnswerHeaders
+      readonly trailers?: () => ResponseHeaders
     }
   /** JSON, unless the headers name another type. */
-  | { readonly kind: 'text'; readonly status?: number; readonly headers?: AnswerHeaders; readonly text: string }
+  | { readonly kind: 'text'; readonly status?: number; readonly headers?: ResponseHeaders; readonly text: string }
 
 export interface Call<Path extends string = string, Query extends Options = Options, Body = unknown> {
   readonly params: ParametersOf<Path>
@@ -74,22 +74,22 @@ interface Limits {
 }
 
 type Handler<Of> =
-  Of extends Declaration<infer Path, infer Query, infer Body, infer Item>
-    ? (call: Call<Path, Query, Body>, context: EndpointContext) => Promise<Answer<Item>> | Answer<Item>
+  Of extends RouteDefinition<infer Path, infer Query, infer Body, infer Item>
+    ? (call: Call<Path, Query, Body>, context: EndpointContext) => Promise<ApiResponse<Item>> | ApiResponse<Item>
     : never
 
 /** One handler for each endpoint of a table. */
-export type Handlers<Table extends Readonly<Record<string, Declaration>>> = {
+export type Handlers<Table extends Readonly<Record<string, RouteDefinition>>> = {
   readonly [Name in keyof Table]: Handler<Table[Name]>
 }
 
 export interface Endpoint {
-  readonly declaration: Declaration
-  handle(call: Call, context: EndpointContext): Promise<Answer> | Answer
+  readonly route: RouteDefinition
+  handle(call: Call, context: EndpointContext): Promise<ApiResponse> | ApiResponse
 }
 
 /** What one port serves. */
-export interface Surface {
+export interface ApiDefinition {
   readonly endpoints: readonly Endpoint[]
   /** The setting in `config.json` that has its address, for messages. */
   readonly setting: string
@@ -97,17 +97,17 @@ export interface Surface {
   readonly ignoresUnknownOptions?: boolean
   /** The URL that the endpoints see. @default the URL of the request */
   readonly urlOf?: (request: IncomingMessage) => string
-  /** The answer for an error. */
+  /** The response for an error. */
   failure(failure: Failure): { readonly status: number; readonly json: unknown }
 }
 
 /** Connects each declaration with its handler. */
-export function endpointsOf<Table extends Readonly<Record<string, Declaration>>>(
+export function endpointsOf<Table extends Readonly<Record<string, RouteDefinition>>>(
   table: Table,
   handlers: Handlers<Table>,
 ): readonly Endpoint[] {
-  return Object.entries(table).map(([name, declaration]) => ({
-    declaration,
+  return Object.entries(table).map(([name, route]) => ({
+    route,
     handle: handlers[name] as unknown as Endpoint['handle'],
   }))
 }

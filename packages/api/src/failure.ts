@@ -108,8 +108,8 @@ export interface Failure {
   readonly allowed?: readonly string[]
 }
 
-/** Turns any error into an answer. @param effect - a time-out of a `write` gets the status 504. */
-export function failureOf(error: unknown, effect: Effect): Failure {
+/** Turns any error into a response. @param effect - a time-out of a `write` gets the status 504. */
+export function toFailure(error: unknown, effect: Effect): Failure {
   const { name, message, code, ...numbers } = propertiesOf(error)
   const known = ERROR_STATUS[code]
   if (known !== undefined) return { status: known, code, message, ...numbers }

@@ -1,12 +1,12 @@
 /** Who may use the API: tokens, scopes, limits and the pages of other origins. */
-import { type Declaration, REST } from '@pinset/endpoints'
+import { type RouteDefinition, REST } from '@pinset/endpoints'
 import { LOCAL_USER, type LogFields, SCOPES, silentLogger } from '@pinset/interface'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { createApi } from '../src/create-api.ts'
-import type { Endpoint, Surface } from '../src/endpoint.ts'
-import { HttpListener } from '../src/http-listener.ts'
+import type { Endpoint, ApiDefinition } from '../src/endpoint.ts'
+import { HttpListener } from '../src/server/http-listener.ts'
 import { json, send, startApi, startSharedApi, until } from './api-fixture.ts'
 import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest } from './sample-request.ts'
@@ -24,17 +24,17 @@ async function addUsers(cluster: FakeCluster): Promise<void> {
 describe('the scope of each endpoint', async () => {
   const cluster = new FakeCluster()
   await addUsers(cluster)
-  const endpoints = Object.values<Declaration>(REST).map((declaration) => ({
-    declaration,
+  const endpoints = Object.values<RouteDefinition>(REST).map((route) => ({
+    route,
     handle: () => ({ kind: 'empty' }) as const,
   }))
-  const surface: Surface = { endpoints, setting: '', failure: ({ status }) => ({ status, json: {} }) }
-  const api = new HttpListener(surface, { cluster, logger: silentLogger }, { port: 0, requireLogin: true })
+  const definition: ApiDefinition = { endpoints, setting: '', failure: ({ status }) => ({ status, json: {} }) }
+  const api = new HttpListener(definition, { cluster, logger: silentLogger }, { port: 0, requireLogin: true })
   const { url } = await api.start()
   afterAll(() => api.stop())
   const cid = await cidText('x')
 
-  it.each(endpoints.map(({ declaration }) => [declaration.method, declaration.path, declaration] as const))(
+  it.each(endpoints.map(({ route }) => [route.method, route.path, route] as const))(
     '%s %s is for users that have it',
     async (method, path, { scope }) => {
       const address = `${url}${path
@@ -43,9 +43,9 @@ describe('the scope of each endpoint', async () => {
         .replace('*', cid)
         .replace(/:\w+/u, 'x')}`
       const users = [{}, ...SCOPES.map((each) => bearer(`token-of-${each}`))]
-      const answers = await Promise.all(users.map((headers) => send(address, { method, headers })))
-      const refusals = answers.map(({ status }) => ([401, 403].includes(status) ? status : null))
-      const expected: Record<Declaration['scope'], readonly (number | null)[]> = {
+      const responses = await Promise.all(users.map((headers) => send(address, { method, headers })))
+      const refusals = responses.map(({ status }) => ([401, 403].includes(status) ? status : null))
+      const expected: Record<RouteDefinition['scope'], readonly (number | null)[]> = {
         open: [null, null, null, null],
         link: [403, 403, 403, 403],
         read: [401, null, null, null],
@@ -81,7 +81,7 @@ describe('credentials', () => {
     expect((await send(`${fixture.url}/health`)).status).toBe(204)
   })
 
-  it('are needed wherever other machines can send requests, and the answer says how to get them', async () => {
+  it('are needed wherever other machines can send requests, and the response says how to get them', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
     const { cluster, url } = fixture
     const first = await send(`${url}/id`, { headers: { host: 'nas.example.org' } })
@@ -115,8 +115,8 @@ describe('credentials', () => {
   it('can be exchanged for a bearer token, as in IPFS Cluster', async () => {
     await using fixture = await startApi()
     await addUsers(fixture.cluster)
-    const answer = await send(`${fixture.url}/token`, { method: 'POST', headers: basic('read', 'token-of-read') })
-    expect(json(answer)).toEqual({ token: 'token-of-read' })
+    const response = await send(`${fixture.url}/token`, { method: 'POST', headers: basic('read', 'token-of-read') })
+    expect(json(response)).toEqual({ token: 'token-of-read' })
   })
 })
 
@@ -166,14 +166,16 @@ describe('a request that takes long', () => {
     const { cluster, url } = fixture
     await addUsers(cluster)
     const sent = httpRequest(`${url}/pins`, { method: 'POST', headers: bearer('token-of-pin'), agent: false })
-    const answered = new Promise<IncomingMessage>((resolve, reject) => sent.on('response', resolve).on('error', reject))
+    const responded = new Promise<IncomingMessage>((resolve, reject) =>
+      sent.on('response', resolve).on('error', reject),
+    )
     const cid = await cidText('before')
     // The first line is recorded when a line for the same CID follows.
     sent.write(`${cid}\n${JSON.stringify({ cid, name: 'again' })}\n`)
-    const answer = await answered
+    const response = await responded
     await cluster.users.remove('pin')
-    for await (const _ of answer);
-    expect(answer.trailers['x-stream-error']).toContain('its user was removed')
+    for await (const _ of response);
+    expect(response.trailers['x-stream-error']).toContain('its user was removed')
     expect(cluster.records.size).toBe(1)
     sent.destroy()
   })
@@ -182,15 +184,19 @@ describe('a request that takes long', () => {
     const cluster = new FakeCluster()
     await addUsers(cluster)
     const commit: Endpoint = {
-      declaration: REST.pinMany,
+      route: REST.pinMany,
       handle: async ({ signal }) => {
         await cluster.users.remove('pin')
         return await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)))
       },
     }
-    const surface: Surface = { endpoints: [commit], setting: '', failure: ({ status }) => ({ status, json: {} }) }
+    const definition: ApiDefinition = {
+      endpoints: [commit],
+      setting: '',
+      failure: ({ status }) => ({ status, json: {} }),
+    }
     const init = { port: 0, requireLogin: true, heartbeatMs: 5 }
-    const api = new HttpListener(surface, { cluster, logger: silentLogger }, init)
+    const api = new HttpListener(definition, { cluster, logger: silentLogger }, init)
     const { url } = await api.start()
     expect((await send(`${url}/pins`, { method: 'POST', headers: bearer('token-of-pin') })).status).toBe(504)
     await api.stop()
@@ -201,12 +207,12 @@ describe('a request that takes long', () => {
     const { cluster, url } = fixture
     await addUsers(cluster)
     const headers = bearer('token-of-read')
-    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
       httpRequest(`${url}/events`, { headers, agent: false }, resolve).on('error', reject).end()
     })
     while ((await send(`${url}/version`, { headers })).status !== 429);
     let text = ''
-    for await (const part of answer.setEncoding('utf8')) {
+    for await (const part of response.setEncoding('utf8')) {
       text += String(part)
       if (text.split('\n:\n').length > 10 || text.includes('stream_error')) break
     }
@@ -217,7 +223,9 @@ describe('a request that takes long', () => {
 describe('each change of the pinset', async () => {
   const fixture = await startSharedApi()
   const { cluster, url } = fixture
-  const endpoints = Object.values<Declaration>(REST).filter(({ scope, method }) => scope === 'pin' && method !== 'GET')
+  const endpoints = Object.values<RouteDefinition>(REST).filter(
+    ({ scope, method }) => scope === 'pin' && method !== 'GET',
+  )
 
   it.each(endpoints.map((endpoint) => [endpoint.method, endpoint.path, endpoint] as const))(
     'by %s %s names the user',
@@ -268,8 +276,8 @@ describe('GET /users/me', () => {
     await using fixture = await startApi()
     await addUsers(fixture.cluster)
     expect(json(await send(`${fixture.url}/users/me`))).toEqual({ name: 'local', scope: 'admin' })
-    const answer = await send(`${fixture.url}/users/me`, { headers: bearer('token-of-read') })
-    expect(json(answer)).toEqual({ name: 'read', scope: 'read' })
+    const response = await send(`${fixture.url}/users/me`, { headers: bearer('token-of-read') })
+    expect(json(response)).toEqual({ name: 'read', scope: 'read' })
   })
 })
 
@@ -289,9 +297,9 @@ describe('web pages of other origins', () => {
     })
     for (const method of ['POST', 'GET'])
       expect((await send(path, { method, headers: from(app) })).status, `${method} without a token`).toBe(401)
-    const answer = await send(path, { method: 'POST', headers: { ...from(app), ...bearer('token-of-pin') } })
-    expect(answer).toMatchObject({ status: 200, headers: { 'access-control-allow-origin': app, vary: 'Origin' } })
-    expect(answer.headers['access-control-allow-credentials']).toBeUndefined()
+    const response = await send(path, { method: 'POST', headers: { ...from(app), ...bearer('token-of-pin') } })
+    expect(response).toMatchObject({ status: 200, headers: { 'access-control-allow-origin': app, vary: 'Origin' } })
+    expect(response.headers['access-control-allow-credentials']).toBeUndefined()
     for (const origin of ['https://other.example.org', site, 'null']) {
       for (const method of ['OPTIONS', 'POST', 'GET']) {
         const refused = await send(path, { method, headers: { ...from(origin), ...asked } })

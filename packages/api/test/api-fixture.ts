@@ -35,12 +35,12 @@ export async function startSharedApi() {
   }
 }
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly trailers: NodeJS.Dict<string>
   readonly text: string
-  /** False when the connection ended before the answer did. */
+  /** False when the connection ended before the response did. */
   readonly complete: boolean
 }
 
@@ -50,24 +50,24 @@ export interface RawRequest {
   readonly body?: string | Uint8Array
 }
 
-export function send(url: string, request: RawRequest = {}): Promise<RawAnswer> {
+export function send(url: string, request: RawRequest = {}): Promise<RawResponse> {
   return new Promise((resolve, reject) => {
     const sent = httpRequest(
       url,
       { method: request.method ?? 'GET', headers: request.headers ?? {}, agent: false },
-      (answer) => {
+      (response) => {
         const chunks: Uint8Array[] = []
-        answer.on('data', (chunk: Uint8Array) => chunks.push(chunk))
-        answer.on('error', () => {})
+        response.on('data', (chunk: Uint8Array) => chunks.push(chunk))
+        response.on('error', () => {})
         // A stream of events has no end.
-        if (answer.headers['content-type'] === 'text/event-stream') answer.once('data', () => answer.destroy())
-        answer.on('close', () => {
+        if (response.headers['content-type'] === 'text/event-stream') response.once('data', () => response.destroy())
+        response.on('close', () => {
           resolve({
-            status: answer.statusCode ?? 0,
-            headers: answer.headers,
-            trailers: answer.trailers,
+            status: response.statusCode ?? 0,
+            headers: response.headers,
+            trailers: response.trailers,
             text: Buffer.concat(chunks).toString('utf8'),
-            complete: answer.complete,
+            complete: response.complete,
           })
         })
       },
@@ -77,15 +77,15 @@ export function send(url: string, request: RawRequest = {}): Promise<RawAnswer> 
   })
 }
 
-export function lines(answer: RawAnswer): Record<string, unknown>[] {
-  return answer.text
+export function lines(response: RawResponse): Record<string, unknown>[] {
+  return response.text
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Record<string, unknown>)
 }
 
-export function json(answer: RawAnswer): Record<string, unknown> {
-  return JSON.parse(answer.text) as Record<string, unknown>
+export function json(response: RawResponse): Record<string, unknown> {
+  return JSON.parse(response.text) as Record<string, unknown>
 }
 
 export function multipart(files: readonly { path: string; content?: string; type?: string }[]): RawRequest {

@@ -1,4 +1,5 @@
 /** A hostile pinned web page cannot use the API, although both have the same address. Pages of allowed origins can. */
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -7,8 +8,6 @@ import type { IncomingMessage, Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { findBrowser } from '../../../test/tools.ts'
@@ -80,7 +79,7 @@ describe.skipIf(BROWSER === null)('a pinned web page in a browser', { timeout: 6
     const { cluster, url } = fixture
     const pinned = await cidOf('pinned')
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: pinned, name: 'secret name' })
-    const report = createServer((_request, response) => response.end()).listen(0, '127.0.0.1')
+    const report = createServer((_request, res) => res.end()).listen(0, '127.0.0.1')
     await once(report, 'listening')
     const reportUrl = `http://127.0.0.1:${(report.address() as AddressInfo).port}`
     const root = await fixture.add({
@@ -96,7 +95,7 @@ describe.skipIf(BROWSER === null)('a pinned web page in a browser', { timeout: 6
     report.close()
 
     const said = (what: string): string[] =>
-      [...page.matchAll(new RegExp(String.raw`\b${what} (.*?)\. `, 'gu'))].map(([, answer = '']) => answer)
+      [...page.matchAll(new RegExp(String.raw`\b${what} (.*?)\. `, 'gu'))].map(([, response = '']) => response)
     expect(said('page')).toEqual([expect.stringMatching(/^7 rgb\(1, 2, 3\) /u)])
     expect(said('page')[0]?.split(' ').at(-1)).toMatch(origin)
     expect(said('module')).toEqual([module])
@@ -121,10 +120,10 @@ describe.skipIf(BROWSER === null)('the web page of another program', { timeout: 
     ['can use the API with a token if its origin is allowed', true, '/2,200,401'],
     ['cannot use the API if its origin is not allowed', false, '/refused,refused,refused'],
   ])('%s', async (_, isAllowed, expected) => {
-    const report = createServer((_request, response) => response.end()).listen(0, '127.0.0.1')
-    const app = createServer((_request, response) => {
-      response.setHeader('content-type', 'text/html')
-      response.end(`<!doctype html><link rel="icon" href="data:,"><script>${script}</script>`)
+    const report = createServer((_request, res) => res.end()).listen(0, '127.0.0.1')
+    const app = createServer((_request, res) => {
+      res.setHeader('content-type', 'text/html')
+      res.end(`<!doctype html><link rel="icon" href="data:,"><script>${script}</script>`)
     }).listen(0, '127.0.0.1')
     await Promise.all([once(report, 'listening'), once(app, 'listening')])
     const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}`

@@ -27,13 +27,13 @@ async function makeCertificate(name: string): Promise<void> {
   await rename(made.key, files.key)
 }
 
-/** The name in the certificate of the server, and the status of its answer. */
+/** The name in the certificate of the server, and the status of its response. */
 async function ask(url: string): Promise<{ readonly name: unknown; readonly status: number | undefined }> {
   return await new Promise((resolve, reject) => {
-    const sent = request(`${url}/health`, { agent: false, rejectUnauthorized: false }, (answer) => {
-      const certificate: PeerCertificate = (answer.socket as TLSSocket).getPeerCertificate()
-      answer.resume()
-      answer.on('end', () => resolve({ name: certificate.subject.CN, status: answer.statusCode }))
+    const sent = request(`${url}/health`, { agent: false, rejectUnauthorized: false }, (response) => {
+      const certificate: PeerCertificate = (response.socket as TLSSocket).getPeerCertificate()
+      response.resume()
+      response.on('end', () => resolve({ name: certificate.subject.CN, status: response.statusCode }))
     })
     sent.on('error', reject)
     sent.end()

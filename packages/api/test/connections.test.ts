@@ -60,7 +60,7 @@ describe('connections.ts', () => {
     expect(chunks.join('')).toMatch(/^HTTP\/1\.1 200 /)
   })
 
-  it('a client that never reads its answer loses its connection', async () => {
+  it('a client that never reads its response loses its connection', async () => {
     await using fixture = await startApi(impatient)
     fixture.cluster.clusterStatusChanges = { haltedReason: 'more than the system buffers '.repeat(2 ** 20) }
     const socket = occupy(fixture.url, 'GET /cluster HTTP/1.1\r\nHost: localhost\r\n\r\n').pause()

@@ -1,4 +1,5 @@
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, metadataOf, NoLeaderError } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, NoLeaderError } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -20,13 +21,13 @@ describe('endpoints/content.ts', () => {
       { path: 'd/e/f.txt', content: 'F' },
       { path: 'g', content: 'G' },
     ])
-    const answer = await send(`${url}/add?name=n&replication-min=1&replication-max=2`, files)
+    const response = await send(`${url}/add?name=n&replication-min=1&replication-max=2`, files)
 
-    expect(answer.status).toBe(200)
-    expect(answer.headers['x-chunked-output']).toBe('1')
-    expect(answer.trailers['x-stream-error']).toBe('')
-    expect(lines(answer).map((line) => line['name'])).toEqual(['d/a b+c.txt', 'd/e/f.txt', 'g', 'd/e', 'd'])
-    expect(lines(answer)[2]).toEqual({
+    expect(response.status).toBe(200)
+    expect(response.headers['x-chunked-output']).toBe('1')
+    expect(response.trailers['x-stream-error']).toBe('')
+    expect(lines(response).map((line) => line['name'])).toEqual(['d/a b+c.txt', 'd/e/f.txt', 'g', 'd/e', 'd'])
+    expect(lines(response)[2]).toEqual({
       name: 'g',
       cid: await cidText('G'),
       bytes: 1,
@@ -56,10 +57,10 @@ describe('endpoints/content.ts', () => {
 
   it('POST /add?wrap-with-directory=true pins the directory around everything only', async () => {
     await using fixture = await startApi()
-    const answer = await send(`${fixture.url}/add?wrap-with-directory=true`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add?wrap-with-directory=true`, multipart([{ path: 'a', content: 'A' }]))
 
-    expect(lines(answer).map((line) => line['name'])).toEqual(['a', ''])
-    expect([...fixture.cluster.records.keys()]).toEqual([lines(answer)[1]?.['cid']])
+    expect(lines(response).map((line) => line['name'])).toEqual(['a', ''])
+    expect([...fixture.cluster.records.keys()]).toEqual([lines(response)[1]?.['cid']])
   })
 
   it('POST /add never makes an existing pin expire earlier', async () => {
@@ -91,8 +92,8 @@ describe('endpoints/content.ts', () => {
   it('POST /add pins again when somebody else has changed the pin at the same time', async () => {
     await using fixture = await startApi()
     fixture.cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
-    const answer = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
-    expect([...fixture.cluster.records.keys()]).toEqual([lines(answer)[0]?.['cid']])
+    const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
+    expect([...fixture.cluster.records.keys()]).toEqual([lines(response)[0]?.['cid']])
   })
 
   it('POST /add sets an expiry if only the Pinning Service API wants the present pin', async () => {
@@ -122,17 +123,17 @@ describe('endpoints/content.ts', () => {
       'shard=false&local=false&recursive=true&hidden=false&wrap-with-directory=false&progress=false&nocopy=false'
     const format = 'layout=&chunker=size-262144&raw-leaves=false&cid-version=0&hash=sha2-256&format=unixfs'
     const query = [pin, files, format, 'stream-channels=true&no-pin=false'].join('&')
-    const answer = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
 
-    expect(lines(answer)).toEqual([expect.objectContaining({ name: 'a' })])
+    expect(lines(response)).toEqual([expect.objectContaining({ name: 'a' })])
     expect(fixture.cluster.records.size).toBe(1)
   })
 
   it('POST /add?stream-channels=false answers one array', async () => {
     await using fixture = await startApi()
-    const answer = await send(`${fixture.url}/add?stream-channels=false`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add?stream-channels=false`, multipart([{ path: 'a', content: 'A' }]))
 
-    expect(JSON.parse(answer.text)).toEqual([expect.objectContaining({ name: 'a' })])
+    expect(JSON.parse(response.text)).toEqual([expect.objectContaining({ name: 'a' })])
   })
 
   it.each([
@@ -152,9 +153,9 @@ describe('endpoints/content.ts', () => {
     'replication-min=x',
   ])('POST /add?%s is refused before anything is imported', async (query) => {
     await using fixture = await startApi()
-    const answer = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
 
-    expect(answer.status).toBe(400)
+    expect(response.status).toBe(400)
     expect(fixture.cluster.calls).toEqual([])
   })
 
@@ -172,11 +173,11 @@ describe('endpoints/content.ts', () => {
     await using fixture = await startApi()
     const { body, ...request } = multipart([{ path: 'a', content: 'A' }])
     const broken = { ...request, body: String(body).slice(0, -4) }
-    const answer = await send(`${fixture.url}/add?stream-channels=false`, broken)
+    const response = await send(`${fixture.url}/add?stream-channels=false`, broken)
 
     expect(fixture.cluster.records.size).toBe(1)
-    expect(answer).toMatchObject({ status: 504, headers: { 'x-pinset-error': 'ERR_COMMIT_OUTCOME_UNKNOWN' } })
-    expect(json(answer)['message']).toMatch(/^only a part was done \(1 items\); .*closing boundary/u)
+    expect(response).toMatchObject({ status: 504, headers: { 'x-pinset-error': 'ERR_COMMIT_OUTCOME_UNKNOWN' } })
+    expect(json(response)['message']).toMatch(/^only a part was done \(1 items\); .*closing boundary/u)
   })
 
   it('POST /add refuses links, an empty upload, equal names and other content types', async () => {
@@ -196,19 +197,19 @@ describe('endpoints/content.ts', () => {
   it('POST /add answers with the status of the error when the only pin fails', async () => {
     await using fixture = await startApi()
     fixture.cluster.failures.set('pin', new NoLeaderError('no leader'))
-    const answer = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
 
-    expect(answer.status).toBe(503)
-    expect(json(answer)['message']).toBe('no leader')
+    expect(response.status).toBe(503)
+    expect(json(response)['message']).toBe('no leader')
   })
 
   it('POST /add names a later error in the trailer and does not print the root', async () => {
     await using fixture = await startApi()
     fixture.cluster.failures.set('pin', new NoLeaderError('no leader'))
-    const answer = await send(`${fixture.url}/add`, multipart([{ path: 'd/a', content: 'A' }]))
+    const response = await send(`${fixture.url}/add`, multipart([{ path: 'd/a', content: 'A' }]))
 
-    expect(lines(answer).map((line) => line['name'])).toEqual(['d/a'])
-    expect(answer.trailers['x-stream-error']).toBe('no leader')
+    expect(lines(response).map((line) => line['name'])).toEqual(['d/a'])
+    expect(response.trailers['x-stream-error']).toBe('no leader')
   })
 
   it('POST /add sends empty lines while the first file takes long', async () => {
@@ -216,15 +217,15 @@ describe('endpoints/content.ts', () => {
     const [body = '', end = ''] = String(multipart([{ path: 'a', content: 'AA' }]).body).split('AA')
     const request = httpRequest(`${fixture.url}/add`, { method: 'POST', headers: multipart([]).headers, agent: false })
     request.write(`${body}A`)
-    const [answer] = (await once(request, 'response')) as [IncomingMessage]
-    const [alive] = (await once(answer, 'data')) as [Buffer]
+    const [response] = (await once(request, 'response')) as [IncomingMessage]
+    const [alive] = (await once(response, 'data')) as [Buffer]
     request.end(`A${end}`)
     const rest: Buffer[] = []
-    for await (const chunk of answer) rest.push(chunk as Buffer)
+    for await (const chunk of response) rest.push(chunk as Buffer)
 
     expect(alive.toString()).toBe('\n')
     expect(JSON.parse(Buffer.concat(rest).toString())).toMatchObject({ name: 'a', bytes: 2 })
-    expect(answer.trailers).toEqual({ 'x-stream-error': '' })
+    expect(response.trailers).toEqual({ 'x-stream-error': '' })
   })
 
   it('POST /add answers after the upload if it comes through a proxy, because nginx stops sending at the first answer', async () => {
@@ -238,26 +239,26 @@ describe('endpoints/content.ts', () => {
     const [body = '', end = ''] = String(files.body).split('BB')
     const headers = { ...files.headers, authorization: 'Bearer token-of-alice', 'x-forwarded-for': '203.0.113.7' }
     const request = httpRequest(`${url}/add`, { method: 'POST', headers, agent: false })
-    let isAnswered = false
-    const answered = once(request, 'response') as Promise<[IncomingMessage]>
-    request.once('response', () => void (isAnswered = true))
+    let hasResponse = false
+    const responded = once(request, 'response') as Promise<[IncomingMessage]>
+    request.once('response', () => void (hasResponse = true))
     request.write(`${body}B`)
     await until(() => cluster.files.size === 1)
     await send(`${url}/health`)
-    expect(isAnswered).toBe(false)
+    expect(hasResponse).toBe(false)
     request.end(`B${end}`)
-    const [answer] = await answered
+    const [response] = await responded
 
-    expect((await text(answer)).match(/"name":"[^"]*"/gu)).toEqual(['"name":"d/a"', '"name":"d/b"', '"name":"d"'])
+    expect((await text(response)).match(/"name":"[^"]*"/gu)).toEqual(['"name":"d/a"', '"name":"d/b"', '"name":"d"'])
   })
 
   it('POST /add refuses an upload without its closing boundary', async () => {
     await using fixture = await startApi()
     const whole = multipart([{ path: 'a', content: 'A'.repeat(1000) }])
-    const answer = await send(`${fixture.url}/add`, { ...whole, body: String(whole.body).slice(0, 500) })
+    const response = await send(`${fixture.url}/add`, { ...whole, body: String(whole.body).slice(0, 500) })
 
-    expect(answer.status).toBe(400)
-    expect(json(answer)['message']).toMatch(/before its closing boundary/)
+    expect(response.status).toBe(400)
+    expect(json(response)['message']).toMatch(/before its closing boundary/)
     expect(fixture.cluster.records.size).toBe(0)
   })
 
@@ -265,19 +266,19 @@ describe('endpoints/content.ts', () => {
     await using fixture = await startApi({ uploadIdleMs: 30 })
     const request = httpRequest(`${fixture.url}/add`, { method: 'POST', headers: multipart([]).headers, agent: false })
     request.write('--a-boundary-of-the-test\r\nContent-Disposition: form-data; name="file"; filename="a"\r\n\r\nA')
-    const [answer] = (await once(request, 'response')) as [{ statusCode: number; resume(): void }]
-    answer.resume()
+    const [response] = (await once(request, 'response')) as [{ statusCode: number; resume(): void }]
+    response.resume()
     request.destroy()
 
-    expect(answer.statusCode).toBe(400)
+    expect(response.statusCode).toBe(400)
   })
 
-  it('POST /add lets a refused client read the answer while the client still sends', async () => {
+  it('POST /add lets a refused client read the response while the client still sends', async () => {
     await using fixture = await startApi({ maxUploadBytes: 1_000_000 })
-    const answer = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A'.repeat(20_000_000) }]))
+    const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A'.repeat(20_000_000) }]))
 
-    expect(answer.status).toBe(413)
-    expect(json(answer)['message']).toMatch(/larger than 1000000/)
+    expect(response.status).toBe(413)
+    expect(json(response)['message']).toMatch(/larger than 1000000/)
   })
 
   it('GET /ipfs/{cid} answers the bytes that were added', async () => {
@@ -286,9 +287,9 @@ describe('endpoints/content.ts', () => {
     const content = randomBytes(300_000)
     const cid = await cidText('content')
     cluster.files.set(cid, content)
-    const answer = await fetch(`${url}/ipfs/${cid}`)
+    const response = await fetch(`${url}/ipfs/${cid}`)
 
-    expect(Buffer.from(await answer.arrayBuffer()).equals(content)).toBe(true)
+    expect(Buffer.from(await response.arrayBuffer()).equals(content)).toBe(true)
     expect((await send(`${url}/ipfs/${cid}/a%20b/c.txt`)).status).toBe(200)
     expect(cluster.calls.findLast(({ method }) => method === 'stat')?.options).toMatchObject({ path: 'a b/c.txt' })
   })
@@ -301,10 +302,10 @@ describe('endpoints/content.ts', () => {
     const { cluster, url } = fixture
     cluster.clusterStatusChanges = change
     const file = multipart([{ path: 'a', content: 'A' }])
-    const answer = await send(`${url}/add`, file)
+    const response = await send(`${url}/add`, file)
 
-    expect(answer.status).toBe(503)
-    expect(json(answer)['message']).toMatch(message)
+    expect(response.status).toBe(503)
+    expect(json(response)['message']).toMatch(message)
     expect(cluster.calls).toEqual([])
     expect((await send(`${url}/add?no-pin=true`, file)).status).toBe(200)
   })

@@ -1,12 +1,12 @@
-import { type Declaration, REST } from '@pinset/endpoints'
+import { type RouteDefinition, REST } from '@pinset/endpoints'
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { json, type RawAnswer, send, startSharedApi } from './api-fixture.ts'
+import { json, type RawResponse, send, startSharedApi } from './api-fixture.ts'
 import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
 
 // The files of the web page have other names after each build.
-const ENDPOINTS = Object.entries<Declaration>(REST)
+const ENDPOINTS = Object.entries<RouteDefinition>(REST)
   .filter(([name]) => name !== 'pageFile')
   .map(([name, endpoint]) => [`${endpoint.method} ${endpoint.path} (${name})`, endpoint] as const)
 /** Endpoints that answer without asking the cluster. */
@@ -26,24 +26,24 @@ const ALWAYS = new Set([
   '/token',
 ])
 
-/** Reads an answer in the format that the endpoint declares. */
-function readAll({ answer }: Declaration, text: string): void {
-  if (!('format' in answer)) return
-  const documents = answer.kind === 'events' ? text.matchAll(/^data: (.+)$/gmu) : text.matchAll(/^(.+)$/gmu)
-  for (const [, document = ''] of documents) answer.format.read(JSON.parse(document))
+/** Reads a response in the format that the endpoint declares. */
+function readAll({ response }: RouteDefinition, text: string): void {
+  if (!('format' in response)) return
+  const documents = response.kind === 'events' ? text.matchAll(/^data: (.+)$/gmu) : text.matchAll(/^(.+)$/gmu)
+  for (const [, document = ''] of documents) response.format.read(JSON.parse(document))
 }
 
 describe('every endpoint', async () => {
   const { cluster, url } = await startSharedApi()
-  const ask = ({ path, ...request }: SampleRequest): Promise<RawAnswer> => send(`${url}${path}`, request)
+  const ask = ({ path, ...request }: SampleRequest): Promise<RawResponse> => send(`${url}${path}`, request)
 
   it.each(ENDPOINTS)('%s answers as declared', async (_name, endpoint) => {
     await prepareForSamples(cluster)
-    const answer = await ask(await sampleRequest(endpoint))
+    const response = await ask(await sampleRequest(endpoint))
 
-    expect([200, 204]).toContain(answer.status)
-    expect(answer.complete).toBe(endpoint.answer.kind !== 'events')
-    expect(() => readAll(endpoint, answer.text)).not.toThrow()
+    expect([200, 204]).toContain(response.status)
+    expect(response.complete).toBe(endpoint.response.kind !== 'events')
+    expect(() => readAll(endpoint, response.text)).not.toThrow()
   })
 
   it.each(ENDPOINTS)('%s forbids shared caches to keep its response', async (_name, endpoint) => {
@@ -57,10 +57,10 @@ describe('every endpoint', async () => {
 
   it.each(ENDPOINTS)('%s takes every declared option', async (_name, endpoint) => {
     await prepareForSamples(cluster)
-    const answer = await ask(await sampleRequest(endpoint, true))
+    const response = await ask(await sampleRequest(endpoint, true))
 
-    expect(answer.text).not.toMatch(/there is no option|is invalid/u)
-    expect(answer.status).not.toBe(500)
+    expect(response.text).not.toMatch(/there is no option|is invalid/u)
+    expect(response.status).not.toBe(500)
   })
 
   it.each(ENDPOINTS)('%s refuses wrong and unknown options, and changes nothing', async (_name, endpoint) => {
@@ -72,10 +72,10 @@ describe('every endpoint', async () => {
     )
     const names = [...typed.map(([name]) => name), ...(endpoint.forPages === true ? [] : ['unknown'])]
     for (const name of names) {
-      const answer = await ask({ ...sample, path: `${sample.path.replace(/\?.*/u, '')}?${name}=%00` })
+      const response = await ask({ ...sample, path: `${sample.path.replace(/\?.*/u, '')}?${name}=%00` })
 
-      expect([name, answer.status, answer.headers['x-pinset-error']]).toEqual([name, 400, 'ERR_INVALID_REQUEST'])
-      expect(json(answer)['message']).toContain(name)
+      expect([name, response.status, response.headers['x-pinset-error']]).toEqual([name, 400, 'ERR_INVALID_REQUEST'])
+      expect(json(response)['message']).toContain(name)
     }
     expect(cluster.calls).toEqual([])
   })
@@ -85,10 +85,10 @@ describe('every endpoint', async () => {
     async (_name, endpoint) => {
       await prepareForSamples(cluster)
       cluster.failures.set('*', new NoLeaderError('no leader'))
-      const answer = await ask(await sampleRequest(endpoint))
+      const response = await ask(await sampleRequest(endpoint))
 
-      expect(answer.status).toBe(503)
-      expect(answer.headers['x-pinset-error']).toMatch(/ERR_NO_LEADER|ERR_NOT_READY/u)
+      expect(response.status).toBe(503)
+      expect(response.headers['x-pinset-error']).toMatch(/ERR_NO_LEADER|ERR_NOT_READY/u)
       expect(cluster.openViews).toBe(0)
     },
   )

@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { type AnsweredRequest, createApi } from '../src/index.ts'
+import { type FinishedRequest, createApi } from '../src/index.ts'
 import { json, lines, multipart, send, startApi, until } from './api-fixture.ts'
 import { cidOf, cidText, FakeCluster } from './fake-cluster.ts'
 
@@ -42,17 +42,20 @@ describe('create-api.ts', () => {
     await expect(send(`${url}/health`)).rejects.toThrow(/ECONNREFUSED/)
   })
 
-  it('reports each answer with the declared path of its endpoint, and no duration for uploads and lists', async () => {
-    const answers: AnsweredRequest[] = []
-    const onAnswer = (request: AnsweredRequest): void => void answers.push(request)
-    const api = createApi({ cluster: new FakeCluster(), logger: silentLogger, onAnswer }, { port: 0, stopGraceMs: 50 })
+  it('reports each response with the declared path of its endpoint, and no duration for uploads and lists', async () => {
+    const responses: FinishedRequest[] = []
+    const onResponse = (request: FinishedRequest): void => void responses.push(request)
+    const api = createApi(
+      { cluster: new FakeCluster(), logger: silentLogger, onResponse },
+      { port: 0, stopGraceMs: 50 },
+    )
     const { url } = await api.start()
     for (const path of [`/pins/${await cidText('a')}`, '/pins/not-a-cid', '/nothing', '/allocations'])
       await send(`${url}${path}`)
     await api.stop()
 
     const durationMs = expect.any(Number) as number
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       { endpoint: 'GET /pins/:cid', status: 200, durationMs },
       { endpoint: 'GET /pins/:cid', status: 400, durationMs },
       { endpoint: 'none', status: 404, durationMs },
@@ -143,14 +146,14 @@ describe('create-api.ts', () => {
 
   it('a wrong method gets 405 and a list of the allowed methods', async () => {
     await using fixture = await startApi()
-    const answer = await send(`${fixture.url}/pins/bafy/recover?local=true`, { method: 'DELETE' })
+    const response = await send(`${fixture.url}/pins/bafy/recover?local=true`, { method: 'DELETE' })
     const patched = await send(`${fixture.url}/pins/bafy/`, { method: 'PATCH' })
 
-    expect(answer).toMatchObject({
+    expect(response).toMatchObject({
       status: 405,
       headers: { allow: 'POST', 'x-pinset-error': 'ERR_METHOD_NOT_ALLOWED' },
     })
-    expect(json(answer)['message']).toMatch(/^no such method: DELETE .*; the endpoint takes POST$/)
+    expect(json(response)['message']).toMatch(/^no such method: DELETE .*; the endpoint takes POST$/)
     expect(patched).toMatchObject({ status: 405, headers: { allow: 'POST, DELETE, GET, HEAD' } })
     expect((await send(`${fixture.url}/health`, { method: 'POST' })).status).toBe(405)
   })
@@ -194,9 +197,9 @@ describe('create-api.ts', () => {
         const request = httpRequest(
           `${url}${path}`,
           { method: 'POST', agent, headers: { origin: 'null' } },
-          (answer) => {
-            answer.resume()
-            answer.on('end', () => resolve(answer.statusCode ?? 0))
+          (response) => {
+            response.resume()
+            response.on('end', () => resolve(response.statusCode ?? 0))
           },
         )
         request.on('error', reject)
@@ -304,9 +307,9 @@ describe('send-answer.ts', () => {
   it('the last line contains the error if the client asks for this', async () => {
     await using fixture = await startApi()
     fixture.cluster.failAfterItems = 1
-    const answer = await send(`${fixture.url}/peers`, { headers: { 'x-pinset-stream-errors': 'inline' } })
+    const response = await send(`${fixture.url}/peers`, { headers: { 'x-pinset-stream-errors': 'inline' } })
 
-    expect(lines(answer)[1]).toEqual({
+    expect(lines(response)[1]).toEqual({
       stream_error: { code: 500, message: 'the peers cannot be listed any further', error: 'ERR_INTERNAL' },
     })
   })
@@ -320,15 +323,15 @@ describe('send-answer.ts', () => {
       yield await this.status(await cidOf('a'))
       throw new Error('first\r\nX-Evil: 1 → “quoted”')
     }
-    const answer = await send(`${fixture.url}/pins`)
+    const response = await send(`${fixture.url}/pins`)
 
-    expect(answer.trailers).toEqual({ 'x-stream-error': 'first X-Evil: 1 quoted' })
+    expect(response.trailers).toEqual({ 'x-stream-error': 'first X-Evil: 1 quoted' })
   })
 
   it('HTTP/1.0 gets only answers with a known length, because a broken connection would look like the end', async () => {
     await using fixture = await startApi()
     await fixture.cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
-    const answerTo = async (path: string): Promise<string> => {
+    const responseTo = async (path: string): Promise<string> => {
       const socket = connect(Number(new URL(fixture.url).port), '127.0.0.1')
       socket.write(`GET ${path} HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer token-of-alice\r\n\r\n`)
       return await text(socket)
@@ -336,8 +339,8 @@ describe('send-answer.ts', () => {
     fixture.cluster.files.set(await cidText('a'), Buffer.from('a'))
     const archive = `/ipfs/${await cidText('a')}?format=tar`
 
-    expect(await answerTo('/id')).toContain(' 200 OK')
-    for (const path of ['/peers', archive]) expect(await answerTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
+    expect(await responseTo('/id')).toContain(' 200 OK')
+    for (const path of ['/peers', archive]) expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
   })
 
   it('the connection and the view are closed when a client reads nothing', async () => {

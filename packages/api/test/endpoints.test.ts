@@ -8,10 +8,10 @@ const cid = await cidText('a')
 
 describe('endpoints/peers.ts', () => {
   it('GET /id answers in the shape of IPFS Cluster', async () => {
-    const answer = await get('/id')
+    const response = await get('/id')
 
-    expect(answer.status).toBe(200)
-    expect(json(answer)).toEqual({
+    expect(response.status).toBe(200)
+    expect(json(response)).toEqual({
       id: PEERS[0],
       addresses: [`/ip4/10.0.0.1/tcp/9096/p2p/${PEERS[0]}`],
       cluster_peers: [...PEERS],
@@ -35,11 +35,11 @@ describe('endpoints/peers.ts', () => {
   })
 
   it('GET /peers streams one peer a line and an empty X-Stream-Error', async () => {
-    const answer = await get('/peers')
+    const response = await get('/peers')
 
-    expect(lines(answer).map((peer) => peer['id'])).toEqual([...PEERS])
-    expect(answer.headers['trailer']).toBe('X-Stream-Error')
-    expect(answer.trailers['x-stream-error']).toBe('')
+    expect(lines(response).map((peer) => peer['id'])).toEqual([...PEERS])
+    expect(response.headers['trailer']).toBe('X-Stream-Error')
+    expect(response.trailers['x-stream-error']).toBe('')
   })
 
   it('GET /peers leaves out the IPFS id of a stopped peer, because Go clients refuse a list with an empty id', async () => {
@@ -53,9 +53,9 @@ describe('endpoints/peers.ts', () => {
 
   it.each(['address', 'peer_id'])('POST /peers takes a multiaddr in %s', async (field) => {
     const address = `/ip4/10.0.0.9/tcp/9096/p2p/${PEERS[1]}`
-    const answer = await send(`${url}/peers`, { method: 'POST', body: JSON.stringify({ [field]: address }) })
+    const response = await send(`${url}/peers`, { method: 'POST', body: JSON.stringify({ [field]: address }) })
 
-    expect(json(answer)['id']).toBe(PEERS[1])
+    expect(json(response)['id']).toBe(PEERS[1])
     expect(cluster.calls).toEqual([{ method: 'addPeer', options: { address } }])
   })
 
@@ -67,10 +67,10 @@ describe('endpoints/peers.ts', () => {
     ['a number', '{"address": 1}', /address: must be a text$/],
     ['a word', '{"peer_id": "bob"}', /not a peer id/],
   ])('POST /peers refuses %s', async (_what, body, message) => {
-    const answer = await send(`${url}/peers`, { method: 'POST', body })
+    const response = await send(`${url}/peers`, { method: 'POST', body })
 
-    expect(answer.status).toBe(400)
-    expect(json(answer)['message']).toMatch(message)
+    expect(response.status).toBe(400)
+    expect(json(response)['message']).toMatch(message)
     expect(cluster.calls).toEqual([])
   })
 
@@ -89,10 +89,10 @@ describe('endpoints/status.ts', () => {
   it('GET /pins/{cid} answers in the shape of IPFS Cluster, with progress while pinning', async () => {
     await post(`/pins/${cid}?name=n`)
     cluster.statuses.set(cid, ['pinning'])
-    const answer = json(await get(`/pins/${cid}`))
+    const response = json(await get(`/pins/${cid}`))
 
-    expect(answer).toMatchObject({ cid: cid, name: 'n', allocations: [], origins: [], metadata: null })
-    expect((answer['peer_map'] as Record<string, unknown>)[PEERS[0]]).toEqual({
+    expect(response).toMatchObject({ cid: cid, name: 'n', allocations: [], origins: [], metadata: null })
+    expect((response['peer_map'] as Record<string, unknown>)[PEERS[0]]).toEqual({
       peername: 'p0',
       ipfs_peer_id: PEERS[0],
       ipfs_peer_addresses: [`/ip4/10.0.0.1/tcp/4001/p2p/${PEERS[0]}`],
@@ -158,19 +158,19 @@ describe('endpoints/status.ts', () => {
 
 describe('endpoints/cluster.ts', () => {
   it('GET /cluster answers exactly the documented fields', async () => {
-    const answer = json(await get('/cluster'))
+    const response = json(await get('/cluster'))
 
-    expect(Object.keys(answer).sort()).toEqual(
+    expect(Object.keys(response).sort()).toEqual(
       'clusterId epoch peerId relation isLeftBehind role leader term commitIndex appliedIndex head stateDigest membershipIndex pending members quorum replication secretIsChanging'
         .split(' ')
         .sort(),
     )
-    expect(Object.keys((answer['members'] as object[])[0] ?? {}).sort()).toEqual(
+    expect(Object.keys((response['members'] as object[])[0] ?? {}).sort()).toEqual(
       'peerId name suffrage wanted addresses reachable matchIndex appliedIndex answeredAtMs allocatedPins'
         .split(' ')
         .sort(),
     )
-    expect(answer['quorum']).toEqual({ size: 2, reachable: 3, tolerates: 1 })
+    expect(response['quorum']).toEqual({ size: 2, reachable: 3, tolerates: 1 })
   })
 
   it('POST /cluster/replication sets the default, which GET /cluster then shows', async () => {
@@ -199,10 +199,10 @@ describe('endpoints/cluster.ts', () => {
       .clusterStatus()
       .members.map((member, index) => Object.assign({ ...member }, { reachable: index === 0 }))
     cluster.clusterStatusChanges = { leader: null, role: 'candidate', members }
-    const answer = await get('/ready')
+    const response = await get('/ready')
 
-    expect(answer.status).toBe(503)
-    expect(json(answer)['message']).toBe(
+    expect(response.status).toBe(503)
+    expect(json(response)['message']).toBe(
       `no quorum: 1 of 3 voters reachable, 2 needed; start p1 (/ip4/10.0.0.2/tcp/9096/p2p/${PEERS[1]}) or p2 (/ip4/10.0.0.3/tcp/9096/p2p/${PEERS[2]}). If most peers are lost for good, see \`pinset cluster recover --help\``,
     )
   })

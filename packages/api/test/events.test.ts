@@ -1,6 +1,5 @@
-import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
-
 import { DEFAULT_PIN_OPTIONS, RevisionGoneError, RevisionTimeoutError } from '@pinset/interface'
+import { Agent, request as httpRequest, type IncomingMessage } from 'node:http'
 import { describe, expect, it } from 'vitest'
 
 import { type ApiFixture, json, send, startApi, until } from './api-fixture.ts'
@@ -9,7 +8,7 @@ import { cidOf, PEERS } from './fake-cluster.ts'
 interface Reader {
   /** What has arrived so far. */
   text(): string
-  readonly answer: IncomingMessage
+  readonly response: IncomingMessage
   readonly ended: Promise<void>
 }
 
@@ -19,13 +18,13 @@ async function follow(
   agent: Agent | false = false,
 ): Promise<Reader> {
   let text = ''
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     httpRequest(`${url}/events`, { headers, agent }, resolve).on('error', reject).end()
   })
-  answer.setEncoding('utf8').on('data', (part: string) => (text += part))
-  answer.on('error', () => {})
-  const ended = new Promise<void>((resolve) => void answer.on('close', resolve))
-  return { text: () => text, answer, ended }
+  response.setEncoding('utf8').on('data', (part: string) => (text += part))
+  response.on('error', () => {})
+  const ended = new Promise<void>((resolve) => void response.on('close', resolve))
+  return { text: () => text, response, ended }
 }
 
 async function pinOne({ cluster }: ApiFixture, name: string): Promise<string> {
@@ -38,19 +37,19 @@ describe('GET /events', () => {
   it('sends events with the revision as their id, and continues after the last id of the client', async () => {
     await using fixture = await startApi()
     const first = await follow(fixture.url)
-    expect(first.answer.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
+    expect(first.response.headers).toMatchObject({ 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
     const cid = await pinOne(fixture, 'one')
     await until(() => first.text().includes('"name":"one"'))
     expect(first.text()).toMatch(/^id: 0\ndata: \{"kind":"begin","revision":0\}\n\ndata: \{"kind":"members"/)
     expect(first.text()).toContain(`id: 1\ndata: {"kind":"pin","revision":1,"pin":{`)
     expect(first.text()).toContain(`"cid":"${cid}"`)
-    first.answer.destroy()
+    first.response.destroy()
 
     await pinOne(fixture, 'two')
     const second = await follow(fixture.url, { 'last-event-id': '1' })
     await until(() => second.text().includes('"name":"two"'))
     expect(second.text()).not.toContain('"name":"one"')
-    second.answer.destroy()
+    second.response.destroy()
   })
 
   it('gives no id to an event if the next one has the same revision', async () => {
@@ -63,7 +62,7 @@ describe('GET /events', () => {
     expect(reader.text().replaceAll(cid.toString(), 'CID')).toMatch(
       /\n\ndata: \{"kind":"unpin","revision":5,"more":true,"cid":"CID","name":""\}\n\nid: 5\ndata: \{"kind":"unpin","revision":5,"cid":"CID","name":""\}\n\n$/,
     )
-    reader.answer.destroy()
+    reader.response.destroy()
   })
 
   it('sends a comment while nothing happens', async () => {
@@ -71,7 +70,7 @@ describe('GET /events', () => {
     const reader = await follow(fixture.url)
     await until(() => reader.text().endsWith('\n\n:\n\n:\n\n'))
     expect(reader.text().startsWith('id: 0\ndata: ')).toBe(true)
-    reader.answer.destroy()
+    reader.response.destroy()
   })
 
   it('answers 410 when the revision is too old, and 400 when the last id is not a revision', async () => {
@@ -84,7 +83,7 @@ describe('GET /events', () => {
     expect((await send(`${fixture.url}/events`, { headers: { 'last-event-id': 'x' } })).status).toBe(400)
   })
 
-  it('waits with its answer until the stream begins, so that an error has its own status', async () => {
+  it('waits with its response until the stream begins, so that an error has its own status', async () => {
     await using fixture = await startApi({ heartbeatMs: 5 })
     const { cluster } = fixture
     // With each heartbeat, the API checks the token again.
@@ -129,14 +128,14 @@ describe('GET /events', () => {
     const readers = [await follow(fixture.url), await follow(fixture.url)]
     expect((await send(`${fixture.url}/id`)).status).toBe(200)
     expect((await send(`${fixture.url}/events`)).status).toBe(503)
-    for (const { answer } of readers) answer.destroy()
+    for (const { response } of readers) response.destroy()
   })
 
   it('waits for a client that does not read, so that its events do not pile up', async () => {
     await using fixture = await startApi()
     const { cluster } = fixture
     const reader = await follow(fixture.url)
-    reader.answer.pause()
+    reader.response.pause()
     const error = 'x'.repeat(100_000)
     const cid = await cidOf('one')
     let taken = 0
@@ -156,8 +155,8 @@ describe('GET /events', () => {
     const turns = Array.from({ length: 50 })
     for (const _ of turns) await new Promise((resolve) => setImmediate(resolve))
     expect(taken).toBeLessThan(all.length)
-    reader.answer.resume()
+    reader.response.resume()
     await until(() => taken === all.length)
-    reader.answer.destroy()
+    reader.response.destroy()
   })
 })

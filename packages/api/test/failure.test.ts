@@ -16,7 +16,7 @@ import {
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 
-import { failureOf } from '../src/failure.ts'
+import { toFailure } from '../src/failure.ts'
 import { ERROR_STATUS } from '../src/index.ts'
 import { json, send, startApi } from './api-fixture.ts'
 import { cidText } from './fake-cluster.ts'
@@ -40,27 +40,27 @@ describe('failure.ts', () => {
   ])('POST /pins/{cid} answers %s with %d and its message', async (error, status) => {
     await using fixture = await startApi()
     fixture.cluster.failures.set('pin', error)
-    const answer = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
+    const response = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
 
-    expect(answer.status).toBe(status)
-    expect(json(answer)).toEqual({ code: status, message: 'm' })
-    expect(answer.text).not.toContain('    at ')
+    expect(response.status).toBe(status)
+    expect(json(response)).toEqual({ code: status, message: 'm' })
+    expect(response.text).not.toContain('    at ')
   })
 
   it('failureOf() gives an aborted write a status that leaves its outcome open', () => {
     for (const name of ['AbortError', 'TimeoutError']) {
-      expect(failureOf(new DOMException('m', name), 'write').status).toBe(504)
-      expect(failureOf(new DOMException('m', name), 'read').status).toBe(503)
+      expect(toFailure(new DOMException('m', name), 'write').status).toBe(504)
+      expect(toFailure(new DOMException('m', name), 'read').status).toBe(503)
     }
   })
 
   it('a write that takes too long gets 504, and its signal is aborted', async () => {
     await using fixture = await startApi({ deadlineMs: 20 })
     fixture.cluster.hang = true
-    const answer = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
+    const response = await send(`${fixture.url}/pins/${await cidText('a')}`, { method: 'POST' })
 
-    expect(answer.status).toBe(504)
-    expect(answer.headers['x-pinset-error']).toBe('ERR_COMMIT_OUTCOME_UNKNOWN')
+    expect(response.status).toBe(504)
+    expect(response.headers['x-pinset-error']).toBe('ERR_COMMIT_OUTCOME_UNKNOWN')
   })
 
   it('docs/API.md lists every code with its status', () => {

@@ -3,55 +3,51 @@
  *
  * To simulate errors, a test sets `failures` (thrown by the named method) or `outcome` (returned by the next write).
  */
-import type {
-  Alert,
-  Cluster,
-  ClusterEvent,
-  ClusterStatus,
-  Committed,
-  GlobalPinInfo,
-  ListedPin,
-  Pin,
-  PinCounts,
-  PinListOptions,
-  PinManyOutcome,
-  PinManyProgress,
-  PinOutcome,
-  PinRecord,
-  PinRequest,
-  PinStatus,
-  FoundPins,
-  PinsetView,
-  PeerGarbage,
-  PeerId,
-  PeerIdentity,
-  PeerInfo,
-  PeerLinks,
-  PeerVerification,
-  CopyCounts,
-  PinsetAgreement,
-  ReadOptions,
-  RebalancePlan,
-  RemovalProgress,
-  RemoveOptions,
-  ReplicationFactors,
-  StatusFilter,
-  Traffic,
-  UnpinOutcome,
-  WatchOptions,
-  WriteOptions,
-} from '@pinset/interface'
 import {
-  addRequest,
+  type Alert,
+  type Cluster,
+  type ClusterEvent,
+  type ClusterStatus,
+  type Committed,
+  type CopyCounts,
+  type FoundPins,
+  type GlobalPinInfo,
   InvalidRequestError,
-  isHolder,
+  type ListedPin,
   NotFoundError,
-  removeRequest,
+  type PeerGarbage,
+  type PeerId,
+  type PeerIdentity,
+  type PeerInfo,
+  type PeerLinks,
+  type PeerVerification,
+  type Pin,
+  type PinCounts,
+  type PinListOptions,
+  type PinManyOutcome,
+  type PinManyProgress,
+  type PinOutcome,
+  type PinRecord,
+  type PinRequest,
+  type PinsetAgreement,
+  type PinsetView,
+  type PinStatus,
+  type ReadOptions,
+  type RebalancePlan,
+  type RemovalProgress,
+  type RemoveOptions,
+  type ReplicationFactors,
   RevisionTimeoutError,
+  type StatusFilter,
+  type Traffic,
+  type UnpinOutcome,
+  type WatchOptions,
+  type WriteOptions,
 } from '@pinset/interface'
+import { addRequest, isAllocatedTo, removeRequest } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { pinMany } from '../../peer/src/pin-many.ts'
+import { pinMany } from '../../cluster/src/pins/pin-many.ts'
 import { FakeContent } from './fake-content.ts'
 import { FakeInvitations } from './fake-invitations.ts'
 import { cidOf, clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
@@ -208,8 +204,8 @@ export class FakeCluster extends FakeContent implements Cluster {
     await this.enter('pinMany', options, options.signal)
     yield* pinMany(
       {
-        find: (...question) => this.find(...question),
-        state: (...question) => this.state(...question),
+        find: (...query) => this.find(...query),
+        state: (...query) => this.state(...query),
         status: () => this.clusterStatus(),
         logPins: (pins, { ifUnchangedSince, ...write } = {}) =>
           this.#eachUnchanged(pins, ifUnchangedSince, (pin) => this.pin(pin, write)),
@@ -408,7 +404,7 @@ export class FakeCluster extends FakeContent implements Cluster {
       metadata: record?.pin.metadata ?? {},
       revision: this.revision,
       peers: (local ? this.peerIds.slice(0, 1) : this.peerIds).map((peerId, index) => {
-        const here = isHolder({ allocations }, peerId) ? status : 'remote'
+        const here = isAllocatedTo({ allocations }, peerId) ? status : 'remote'
         return pinInfoOf(peerId, index, this.peersDown.includes(peerId) ? 'cluster_error' : here)
       }),
     }

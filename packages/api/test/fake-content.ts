@@ -1,6 +1,13 @@
 /** The content of `FakeCluster`, and its simulated errors. */
-import type { AddedEntry, AddOptions, AddSource, CatOptions, IpfsContent } from '@pinset/interface'
-import { entriesFromSource, NotFoundError } from '@pinset/interface'
+import {
+  type AddedEntry,
+  type AddOptions,
+  type AddSource,
+  type CatOptions,
+  type IpfsContent,
+  NotFoundError,
+} from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'

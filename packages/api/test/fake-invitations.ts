@@ -1,6 +1,11 @@
 /** The invitations of `FakeCluster`. */
-import type { CreatedInvitation, Invitation, Invitations, OpenInvitation } from '@pinset/interface'
-import { NotFoundError } from '@pinset/interface'
+import {
+  type CreatedInvitation,
+  type Invitation,
+  type Invitations,
+  NotFoundError,
+  type OpenInvitation,
+} from '@pinset/interface'
 
 export class FakeInvitations implements Invitations {
   readonly #enter: (method: string, details: object) => Promise<void>

@@ -43,7 +43,7 @@ export function clusterStatusOf(peerIds: readonly PeerId[], revision: number): C
       reachable: true,
       matchIndex: revision,
       appliedIndex: revision,
-      answeredAtMs: null,
+      respondedAtMs: null,
       allocatedPins: 0,
     })),
     quorum: { size: 2, reachable: 3, tolerates: 1 },

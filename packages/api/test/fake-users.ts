@@ -1,7 +1,6 @@
 /** The users of `FakeCluster`. */
 import { signatureCode } from '@pinset/endpoints'
-import type { AddedUser, SignedLink, User, Users } from '@pinset/interface'
-import { NotFoundError } from '@pinset/interface'
+import { type AddedUser, NotFoundError, type SignedLink, type User, type Users } from '@pinset/interface'
 import { hash } from 'node:crypto'
 
 export class FakeUsers implements Users {

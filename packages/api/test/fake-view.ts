@@ -1,5 +1,6 @@
 /** The view of the pinset that `FakeCluster` returns. */
-import { type PinRecord, type PinsetView, requestsIn } from '@pinset/interface'
+import { type PinRecord, type PinsetView } from '@pinset/interface'
+import { requestsIn } from '@pinset/model'
 
 interface FakeViewInit {
   readonly revision: number
@@ -18,7 +19,7 @@ export function viewOf(
   return {
     revision,
     count: records.length,
-    holders: [],
+    allocatedPeers: [],
     held: () => ({ allocated: 0, everywhere: records.length }),
     async *pins({ select, after, limit } = {}) {
       const from = records

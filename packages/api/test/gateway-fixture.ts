@@ -2,8 +2,8 @@
 import { type IpfsConnector, silentLogger } from '@pinset/interface'
 
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
-import { KuboConnector } from '../../ipfs/src/index.ts'
-import { collect, file, must, streamOf } from '../../ipfs/test/samples.ts'
+import { KuboConnector } from '../../kubo-rpc/src/index.ts'
+import { collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
 import type { ApiInit } from '../src/index.ts'
 import type { ApiFixture } from './api-fixture.ts'
 import { startApi } from './api-fixture.ts'

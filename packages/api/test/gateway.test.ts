@@ -1,11 +1,10 @@
-import { connect } from 'node:net'
-
 import { CID } from 'multiformats/cid'
+import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { bytesOf } from '../../ipfs/test/samples.ts'
+import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { json, lines, send } from './api-fixture.ts'
-import type { RawAnswer } from './api-fixture.ts'
+import type { RawResponse } from './api-fixture.ts'
 import { startGateway } from './gateway-fixture.ts'
 import type { GatewayFixture } from './gateway-fixture.ts'
 
@@ -37,7 +36,7 @@ describe('GET /ipfs: files and web pages', () => {
   })
   afterAll(() => fixture[Symbol.asyncDispose]())
 
-  const get = (path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<RawAnswer> =>
+  const get = (path: string, headers: Record<string, string> = {}, method = 'GET'): Promise<RawResponse> =>
     send(`${fixture.url}/ipfs/${path}`, { method, headers })
 
   it('shows index.html of a folder, after a redirect to the address with a final slash', async () => {
@@ -62,7 +61,7 @@ describe('GET /ipfs: files and web pages', () => {
     const site = `${root}.ipfs.localhost:${port}`
     const moved = await get(`${root}/site?a=b`, browser)
     expect(moved).toMatchObject({ status: 301, headers: { location: `//${site}/site?a=b` } })
-    const at = (path: string, headers: Record<string, string>, method = 'GET'): Promise<RawAnswer> =>
+    const at = (path: string, headers: Record<string, string>, method = 'GET'): Promise<RawResponse> =>
       send(`${fixture.url}${path}`, { method, headers })
 
     const page = await at('/site/', { host: site })
@@ -125,10 +124,10 @@ describe('GET /ipfs: files and web pages', () => {
     ['bytes=599990-700000', 599_990, 600_000],
     ['bytes=-700000', 0, 600_000],
   ])('gives the part %s of a film', async (range, start, end) => {
-    const answer = await fetch(`${fixture.url}/ipfs/${root}/holiday/film.mp4`, { headers: { range } })
-    expect(answer.status).toBe(206)
-    expect(answer.headers.get('content-range')).toBe(`bytes ${start}-${end - 1}/600000`)
-    expect(VIDEO.subarray(start, end).equals(Buffer.from(await answer.arrayBuffer()))).toBe(true)
+    const response = await fetch(`${fixture.url}/ipfs/${root}/holiday/film.mp4`, { headers: { range } })
+    expect(response.status).toBe(206)
+    expect(response.headers.get('content-range')).toBe(`bytes ${start}-${end - 1}/600000`)
+    expect(VIDEO.subarray(start, end).equals(Buffer.from(await response.arrayBuffer()))).toBe(true)
   })
 
   it('sends the whole file for several ranges, a malformed range or an old ETag, and 416 for a range after its end', async () => {
@@ -234,8 +233,8 @@ describe('GET /ipfs: end of a read', () => {
     const { port, host } = new URL(url)
     const socket = connect(Number(port), '127.0.0.1')
     socket.write(`GET /ipfs/${root}/file.txt HTTP/1.1\r\nhost: ${host}\r\n\r\n`)
-    const answer = (await socket.setEncoding('latin1').toArray()).join('')
-    const [, ...body] = answer.split('\r\n\r\n')
+    const response = (await socket.setEncoding('latin1').toArray()).join('')
+    const [, ...body] = response.split('\r\n\r\n')
     expect('hello'.startsWith(body.join('\r\n\r\n'))).toBe(true)
   })
 
@@ -268,10 +267,10 @@ describe('GET /ipfs: end of a read', () => {
     }
     const root = await fixture.add({ 'large.bin': bytesOf(30_000_000, 2) })
     const leaving = new AbortController()
-    const response = await fetch(`${url}/ipfs/${root}/large.bin`, { signal: leaving.signal })
+    const res = await fetch(`${url}/ipfs/${root}/large.bin`, { signal: leaving.signal })
     await begun.promise
     leaving.abort()
     await ended.promise
-    await expect(response.arrayBuffer()).rejects.toThrow(/abort/u)
+    await expect(res.arrayBuffer()).rejects.toThrow(/abort/u)
   })
 })

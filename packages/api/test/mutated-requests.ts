@@ -1,9 +1,9 @@
 /**
  * Sends damaged requests to an API: valid requests for all endpoints, in which some bytes are changed, missing or repeated.
  *
- * If a request has changed something, its answer has a status 2xx or 504, or there is no answer. The API must stay healthy.
+ * If a request has changed something, its response has a status 2xx or 504, or there is no response. The API must stay healthy.
  */
-import { type Declaration, REST } from '@pinset/endpoints'
+import { type RouteDefinition, REST } from '@pinset/endpoints'
 import { silentLogger } from '@pinset/interface'
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -14,7 +14,7 @@ import { FakeCluster } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest, type SampleRequest } from './sample-request.ts'
 
 export interface Tally {
-  readonly answers: Readonly<Record<string, number>>
+  readonly responses: Readonly<Record<string, number>>
   /** The requests that broke a rule, with the reason. */
   readonly failures: readonly string[]
 }
@@ -86,7 +86,7 @@ async function exchange(port: number, bytes: Buffer): Promise<string> {
   const chunks: Uint8Array[] = []
   socket.on('data', (chunk: Buffer) => {
     chunks.push(chunk)
-    if (chunk.includes('text/event-stream')) socket.destroy() // This answer has no end.
+    if (chunk.includes('text/event-stream')) socket.destroy() // This response has no end.
   })
   socket.on('error', () => {}) // The API may close the connection while it still receives.
   socket.end(bytes)
@@ -101,8 +101,8 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   const { url } = await api.start()
   const port = Number(new URL(url).port)
   const random = randomFrom(seed)
-  const endpoints = Object.values<Declaration>(REST)
-  const answers: Record<string, number> = {}
+  const endpoints = Object.values<RouteDefinition>(REST)
+  const responses: Record<string, number> = {}
   const failures: string[] = []
   try {
     for (let number = 0; number < count; number++) {
@@ -113,13 +113,13 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
       const endpoint = endpoints[random(endpoints.length)] ?? REST.id
       const bytes = mutate(bytesOf(await sampleRequest(endpoint, random(4) === 0)), random)
       const { revision } = cluster
-      const answer = await exchange(port, bytes)
-      const status = answer.slice(9, 12)
-      answers[status] = (answers[status] ?? 0) + 1
+      const response = await exchange(port, bytes)
+      const status = response.slice(9, 12)
+      responses[status] = (responses[status] ?? 0) + 1
       const fail = (why: string): number =>
         failures.push(`${why}: ${JSON.stringify(bytes.toString('latin1').slice(0, 2000))}`)
-      const isAnswered = answer !== '' && !/HTTP\/1\.1 (?:2\d\d|504)/u.test(answer)
-      if (cluster.revision !== revision && isAnswered) fail(`changed something, but answered ${status}`)
+      const hasResponse = response !== '' && !/HTTP\/1\.1 (?:2\d\d|504)/u.test(response)
+      if (cluster.revision !== revision && hasResponse) fail(`changed something, but answered ${status}`)
       if (status === '500') fail('answered 500')
       if (cluster.openViews !== 0) fail('left a view open')
     }
@@ -127,5 +127,5 @@ export async function sendMutated({ count, seed }: { readonly count: number; rea
   } finally {
     await api.stop()
   }
-  return { answers, failures }
+  return { responses, failures }
 }

@@ -1,7 +1,7 @@
 import { InvalidRequestError, NoLeaderError } from '@pinset/interface'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import type { ApiFixture, RawAnswer } from './api-fixture.ts'
+import type { ApiFixture, RawResponse } from './api-fixture.ts'
 import { json, lines, send, startApi } from './api-fixture.ts'
 import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
 
@@ -22,21 +22,21 @@ beforeEach(() => {
   Object.assign(cluster, new FakeCluster())
 })
 
-const pinList = (body: string | Uint8Array, query = '', headers = {}): Promise<RawAnswer> =>
+const pinList = (body: string | Uint8Array, query = '', headers = {}): Promise<RawResponse> =>
   send(`${url}/pins${query}`, { method: 'POST', body, headers })
 
 /** `[line, reason]` of all refused lines. */
-const refusedOf = (answer: RawAnswer): [number, string][] =>
-  lines(answer).flatMap(({ refused }) =>
+const refusedOf = (response: RawResponse): [number, string][] =>
+  lines(response).flatMap(({ refused }) =>
     (refused as { line: number; reason: string }[]).map(({ line, reason }): [number, string] => [line, reason]),
   )
 
 describe('POST /pins', () => {
   it('pins a list of CIDs, with the options of the query, and reports progress', async () => {
-    const answer = await pinList(`${a}\r\n\n  ${b}`, '?name=n&meta-k=v')
+    const response = await pinList(`${a}\r\n\n  ${b}`, '?name=n&meta-k=v')
 
-    expect(answer.status).toBe(200)
-    expect(lines(answer)).toEqual([{ recorded: 2, changed: 2, skipped: 0, revision: 2, refused: [] }])
+    expect(response.status).toBe(200)
+    expect(lines(response)).toEqual([{ recorded: 2, changed: 2, skipped: 0, revision: 2, refused: [] }])
     for (const cid of [a, b]) expect(cluster.records.get(cid)?.pin).toMatchObject({ name: 'n', metadata: { k: 'v' } })
   })
 
@@ -98,8 +98,8 @@ describe('POST /pins', () => {
     ])
     const refusals = { [`${list}nonsense\n`]: 'because line 3 is wrong', [list.trimEnd()]: 'may be cut off: line 2' }
     for (const [refused, message] of Object.entries(refusals)) {
-      const answer = await pinList(refused, '?replace=true')
-      expect(answer.text).toContain(message)
+      const response = await pinList(refused, '?replace=true')
+      expect(response.text).toContain(message)
     }
     expect([...cluster.records.keys()]).toContain(b)
 
@@ -121,10 +121,10 @@ describe('POST /pins', () => {
       [`{"cid":"${a}","mode":"sideways"}`, /^the mode must be recursive or direct/],
       [`{"cid":"${a}","name":"${'n'.repeat(256)}"}`, /^the name is longer than 255 bytes/],
     ]
-    const answer = await pinList(['', ...wrong.map(([text]) => text), b].join('\n'))
+    const response = await pinList(['', ...wrong.map(([text]) => text), b].join('\n'))
 
-    expect(refusedOf(answer)).toEqual(wrong.map(([, reason], place) => [place + 2, expect.stringMatching(reason)]))
-    expect(lines(answer).at(-1)).toMatchObject({ recorded: 1 })
+    expect(refusedOf(response)).toEqual(wrong.map(([, reason], place) => [place + 2, expect.stringMatching(reason)]))
+    expect(lines(response).at(-1)).toMatchObject({ recorded: 1 })
     expect([...cluster.records.keys()]).toEqual([b])
   })
 
@@ -132,7 +132,7 @@ describe('POST /pins', () => {
     for (const scope of ['pin', 'admin'] as const) await cluster.users.add({ name: scope, scope, expireAtMs: null })
     const metadata = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}', 'pinset.keep': 'always' }
     const list = `${JSON.stringify({ cid: a, metadata })}\n${b}\n`
-    const importAs = (user: string): Promise<RawAnswer> =>
+    const importAs = (user: string): Promise<RawResponse> =>
       pinList(list, '', { authorization: `Bearer token-of-${user}` })
 
     expect(refusedOf(await importAs('pin'))).toEqual([[1, expect.stringContaining('only an administrator')]])
@@ -143,10 +143,10 @@ describe('POST /pins', () => {
 
   it('refuses the whole list when the options of the query are wrong', async () => {
     cluster.failures.set('checkPinOptions', new InvalidRequestError('the pin would expire'))
-    const answer = await pinList(a)
+    const response = await pinList(a)
 
-    expect(answer.status).toBe(400)
-    expect(json(answer)['message']).toBe('the pin would expire')
+    expect(response.status).toBe(400)
+    expect(json(response)['message']).toBe('the pin would expire')
     expect(cluster.records.size).toBe(0)
   })
 
@@ -155,20 +155,20 @@ describe('POST /pins', () => {
   })
 
   it('stops reading a list with too many wrong lines', async () => {
-    const answer = await pinList(`${a}\n${'<html>\n'.repeat(5000)}`, '', { 'x-pinset-stream-errors': 'inline' })
+    const response = await pinList(`${a}\n${'<html>\n'.repeat(5000)}`, '', { 'x-pinset-stream-errors': 'inline' })
 
-    expect(refusedOf({ ...answer, text: answer.text.replace(/\{"stream_error.*\n/u, '') })).toHaveLength(1000)
-    expect(answer.trailers['x-stream-error']).toMatch(/^line 1002 and all after it were not read/)
+    expect(refusedOf({ ...response, text: response.text.replace(/\{"stream_error.*\n/u, '') })).toHaveLength(1000)
+    expect(response.trailers['x-stream-error']).toMatch(/^line 1002 and all after it were not read/)
   })
 
   it.each([
     ['is not text', Buffer.from([0xff, 0xfe, 0x00]), /not text in UTF-8/],
     ['has an endless line', 'x'.repeat(300_000), /line 1 is longer than 262144 characters/],
   ])('refuses a body that %s', async (_what, body, message) => {
-    const answer = await pinList(body)
+    const response = await pinList(body)
 
-    expect(answer.status).toBe(400)
-    expect(json(answer)['message']).toMatch(message)
+    expect(response.status).toBe(400)
+    expect(json(response)['message']).toMatch(message)
   })
 
   it('reports the pins that were recorded before the cluster failed', async () => {
@@ -178,9 +178,9 @@ describe('POST /pins', () => {
       if (request.name === 'again') throw new NoLeaderError('no leader')
       return await pin(request, options)
     }
-    const answer = await send(`${own.url}/pins`, { method: 'POST', body: `${a}\n{"cid":"${a}","name":"again"}\n` })
+    const response = await send(`${own.url}/pins`, { method: 'POST', body: `${a}\n{"cid":"${a}","name":"again"}\n` })
 
-    expect(lines(answer).at(-1)).toEqual({ recorded: 1, changed: 1, skipped: 0, revision: 1, refused: [] })
-    expect(answer.trailers['x-stream-error']).toBe('no leader')
+    expect(lines(response).at(-1)).toEqual({ recorded: 1, changed: 1, skipped: 0, revision: 1, refused: [] })
+    expect(response.trailers['x-stream-error']).toBe('no leader')
   })
 })

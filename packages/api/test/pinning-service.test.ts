@@ -23,9 +23,9 @@ interface Page {
 }
 
 async function list(query: Record<string, string> = {}): Promise<Page> {
-  const answer = await send(`${url}/pins?${new URLSearchParams(query).toString()}`)
-  expect(answer.status, answer.text).toBe(200)
-  return json(answer) as unknown as Page
+  const response = await send(`${url}/pins?${new URLSearchParams(query).toString()}`)
+  expect(response.status, response.text).toBe(200)
+  return json(response) as unknown as Page
 }
 
 const names = ({ results }: Page): readonly string[] => results.map(({ pin }) => pin.name)
@@ -36,9 +36,9 @@ async function call(method: string, path: string, body?: object, token = 'any-ke
 }
 
 async function add(pin: object, path = '/pins'): Promise<RequestResult> {
-  const answer = await call('POST', path, pin)
-  expect(answer.status, answer.text).toBe(202)
-  return json(answer) as unknown as RequestResult
+  const response = await call('POST', path, pin)
+  expect(response.status, response.text).toBe(202)
+  return json(response) as unknown as RequestResult
 }
 
 const operatorPin = async (): Promise<unknown> => cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a film') })
@@ -80,7 +80,7 @@ describe('Pinning Service API: requests', () => {
     expect(cluster.records.size).toBe(1)
   })
 
-  it('can be replaced: the new pin uses the holders of the old one, which ends', async () => {
+  it('can be replaced: the new pin uses the allocated peers of the old one, which ends', async () => {
     const old = await add({ cid, name: 'site' })
     const next = await cidText('the next version')
     const replaced = await add({ cid: next, name: 'site' }, `/pins/${old.requestid}`)
@@ -204,9 +204,9 @@ describe('Pinning Service API: lists', () => {
   it.each(['limit=0', 'limit=1001', 'match=any', 'before=yesterday', 'meta=1', 'meta={"a":1}', 'status=done', 'x=1'])(
     'refuse %s',
     async (query) => {
-      const answer = await call('GET', `/pins?${query}`)
-      expect(answer.status).toBe(400)
-      expect(json(answer)).toEqual({ error: { reason: 'INVALID_REQUEST', details: expect.any(String) } })
+      const response = await call('GET', `/pins?${query}`)
+      expect(response.status).toBe(400)
+      expect(json(response)).toEqual({ error: { reason: 'INVALID_REQUEST', details: expect.any(String) } })
     },
   )
 })

@@ -19,12 +19,12 @@ describe('endpoints/pins.ts', () => {
       origins: `/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`,
       mode: 'direct',
     })
-    const answer = await post(`/pins/${cid}?${query}`)
+    const response = await post(`/pins/${cid}?${query}`)
 
-    expect(answer.status).toBe(200)
-    expect(answer.headers['x-pinset-revision']).toBe('1')
-    expect(answer.headers['x-pinset-modified-index']).toBe('1')
-    expect(json(answer)).toEqual({
+    expect(response.status).toBe(200)
+    expect(response.headers['x-pinset-revision']).toBe('1')
+    expect(response.headers['x-pinset-modified-index']).toBe('1')
+    expect(json(response)).toEqual({
       replication_factor_min: 1,
       replication_factor_max: 2,
       name: 'n',
@@ -72,10 +72,10 @@ describe('endpoints/pins.ts', () => {
     'if-modified-index=x',
     `name=${'n'.repeat(256)}`,
   ])('POST /pins/{cid}?%s is refused and nothing is pinned', async (query) => {
-    const answer = await post(`/pins/${cid}?${query}`)
+    const response = await post(`/pins/${cid}?${query}`)
 
-    expect(answer.status).toBe(400)
-    expect(json(answer)).toEqual({ code: 400, message: expect.any(String) })
+    expect(response.status).toBe(400)
+    expect(json(response)).toEqual({ code: 400, message: expect.any(String) })
     expect(cluster.records.size).toBe(0)
   })
 
@@ -116,20 +116,20 @@ describe('endpoints/pins.ts', () => {
   )
 
   it('POST /pins/ipfs/{cid}/{path} answers 404 when there is nothing, and says how to look', async () => {
-    const answer = await post(`/pins/ipfs/${cid}/albun`)
+    const response = await post(`/pins/ipfs/${cid}/albun`)
 
-    expect(answer.status).toBe(404)
-    expect(answer.text).toMatch(/nothing was changed: there is nothing at this path.*`pinset ls baf/u)
+    expect(response.status).toBe(404)
+    expect(response.text).toMatch(/nothing was changed: there is nothing at this path.*`pinset ls baf/u)
     expect(cluster.records.size).toBe(0)
   })
 
   it('POST /pins/ipfs/{cid}/{path} answers 502 when the IPFS node does not find the path in time', async () => {
     await using impatient = await startApi({ findContentMs: 50 })
     impatient.cluster.hang = true
-    const answer = await send(`${impatient.url}/pins/ipfs/${cid}/album`, { method: 'POST' })
+    const response = await send(`${impatient.url}/pins/ipfs/${cid}/album`, { method: 'POST' })
 
-    expect(answer.status).toBe(502)
-    expect(answer.text).toMatch(/nothing was changed: no IPFS node .* found \/ipfs\/baf.*\/album within 0\.05 s/u)
+    expect(response.status).toBe(502)
+    expect(response.text).toMatch(/nothing was changed: no IPFS node .* found \/ipfs\/baf.*\/album within 0\.05 s/u)
   })
 
   it('POST /pins/{cid} passes the precondition and the idempotency key on', async () => {
@@ -140,9 +140,9 @@ describe('endpoints/pins.ts', () => {
   })
 
   it('POST /pins/{cid} refuses an idempotency key that is not a UUIDv7', async () => {
-    const answer = await post(`/pins/${cid}`, { 'idempotency-key': 'once' })
+    const response = await post(`/pins/${cid}`, { 'idempotency-key': 'once' })
 
-    expect(answer.status).toBe(400)
+    expect(response.status).toBe(400)
     expect(cluster.calls).toEqual([])
   })
 
@@ -153,11 +153,11 @@ describe('endpoints/pins.ts', () => {
   ] as const)('POST and DELETE /pins/{cid} answer the outcome %o with %d', async (outcome, status, code, message) => {
     for (const method of ['POST', 'DELETE']) {
       cluster.outcome = outcome
-      const answer = await send(`${url}/pins/${cid}`, { method })
+      const response = await send(`${url}/pins/${cid}`, { method })
 
-      expect(answer.status).toBe(status)
-      expect(answer.headers['x-pinset-error']).toBe(code)
-      expect(json(answer)).toEqual({ code: status, message: expect.stringMatching(message) })
+      expect(response.status).toBe(status)
+      expect(response.headers['x-pinset-error']).toBe(code)
+      expect(json(response)).toEqual({ code: status, message: expect.stringMatching(message) })
     }
   })
 
@@ -173,11 +173,11 @@ describe('endpoints/pins.ts', () => {
   it('GET /allocations answers 204 for an empty pinset, else one pin per line with the revision', async () => {
     expect((await get('/allocations')).status).toBe(204)
     for (const text of ['a', 'b', 'c']) await post(`/pins/${await cidText(text)}`)
-    const answer = await get('/allocations')
+    const response = await get('/allocations')
 
-    expect(lines(answer)).toHaveLength(3)
-    expect(answer.headers['x-pinset-revision']).toBe('3')
-    expect(answer.trailers['x-stream-error']).toBe('')
+    expect(lines(response)).toHaveLength(3)
+    expect(response.headers['x-pinset-revision']).toBe('3')
+    expect(response.trailers['x-stream-error']).toBe('')
     expect(cluster.openViews).toBe(0)
   })
 
@@ -227,16 +227,16 @@ describe('endpoints/pins.ts', () => {
     ['POST', '/ipfs/gc?local=false'],
   ])('%s %s, as Go clients send it, is served', async (method, path) => {
     await post(`/pins/${cid}`)
-    const answer = await send(`${url}${path.replace('CID', cid)}`, { method, headers: { 'content-type': '' } })
+    const response = await send(`${url}${path.replace('CID', cid)}`, { method, headers: { 'content-type': '' } })
 
-    expect(answer.text).not.toContain('message')
-    expect([200, 204]).toContain(answer.status)
+    expect(response.text).not.toContain('message')
+    expect([200, 204]).toContain(response.status)
   })
 
   it('GET /pins names the valid values of consistency', async () => {
-    const answer = await get('/pins?consistency=foo')
+    const response = await get('/pins?consistency=foo')
 
-    expect(json(answer)).toEqual({
+    expect(json(response)).toEqual({
       code: 400,
       message: 'option consistency is invalid: "foo" is not local or linearizable',
     })
@@ -309,11 +309,11 @@ describe('endpoints/pins.ts', () => {
   it('GET /allocations/{cid} answers the pin or 404, and closes its view', async () => {
     expect((await get(`/allocations/${cid}`)).status).toBe(404)
     await post(`/pins/${cid}`)
-    const answer = await get(`/allocations/${cid}`)
+    const response = await get(`/allocations/${cid}`)
 
-    expect(json(answer)['cid']).toBe(cid)
-    expect(answer.headers['x-pinset-modified-index']).toBe('1')
-    expect(answer.headers['x-pinset-revision']).toBe('1')
+    expect(json(response)['cid']).toBe(cid)
+    expect(response.headers['x-pinset-modified-index']).toBe('1')
+    expect(response.headers['x-pinset-revision']).toBe('1')
     expect(cluster.openViews).toBe(0)
   })
 
@@ -331,10 +331,10 @@ describe('endpoints/pins.ts', () => {
   )
 
   it('GET /allocations answers 503 when the revision is not reached in time', async () => {
-    const answer = await get('/allocations?min-revision=9')
+    const response = await get('/allocations?min-revision=9')
 
-    expect(answer.status).toBe(503)
-    expect(answer.headers['retry-after']).toBe('1')
-    expect(answer.headers['x-pinset-error']).toBe('ERR_REVISION_TIMEOUT')
+    expect(response.status).toBe(503)
+    expect(response.headers['retry-after']).toBe('1')
+    expect(response.headers['x-pinset-error']).toBe('ERR_REVISION_TIMEOUT')
   })
 })

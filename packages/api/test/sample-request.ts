@@ -1,5 +1,5 @@
 /** A valid request for any declared endpoint, made from its declaration. */
-import { type Declaration, type JsonSchema, signedPath } from '@pinset/endpoints'
+import { type RouteDefinition, type JsonSchema, signedPath } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 
 import { multipart, type RawRequest } from './api-fixture.ts'
@@ -25,7 +25,7 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
 }
 
 /** @param isFull - with a value for every option. */
-export async function sampleRequest(endpoint: Declaration, isFull = false): Promise<SampleRequest> {
+export async function sampleRequest(endpoint: RouteDefinition, isFull = false): Promise<SampleRequest> {
   const cid = await cidText(CONTENT)
   const name = NAMES[endpoint.path] ?? 'alice'
   const [, , signature = ''] = signedPath('token-of-alice', await cidOf(CONTENT), Date.now() + 60_000).split('/')
@@ -45,7 +45,7 @@ const NEEDED = new Set(['min', 'max', 'address'])
 /** Options whose declaration does not say enough. */
 const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024' }
 
-function bodyOf({ body, path }: Declaration, cid: string): RawRequest {
+function bodyOf({ body, path }: RouteDefinition, cid: string): RawRequest {
   if (body === null) return {}
   if (body === 'upload') return path === '/add' ? multipart([{ path: 'a', content: CONTENT }]) : { body: cid }
   return { headers: { 'content-type': 'application/json' }, body: JSON.stringify(valueOf(body.schema)) }

@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { createApi } from '../src/index.ts'
-import { type RawAnswer, send, startApi } from './api-fixture.ts'
+import { type RawResponse, send, startApi } from './api-fixture.ts'
 import { cidOf, FakeCluster } from './fake-cluster.ts'
 import { type GatewayFixture, startGateway } from './gateway-fixture.ts'
 
@@ -24,7 +24,7 @@ describe('GET /signed: what a link shows', () => {
   })
   afterAll(() => fixture[Symbol.asyncDispose]())
 
-  const get = (path: string, headers: Record<string, string> = {}): Promise<RawAnswer> =>
+  const get = (path: string, headers: Record<string, string> = {}): Promise<RawResponse> =>
     send(new URL(path, fixture.url).href, { headers })
 
   it('is the content of the CID, also through redirects and relative links, and in parts', async () => {
@@ -77,9 +77,9 @@ describe('GET /signed: what is refused', () => {
         link(cid, undefined, 'token-of-nobody'),
       ]
       for (const path of wrong) {
-        const answer = await send(`${url}${path}`, { headers: { accept: 'text/html' } })
+        const response = await send(`${url}${path}`, { headers: { accept: 'text/html' } })
         // After 401, the browser would ask for a password.
-        expect(answer, path).toMatchObject({
+        expect(response, path).toMatchObject({
           status: 403,
           text: expect.stringContaining('ask for a new link') as string,
         })

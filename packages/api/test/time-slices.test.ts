@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { TimeSlices } from '../src/time-slices.ts'
+import { TimeSlices } from '../src/server/time-slices.ts'
 
 async function turn(): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve))
@@ -20,7 +20,7 @@ describe('TimeSlices', () => {
     expect(seen).toEqual([['a'], ['a', 'b'], ['a', 'b', 'c']])
   })
 
-  it('an answer that begins again waits behind the others', async () => {
+  it('a response that begins again waits behind the others', async () => {
     const slices = new TimeSlices()
     const worked: string[] = []
     const work = async (name: string): Promise<void> => {

@@ -1,15 +1,14 @@
 /** The global options, the client for the API, and the output. Every command uses them. */
-import type { PinsetClient } from '@pinset/client'
-import { createClient } from '@pinset/client'
+import { createClient, type PinsetClient } from '@pinset/client'
 import { once } from 'node:events'
 
 import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
-import { quorumText, visible, visibleJson } from './format.ts'
-import { fetchOverHttp } from './http.ts'
+import { fetchOverHttp } from './connection/http.ts'
+import { dataDirectoryOf, targetOf } from './connection/target.ts'
 import type { Io } from './io.ts'
-import { ProgressLine } from './progress-line.ts'
-import { type Column, tableLines, wrapped } from './table.ts'
-import { dataDirectoryOf, targetOf } from './target.ts'
+import { quorumText, visible, visibleJson } from './output/format.ts'
+import { ProgressLine } from './output/progress-line.ts'
+import { type Column, tableLines, wrapped } from './output/table.ts'
 
 const EXPLAIN_AFTER_MS = 3000
 

@@ -6,17 +6,17 @@ export {
   LockedError,
   NoLeaderError,
   NotFoundError,
-  parseCid,
   PinsetError,
   RefusedError,
   RevisionGoneError,
   silentLogger,
 } from '@pinset/interface'
+export { parseCid } from '@pinset/model'
 export type {
   Cluster,
   ClusterEvent,
   ClusterStatus,
-  Duty,
+  LeaderTask,
   GlobalPinInfo,
   Logger,
   PeerId,

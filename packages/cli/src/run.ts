@@ -10,11 +10,11 @@ import { CommanderError } from 'commander'
 
 import { CommandError, EXIT, exitCodeOf, OutputClosedError } from './command-error.ts'
 import { Context } from './context.ts'
-import { visible, visibleJson } from './format.ts'
 import type { Io } from './io.ts'
+import { usageMessage } from './options/usage-message.ts'
+import { visible, visibleJson } from './output/format.ts'
+import { wrapped } from './output/table.ts'
 import { createProgram } from './program.ts'
-import { wrapped } from './table.ts'
-import { usageMessage } from './usage-message.ts'
 
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const context = new Context(io)

@@ -5,14 +5,15 @@
  * because that peer tries again.
  */
 import type { PinsetClient } from '@pinset/client'
-import { type GlobalPinInfo, isSpare, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
+import { type GlobalPinInfo, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
+import { isSpare } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
-import { byName, pinCountsText, argumentsText } from './format.ts'
-import { lineReporter, type WaitProgress, waitReporter } from './progress.ts'
-import { fetchedOn, pinnedOn, problemsOf } from './status-list.ts'
+import { byName, pinCountsText, argumentsText } from './output/format.ts'
+import { lineReporter, type WaitProgress, waitReporter } from './output/progress.ts'
+import { fetchedOn, pinnedOn, problemsOf } from './output/status-list.ts'
 
 export interface WaitOptions {
   readonly target: 'pinned' | 'unpinned'

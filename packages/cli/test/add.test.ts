@@ -198,7 +198,7 @@ describe('commands/add.ts', () => {
     expect(names()).toEqual(['copy'])
   })
 
-  it('add fails if the answer ends before it names what was added', async () => {
+  it('add fails if the response ends before it names what was added', async () => {
     const proxy = createServer((_, response) => response.writeHead(204).end()).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
     await writeFile(join(directory, 'lost.txt'), 'x')

@@ -169,8 +169,8 @@ describe('commands/cluster.ts', () => {
     )
     expect(ran.stdout).toMatch(/quorum {2}2 of 3 voters reachable, 2 needed, 0 failures tolerated/)
     expect(ran.stdout).toMatch(/> p2 {19}: voter \| UNREACHABLE \| match 0 \| \/ip4\/10.0.0.3/)
-    const answer = await fetch(`${fixture.url}/cluster`)
-    expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([await answer.json()])
+    const response = await fetch(`${fixture.url}/cluster`)
+    expect(jsonLines(await pinset(['cluster', 'status', '--json']))).toEqual([await response.json()])
   })
 
   it('a removed peer does not report the other peers as down', async () => {
@@ -193,7 +193,7 @@ describe('commands/cluster.ts', () => {
       pinsElsewhere: 2,
       lastChangeMs: Date.UTC(2026, 11, 23, 14, 2),
       lost: ['bob', 'carol'],
-      answering: ['bob'],
+      responding: ['bob'],
       newer: ['bob'],
       isDamaged: false,
       replication: { min: 2, max: 3 },
@@ -211,7 +211,7 @@ describe('commands/cluster.ts', () => {
       /alice has 1,234 pins. The last change was at 2026-12-23 14:02:00 UTC.\n.*gives up bob and carol.*\n.*2 pins.*\nWarning: bob still answers.*\nWarning: bob has newer changes.*\n.*--yes/u,
     )
     expect(isDone).toBe(false)
-    plan = { ...plan, answering: [], newer: [] }
+    plan = { ...plan, responding: [], newer: [] }
     expect((await run()).stderr).toContain('Do not go on if only the connection to bob and carol is broken')
     plan = { ...plan, lost: ['bob', 'carol', 'dave', 'erin'], newer: ['carol', 'bob'] }
     expect((await run()).stderr).toMatch(

@@ -2,7 +2,6 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
-
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { jsonLines, type Ran, runCommand, type RunOptions, withoutRoot } from './cli-fixture.ts'

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
+import { FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
+import { targetOf } from '../src/connection/target.ts'
 import type { PeerModule } from '../src/index.ts'
-import { targetOf } from '../src/target.ts'
 import { runCommand } from './cli-fixture.ts'
 import { TestWindow } from './terminal.ts'
 

@@ -1,8 +1,7 @@
+import { NoLeaderError } from '@pinset/interface'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { NoLeaderError } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'

@@ -3,8 +3,8 @@ import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { expect, it } from 'vitest'
 
-import { createLogger } from '../src/logger.ts'
 import type { Io } from '../src/io.ts'
+import { createLogger } from '../src/output/logger.ts'
 
 it.each([
   ['short', {}],

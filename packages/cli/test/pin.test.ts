@@ -129,8 +129,8 @@ describe('commands/pin.ts', () => {
     expect(plain.stdout).toBe(
       `${text} | n | PIN-DIRECT | Repl. Factor: 2--2 | Allocations: [${[PEERS[0], PEERS[1]].sort().join(' ')}] | Direct | Metadata: no | Exp: ∞ | Added: 2026-01-01 00:00:00\n`,
     )
-    const answer = await fetch(`${fixture.url}/allocations/${text}`)
-    expect(jsonLines(json)).toEqual([await answer.json()])
+    const response = await fetch(`${fixture.url}/allocations/${text}`)
+    expect(jsonLines(json)).toEqual([await response.json()])
   })
 
   it('pin add --wait reports progress on standard error, and ends when every peer has the pin', async () => {

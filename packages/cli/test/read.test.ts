@@ -1,5 +1,6 @@
 /** `pinset get` and `pinset ls` with an API and a real IPFS node. */
-import { DEFAULT_PIN_OPTIONS, entriesFromSource } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
 import { pack } from 'it-tar'
 import type { TarImportCandidate } from 'it-tar'
 import { CID } from 'multiformats/cid'
@@ -14,8 +15,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTes
 import { isRoot } from '../../../test/tools.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
-import { bytesOf, collect } from '../../ipfs/test/samples.ts'
-import { unpack } from '../src/unpack.ts'
+import { bytesOf, collect } from '../../kubo-rpc/test/samples.ts'
+import { unpack } from '../src/files/unpack.ts'
 import { against } from './cli-fixture.ts'
 import type { Ran, RunOptions } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal } from './terminal.ts'

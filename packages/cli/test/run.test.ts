@@ -26,7 +26,7 @@ describe('run.ts', () => {
     }
   })
 
-  it('--timeout ends a command without an answer with 62', async () => {
+  it('--timeout ends a command without a response with 62', async () => {
     cluster.hang = true
 
     expect(await pinset(['pin', 'add', text, '--timeout', '50ms'])).toEqual({

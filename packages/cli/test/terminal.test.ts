@@ -1,4 +1,5 @@
-import { DEFAULT_PIN_OPTIONS, metadataOf } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -80,14 +81,14 @@ describe('a terminal window', () => {
     const terminal = openWindow(200)
     await terminal.run(`pinset state export ${directory}/pins`)
     await pin('new')
-    for (const answer of ['\u0003', '', 'n', 'y']) {
+    for (const response of ['\u0003', '', 'n', 'y']) {
       const ended = terminal.run(`pinset state import --replace ${directory}/pins`)
       expect(await terminal.until((screen) => screen.endsWith('? [y/N]'))).toContain(
         '/pins: +0 −1 ~0 (0 new pins, 1 unpinned, 0 changed)? [y/N]',
       )
-      terminal.type(`${answer}\r`)
+      terminal.type(`${response}\r`)
       await ended
-      expect(fixture.cluster.records.size).toBe(answer === 'y' ? 1 : 2)
+      expect(fixture.cluster.records.size).toBe(response === 'y' ? 1 : 2)
     }
   })
 

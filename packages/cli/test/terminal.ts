@@ -4,6 +4,7 @@
  * - `TestWindow` runs commands in this process, which is much faster.
  * - `TestTerminal` has a shell in a pseudo-terminal, for keys and signals. `script` (util-linux) creates it, so that no native module is needed.
  */
+import xterm from '@xterm/headless'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
@@ -11,8 +12,6 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { PassThrough, Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
-
-import xterm from '@xterm/headless'
 
 import { checkTool } from '../../../test/tools.ts'
 import { run } from '../src/index.ts'

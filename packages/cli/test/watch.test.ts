@@ -1,10 +1,9 @@
-import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError } from '@pinset/interface'
+import { type ClusterEvent, DEFAULT_PIN_OPTIONS, RevisionGoneError, silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { createApi } from '../../api/src/index.ts'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, FakeCluster, PEERS } from '../../api/test/fake-cluster.ts'
-import { createApi } from '../../api/src/index.ts'
-import { silentLogger } from '@pinset/interface'
 import { against, jsonLines, type Ran, runCommand } from './cli-fixture.ts'
 
 const [, second] = PEERS

@@ -58,14 +58,14 @@ export type Fetch = (
     readonly redirect: 'manual'
     readonly duplex?: 'half'
   },
-) => Promise<Answer>
+) => Promise<Reply>
 
-export interface Answer extends Pick<Response, 'ok' | 'status' | 'statusText' | 'text'> {
-  readonly headers: AnswerHeaders
+export interface Reply extends Pick<Response, 'ok' | 'status' | 'statusText' | 'text'> {
+  readonly headers: ResponseHeaders
   readonly body: { getReader(): Pick<ReadableStreamDefaultReader<Uint8Array>, 'read' | 'cancel'> } | null
 }
 
-export type AnswerHeaders = Pick<Headers, 'get'>
+export type ResponseHeaders = Pick<Headers, 'get'>
 
 export interface NewUser extends Pick<User, 'name' | 'scope'> {
   /** Unix milliseconds. @default null: the token never expires */
@@ -104,14 +104,14 @@ export interface StatusOptions extends ReadOptions, PinFilters {
   readonly limit?: number
 }
 
-export interface PinAnswer {
+export interface PinResult {
   readonly pin: Pin
   readonly modifiedIndex: number
   /** A read with this `minRevision` sees the change. */
   readonly revision: number
 }
 
-export type UnpinAnswer = Omit<PinAnswer, 'modifiedIndex'>
+export type UnpinResult = Omit<PinResult, 'modifiedIndex'>
 
 export interface ClientAddOptions extends AddOptions {
   /** Options of the new pins. */
@@ -177,7 +177,7 @@ export interface ClusterCalls {
   newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
   /** Everybody who has a token. Only administrators may ask, add and remove users. */
   users(options?: AbortOptions): AsyncIterable<User>
-  /** The answer is the only place where the token can be read. @throws {RefusedError} when another user has this name. */
+  /** The response is the only place where the token can be read. @throws {RefusedError} when another user has this name. */
   addUser(user: NewUser, options?: AbortOptions): Promise<AddedUser>
   /** @throws {NotFoundError} */
   rmUser(name: string, options?: AbortOptions): Promise<void>
@@ -199,7 +199,7 @@ export interface ClusterCalls {
 
 export interface PinCalls {
   /** @param what - if this is a path, the peer finds its CID once, and pins this CID. */
-  pin(what: CID | IpfsPath, pinOptions?: Partial<PinOptions>, options?: WriteOptions): Promise<PinAnswer>
+  pin(what: CID | IpfsPath, pinOptions?: Partial<PinOptions>, options?: WriteOptions): Promise<PinResult>
   /**
    * Pins a list, much faster than single calls. Refused pins do not stop the others. If the cluster cannot finish the list, this method throws after
    * the last report. It is safe to send the whole list again.
@@ -213,7 +213,7 @@ export interface PinCalls {
     pinOptions?: Partial<PinOptions>,
     options?: PinListOptions,
   ): AsyncIterable<PinListProgress>
-  unpin(what: CID | IpfsPath, options?: WriteOptions): Promise<UnpinAnswer>
+  unpin(what: CID | IpfsPath, options?: WriteOptions): Promise<UnpinResult>
   pins(options?: ListOptions): AsyncIterable<Pin>
   countPins(options?: ReadOptions & PinFilters): Promise<number>
   /** @throws {NotFoundError} when the CID is not pinned. */
@@ -248,7 +248,7 @@ export interface ContentCalls {
  * A typed client of the HTTP API.
  *
  * Errors of the API are thrown as the classes of `@pinset/interface`, or as `ApiError` if there is no class. Each error has the HTTP `status`.
- * `ApiUnreachableError` means that the answer is missing or incomplete.
+ * `ApiUnreachableError` means that the response is missing or incomplete.
  */
 export interface PinsetClient extends ClusterCalls, PinCalls, ContentCalls {
   readonly url: string

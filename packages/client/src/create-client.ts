@@ -1,10 +1,10 @@
 /** Implements the client. Each method calls one endpoint. */
-import { type Declaration, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
+import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
 import { type ClusterEvent, CorruptError, InvalidRequestError, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type {
-  AnswerHeaders,
+  ResponseHeaders,
   ClientInit,
   ClusterCalls,
   ContentCalls,
@@ -16,9 +16,9 @@ import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit } from './http.ts'
 import { multipartBody } from './multipart.ts'
 import { encodedList } from './pin-list.ts'
-import { streamOf } from './streamed-body.ts'
 import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf } from './queries.ts'
 import type { WriteRequest } from './queries.ts'
+import { streamOf } from './streamed-body.ts'
 
 const DEFAULT_TIMEOUT_MS = 120_000
 
@@ -189,13 +189,13 @@ async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
 function write<Query extends Options>(
   http: Http,
   endpoints: {
-    readonly cid: Declaration<'/pins/:cid', Query, null, Pin>
-    readonly ipfs: Declaration<'/pins/ipfs/*', Query, null, Pin>
-    readonly ipns: Declaration<'/pins/ipns/*', Query, null, Pin>
+    readonly cid: RouteDefinition<'/pins/:cid', Query, null, Pin>
+    readonly ipfs: RouteDefinition<'/pins/ipfs/*', Query, null, Pin>
+    readonly ipns: RouteDefinition<'/pins/ipns/*', Query, null, Pin>
   },
   what: CID | IpfsPath,
   request: WriteRequest<Query>,
-): Promise<{ readonly value: Pin; readonly headers: AnswerHeaders }> {
+): Promise<{ readonly value: Pin; readonly headers: ResponseHeaders }> {
   if (typeof what !== 'string') return http.call(endpoints.cid, { ...request, params: { cid: what } })
   const params = { '*': what.slice('/ipfs/'.length) }
   return what.startsWith('/ipfs/')

@@ -24,7 +24,7 @@ export class ApiError extends Error implements FailureFields {
   }
 }
 
-/** The answer is missing or incomplete. */
+/** The response is missing or incomplete. */
 export class ApiUnreachableError extends Error {
   override readonly name = 'ApiUnreachableError'
   readonly code = 'ERR_API_UNREACHABLE'
@@ -44,7 +44,7 @@ const CODE_BY_STATUS: Readonly<Record<number, string>> = {
   504: 'ERR_COMMIT_OUTCOME_UNKNOWN',
 }
 
-export function errorFromAnswer(
+export function errorFromResponse(
   status: number,
   code: string | null,
   message: string,
@@ -101,7 +101,7 @@ export function unreachable(url: string, error: unknown, write: boolean): Error 
   })
 }
 
-/** Explains an error while reading an answer that has begun. */
+/** Explains an error while reading a response that has begun. */
 export function cutShort(url: string, error: unknown, write: boolean): Error {
   if (error instanceof Error && (error.name === 'AbortError' || error.name === 'TimeoutError')) return error
   const advice = write

@@ -5,7 +5,7 @@ import type { PinsetClient } from './client.ts'
 import type { FailureFields } from './errors.ts'
 
 const RETRY_MS = 1000
-/** These answers stay the same until a person changes something. */
+/** These responses stay the same until a person changes something. */
 const FINAL_STATUSES = new Set([400, 401, 403])
 
 export type FollowedEvent =

@@ -4,11 +4,11 @@
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { Declaration, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
+import type { RouteDefinition, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 
-import type { Answer, AnswerHeaders, Fetch } from './client.ts'
-import { cutShort, errorFromAnswer, unreachable } from './errors.ts'
+import type { Reply, ResponseHeaders, Fetch } from './client.ts'
+import { cutShort, errorFromResponse, unreachable } from './errors.ts'
 
 /** The values for one request. */
 export interface Request<Path extends string, Query extends Options, Body> {
@@ -34,7 +34,7 @@ export interface HttpInit {
 const MAX_LINE_CHARACTERS = 16 * 1024 * 1024
 
 /** A stream of events ends after this time without data. The API sends something every 10 seconds. */
-const MAX_SILENCE_MS = 30_000
+const MAX_IDLE_MS = 30_000
 
 export class Http {
   readonly #init: HttpInit
@@ -49,20 +49,20 @@ export class Http {
 
   /** The answer as one value. */
   async call<Path extends string, Query extends Options, Body, Item>(
-    endpoint: Declaration<Path, Query, Body, Item>,
+    endpoint: RouteDefinition<Path, Query, Body, Item>,
     request: Request<Path, Query, Body> = {},
-  ): Promise<{ readonly value: Item; readonly headers: AnswerHeaders }> {
+  ): Promise<{ readonly value: Item; readonly headers: ResponseHeaders }> {
     const deadline = new AbortController()
     const timer = setTimeout(() => {
       deadline.abort(new DOMException(`no answer within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
     }, this.#init.timeoutMs)
     const signal = request.signal === undefined ? deadline.signal : AbortSignal.any([request.signal, deadline.signal])
     try {
-      const response = await this.#send(endpoint, { ...request, signal })
-      const text = await this.#text(response, endpoint)
-      const { answer } = endpoint
-      const value = answer.kind === 'json' ? valueOf(answer.format, parsed(text)) : undefined
-      return { value: value as Item, headers: response.headers }
+      const res = await this.#send(endpoint, { ...request, signal })
+      const text = await this.#text(res, endpoint)
+      const { response } = endpoint
+      const value = response.kind === 'json' ? valueOf(response.format, parsed(text)) : undefined
+      return { value: value as Item, headers: res.headers }
     } finally {
       clearTimeout(timer)
     }
@@ -70,49 +70,49 @@ export class Http {
 
   /** The answer as a stream of values. */
   async *lines<Path extends string, Query extends Options, Body, Item>(
-    endpoint: Declaration<Path, Query, Body, Item>,
+    endpoint: RouteDefinition<Path, Query, Body, Item>,
     request: Request<Path, Query, Body> = {},
-    onHeaders: (headers: AnswerHeaders) => void = () => {},
+    onHeaders: (headers: ResponseHeaders) => void = () => {},
   ): AsyncGenerator<Item> {
-    const { answer } = endpoint
-    if (answer.kind !== 'lines' && answer.kind !== 'events')
+    const { response } = endpoint
+    if (response.kind !== 'lines' && response.kind !== 'events')
       throw new TypeError(`${endpoint.path} does not answer with lines`)
-    const prefix = answer.kind === 'events' ? 'data: ' : ''
+    const prefix = response.kind === 'events' ? 'data: ' : ''
     const headers = { ...request.headers, 'x-pinset-stream-errors': 'inline' }
-    const response = await this.#send(endpoint, { ...request, headers })
-    onHeaders(response.headers)
+    const res = await this.#send(endpoint, { ...request, headers })
+    onHeaders(res.headers)
     const decoder = new TextDecoder()
     let held = ''
-    for await (const chunk of this.#chunks(response, endpoint)) {
+    for await (const chunk of this.#chunks(res, endpoint)) {
       held += decoder.decode(chunk, { stream: true })
       if (held.length > MAX_LINE_CHARACTERS) throw new CorruptError(`a line of ${endpoint.path} is too long`)
       const lines = held.split('\n')
       held = lines.pop() ?? ''
       for (const line of lines)
-        if (line.startsWith(prefix) && line.trim() !== '') yield itemOf(answer.format, line.slice(prefix.length))
+        if (line.startsWith(prefix) && line.trim() !== '') yield itemOf(response.format, line.slice(prefix.length))
     }
-    if (prefix === '' && held.trim() !== '') yield itemOf(answer.format, held)
+    if (prefix === '' && held.trim() !== '') yield itemOf(response.format, held)
   }
 
   async *bytes<Path extends string, Query extends Options>(
-    endpoint: Declaration<Path, Query, null, never>,
+    endpoint: RouteDefinition<Path, Query, null, never>,
     request: Request<Path, Query, null> = {},
-    onHeaders: (headers: AnswerHeaders) => void = () => {},
+    onHeaders: (headers: ResponseHeaders) => void = () => {},
   ): AsyncGenerator<Uint8Array> {
-    const response = await this.#send(endpoint, request)
-    onHeaders(response.headers)
-    yield* this.#chunks(response, endpoint)
+    const res = await this.#send(endpoint, request)
+    onHeaders(res.headers)
+    yield* this.#chunks(res, endpoint)
   }
 
-  async #send(endpoint: Declaration, request: AnyRequest): Promise<Answer> {
+  async #send(endpoint: RouteDefinition, request: AnyRequest): Promise<Reply> {
     const { url, authorization } = this.#init
     const { body, signal, headers = {} } = request
     const isUpload = body instanceof ReadableStream || body instanceof Blob
     const isJson = !isUpload && body !== undefined && endpoint.body !== null && endpoint.body !== 'upload'
     const address = `${url}${pathOf(endpoint, request)}${queryText(endpoint, request)}`
-    let response: Answer
+    let res: Reply
     try {
-      response = await this.#init.fetch(address, {
+      res = await this.#init.fetch(address, {
         method: endpoint.method,
         headers: {
           ...(isJson ? { 'content-type': 'application/json' } : {}),
@@ -129,35 +129,35 @@ export class Http {
     } catch (error) {
       throw unreachable(url, error, isWrite(endpoint))
     }
-    if (response.ok) return response
-    throw await this.#failure(response, endpoint)
+    if (res.ok) return res
+    throw await this.#failure(res, endpoint)
   }
 
-  async #failure(response: Answer, endpoint: Declaration): Promise<Error> {
-    const text = await this.#text(response, endpoint)
-    const { status, statusText, headers } = response
+  async #failure(res: Reply, endpoint: RouteDefinition): Promise<Error> {
+    const text = await this.#text(res, endpoint)
+    const { status, statusText, headers } = res
     const message =
       messageIn(text) ??
       `${this.#init.url} does not answer like the API of a peer, which usually has port 9094: ${text.slice(0, 1000) || `${status} ${statusText}`}`
     const index = headers.get('x-pinset-modified-index')
-    return errorFromAnswer(status, headers.get('x-pinset-error'), message, index === null ? null : Number(index))
+    return errorFromResponse(status, headers.get('x-pinset-error'), message, index === null ? null : Number(index))
   }
 
-  async #text(response: Answer, endpoint: Declaration): Promise<string> {
+  async #text(res: Reply, endpoint: RouteDefinition): Promise<string> {
     try {
-      return await response.text()
+      return await res.text()
     } catch (error) {
       throw cutShort(this.#init.url, error, isWrite(endpoint))
     }
   }
 
-  async *#chunks(response: Answer, endpoint: Declaration): AsyncGenerator<Uint8Array> {
-    if (response.body === null) return
-    const reader = response.body.getReader()
+  async *#chunks(res: Reply, endpoint: RouteDefinition): AsyncGenerator<Uint8Array> {
+    if (res.body === null) return
+    const reader = res.body.getReader()
     try {
       for (;;) {
         const silence =
-          endpoint.answer.kind === 'events' ? setTimeout(() => void reader.cancel(), MAX_SILENCE_MS) : undefined
+          endpoint.response.kind === 'events' ? setTimeout(() => void reader.cancel(), MAX_IDLE_MS) : undefined
         const { done, value } = await reader.read().finally(() => clearTimeout(silence))
         if (done) return
         yield value
@@ -170,11 +170,11 @@ export class Http {
   }
 }
 
-function isWrite({ method }: Declaration): boolean {
+function isWrite({ method }: RouteDefinition): boolean {
   return method !== 'GET'
 }
 
-function pathOf({ path }: Declaration, { params = {} }: AnyRequest): string {
+function pathOf({ path }: RouteDefinition, { params = {} }: AnyRequest): string {
   const values: Readonly<Record<string, unknown>> = params
   return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: keyof typeof PATH_PARAMETERS) =>
     part === '*' ? encodedPath(String(values['*'])) : encodeURIComponent(String(values[name])),
@@ -190,7 +190,7 @@ function encodedPath(path: string): string {
   return names.map(encodeURIComponent).join('/')
 }
 
-function queryText(endpoint: Declaration, { query = {} }: AnyRequest): string {
+function queryText(endpoint: RouteDefinition, { query = {} }: AnyRequest): string {
   const text = new URLSearchParams()
   for (const [name, value] of Object.entries<unknown>(query)) {
     if (name === 'meta-*') {
@@ -221,7 +221,7 @@ function itemOf<Item>(format: Json<Item>, line: string): Item {
   const json = parsed(line)
   const failure = (json as StreamError | null)?.stream_error
   if (failure === undefined) return valueOf(format, json)
-  throw errorFromAnswer(failure.code, failure.error ?? null, failure.message)
+  throw errorFromResponse(failure.code, failure.error ?? null, failure.message)
 }
 
 function valueOf<Item>(format: Json<Item>, json: unknown): Item {

@@ -11,13 +11,13 @@ export type {
   IpfsPath,
   ListOptions,
   NewUser,
-  PinAnswer,
+  PinResult,
   PinFilters,
   PinListOptions,
   PinListSource,
   PinsetClient,
   StatusOptions,
-  UnpinAnswer,
+  UnpinResult,
 } from './client.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'

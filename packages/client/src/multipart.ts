@@ -2,7 +2,8 @@
  * Encodes files and directories as multipart/form-data. The usual body is a stream that reads the files while it is sent. Browsers cannot send
  * streams, but they can send a `Blob`, and read its files from the disk meanwhile.
  */
-import { type AddSource, type AddSourceEntry, encodeUpload, entriesFromSource, partHead } from '@pinset/interface'
+import { type AddSource, type AddSourceEntry } from '@pinset/interface'
+import { encodeUpload, entriesFromSource, partHead } from '@pinset/model'
 
 import { streamOf } from './streamed-body.ts'
 

@@ -1,10 +1,9 @@
-/** Turns the options of the client into queries, and reads the headers of answers. */
-import type { REST } from '@pinset/endpoints'
-import { type Options, type PIN_FILTERS, pinOptionsToQuery, type QueryOf } from '@pinset/endpoints'
-import type { ReadOptions, WriteOptions } from '@pinset/interface'
-import { CorruptError } from '@pinset/interface'
+/** Turns the options of the client into queries, and reads the headers of responses. */
+import { type Options, type PIN_FILTERS, pinOptionsToQuery, type QueryOf, type REST } from '@pinset/endpoints'
+import { CorruptError, type ReadOptions, type WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import type { AnswerHeaders, ClientAddOptions, PinFilters } from './client.ts'
+
+import type { ResponseHeaders, ClientAddOptions, PinFilters } from './client.ts'
 
 export interface WriteRequest<Query extends Options> {
   readonly query: QueryOf<Query>
@@ -63,11 +62,11 @@ export function addQuery(options: ClientAddOptions): QueryOf<(typeof REST)['add'
 }
 
 /** IPFS Cluster does not send this header. The revision is then 0. */
-export function committed(headers: AnswerHeaders): { readonly revision: number } {
+export function committed(headers: ResponseHeaders): { readonly revision: number } {
   return { revision: integerOf(headers, 'x-pinset-revision') }
 }
 
-export function integerOf(headers: AnswerHeaders, name: string): number {
+export function integerOf(headers: ResponseHeaders, name: string): number {
   const value = Number(headers.get(name) ?? 0)
   if (!Number.isSafeInteger(value))
     throw new CorruptError(`header ${name} is not an integer: ${String(headers.get(name))}`)

@@ -17,7 +17,7 @@ export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   return list
 }
 
-export async function failureOf(promise: Promise<unknown>): Promise<unknown> {
+export async function toFailure(promise: Promise<unknown>): Promise<unknown> {
   try {
     return await promise
   } catch (error) {

@@ -1,14 +1,20 @@
-import { InvalidRequestError, NotFoundError, UnauthorizedError, RevisionGoneError } from '@pinset/interface'
-import type { AddEntry, ClusterEvent } from '@pinset/interface'
-import { randomBytes } from 'node:crypto'
+import {
+  type AddEntry,
+  type ClusterEvent,
+  InvalidRequestError,
+  NotFoundError,
+  RevisionGoneError,
+  UnauthorizedError,
+} from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
-import { all, failureOf, startSharedClient, withServer } from './client-fixture.ts'
+import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
 const { client, cluster, url } = await startSharedClient()
 
@@ -37,13 +43,13 @@ describe('create-client.ts', () => {
       expect(await all(each.users())).toMatchObject([{ name: 'zoë', scope: 'admin', expireAtMs: null }])
     expect((await named.addUser({ name: 'bob', scope: 'read' })).user).toMatchObject({ name: 'bob', expireAtMs: null })
     await named.rmUser('zoë')
-    const failure = await failureOf(named.id())
+    const failure = await toFailure(named.id())
     expect(failure).toBeInstanceOf(UnauthorizedError)
     expect(failure).toMatchObject({ status: 401 })
   })
 
   it('says when the API does not use encryption', async () => {
-    const failure = await failureOf(createClient({ url: url.replace('http:', 'https:') }).id())
+    const failure = await toFailure(createClient({ url: url.replace('http:', 'https:') }).id())
     expect(failure).toMatchObject({ message: expect.stringContaining('http://') as string, mayHaveTakenEffect: false })
   })
 
@@ -54,8 +60,8 @@ describe('create-client.ts', () => {
 
     expect((await client.pin(path, { name: 'album' })).pin).toMatchObject({ cid: album, name: 'album' })
     expect((await client.unpin(path)).pin.cid).toEqual(album)
-    expect(await failureOf(client.pin(`/ipfs/${root.toString()}/none`))).toBeInstanceOf(NotFoundError)
-    expect(await failureOf(client.pin('/ipfs/../recover'))).toBeInstanceOf(InvalidRequestError)
+    expect(await toFailure(client.pin(`/ipfs/${root.toString()}/none`))).toBeInstanceOf(NotFoundError)
+    expect(await toFailure(client.pin('/ipfs/../recover'))).toBeInstanceOf(InvalidRequestError)
   })
 
   it('pin() sends every option, and returns the recorded pin', async () => {
@@ -72,14 +78,14 @@ describe('create-client.ts', () => {
       origins: [`/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`],
     } as const
     const idempotencyKey = '018f4a5e-7c00-7000-8000-00000000abcd'
-    const answer = await client.pin(cid, options, { ifModifiedIndex: 0, idempotencyKey })
+    const response = await client.pin(cid, options, { ifModifiedIndex: 0, idempotencyKey })
 
-    expect(answer).toEqual({
+    expect(response).toEqual({
       pin: cluster.records.get(cid.toString())?.pin,
       modifiedIndex: 1,
       revision: 1,
     })
-    expect(answer.pin).toMatchObject(options)
+    expect(response.pin).toMatchObject(options)
     expect(cluster.calls[0]?.options).toMatchObject({
       ifModifiedIndex: 0,
       idempotencyKey,
@@ -112,7 +118,7 @@ describe('create-client.ts', () => {
       throw failure
     }
 
-    expect(await failureOf(all(client.pinMany(list())))).toBe(failure)
+    expect(await toFailure(all(client.pinMany(list())))).toBe(failure)
     expect(cluster.records.size).toBe(1)
   })
 
@@ -218,7 +224,7 @@ describe('create-client.ts', () => {
     expect(added[0]?.cid).toEqual(added[1]?.cid)
   })
 
-  it('add() of many small files does not need the answer to be read before the upload ends', async () => {
+  it('add() of many small files does not need the response to be read before the upload ends', async () => {
     const files = async function* (): AsyncGenerator<AddEntry> {
       for (let index = 0; index < 5000; index += 1)
         yield { path: `d/${index}`, content: content(Buffer.from(`${index}`)) }
@@ -306,13 +312,13 @@ describe('events()', () => {
       `data: {"kind":"unpin","revision":${revision},"cid":"${cid.toString()}"}\n\n`,
     ])
     await withServer(
-      (_request, response) => void response.end(texts.slice(0, 3).join('')),
+      (_request, res) => void res.end(texts.slice(0, 3).join('')),
       async (url) => {
         const seen: ClusterEvent[] = []
         const reading = async (): Promise<void> => {
           for await (const event of createClient({ url }).events()) seen.push(event)
         }
-        expect(await failureOf(reading())).toBeInstanceOf(ApiUnreachableError)
+        expect(await toFailure(reading())).toBeInstanceOf(ApiUnreachableError)
         expect(seen).toMatchObject([{ revision: 1, more: true }, { revision: 1 }])
       },
     )
@@ -320,18 +326,18 @@ describe('events()', () => {
 
   it('throws the error of the peer', async () => {
     cluster.failures.set('watch', new RevisionGoneError('m'))
-    expect(await failureOf(all(client.events({ after: 1 })))).toBeInstanceOf(RevisionGoneError)
+    expect(await toFailure(all(client.events({ after: 1 })))).toBeInstanceOf(RevisionGoneError)
   })
 
   it('ends after 30 seconds of silence, because the peer sends something every 10 seconds', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
     try {
       await withServer(
-        (_request, response) => void response.write('data: {"kind":"begin","revision":1}\n\n'),
+        (_request, res) => void res.write('data: {"kind":"begin","revision":1}\n\n'),
         async (url) => {
           const events = createClient({ url }).events()[Symbol.asyncIterator]()
           expect((await events.next()).value).toEqual({ kind: 'begin', revision: 1 })
-          const next = failureOf(events.next())
+          const next = toFailure(events.next())
           await vi.advanceTimersByTimeAsync(30_000)
           expect(await next).toBeInstanceOf(ApiUnreachableError)
         },

@@ -14,7 +14,7 @@ import { describe, expect, it } from 'vitest'
 
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { ApiError, ApiUnreachableError, createClient } from '../src/index.ts'
-import { all, failureOf, startSharedClient, withServer } from './client-fixture.ts'
+import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
 const { client, cluster, url } = await startSharedClient()
 
@@ -30,7 +30,7 @@ describe('errors.ts', () => {
     [new CommitOutcomeUnknownError('m'), 504],
   ])('%s comes back as its class, with status %d', async (error, status) => {
     cluster.failures.set('pin', error)
-    const thrown = (await failureOf(client.pin(await cidOf('a')))) as Error
+    const thrown = (await toFailure(client.pin(await cidOf('a')))) as Error
 
     expect(thrown).toBeInstanceOf(error.constructor)
     expect(thrown).toMatchObject({ message: 'm', status, code: error.code })
@@ -38,7 +38,7 @@ describe('errors.ts', () => {
 
   it('a conflict has the current index of the pin', async () => {
     cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
-    const thrown = await failureOf(client.pin(await cidOf('a'), {}, { ifModifiedIndex: 3 }))
+    const thrown = await toFailure(client.pin(await cidOf('a'), {}, { ifModifiedIndex: 3 }))
 
     expect(thrown).toBeInstanceOf(ApiError)
     expect(thrown).toMatchObject({ status: 409, code: 'ERR_CONFLICT', modifiedIndex: 7 })
@@ -79,7 +79,7 @@ describe('errors.ts', () => {
         gone = url
       },
     )
-    const thrown = await failureOf(createClient({ url: gone }).pin(await cidOf('a')))
+    const thrown = await toFailure(createClient({ url: gone }).pin(await cidOf('a')))
 
     expect(thrown).toBeInstanceOf(ApiUnreachableError)
     expect(thrown).toMatchObject({
@@ -88,7 +88,7 @@ describe('errors.ts', () => {
     })
   })
 
-  it('an answer with invalid or unexpected JSON is refused as corrupt', async () => {
+  it('a response with invalid or unexpected JSON is refused as corrupt', async () => {
     for (const text of ['<html>', '{}', '[]', '{"id":"bob"}', 'null']) {
       await withServer(
         (_request, response) => response.end(text),

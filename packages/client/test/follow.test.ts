@@ -2,7 +2,7 @@ import { UnauthorizedError } from '@pinset/interface'
 import { describe, expect, it, vi } from 'vitest'
 
 import { createClient, follow } from '../src/index.ts'
-import { failureOf, withServer } from './client-fixture.ts'
+import { toFailure, withServer } from './client-fixture.ts'
 
 const CID = 'bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'
 
@@ -12,7 +12,7 @@ function unpinned(revision: number): string {
 
 describe('follow()', () => {
   it('continues after the last change, begins anew if the peer has forgotten it, and throws when the peer refuses', async () => {
-    const answers: readonly (readonly [number, string])[] = [
+    const responses: readonly (readonly [number, string])[] = [
       [200, `data: {"kind":"begin","revision":5}\n\n${unpinned(6)}`],
       [200, `data: {"kind":"begin","revision":6}\n\n${unpinned(7)}`],
       [410, 'ERR_REVISION_GONE'],
@@ -24,7 +24,7 @@ describe('follow()', () => {
     try {
       await withServer(
         ({ url = '' }, response) => {
-          const [status, text] = answers[asked.push(url) - 1] ?? [500, '']
+          const [status, text] = responses[asked.push(url) - 1] ?? [500, '']
           response.writeHead(status, status === 200 ? {} : { 'x-pinset-error': text }).end(text)
         },
         async (url) => {
@@ -37,7 +37,7 @@ describe('follow()', () => {
               seen.push((await next).value)
             }
           }
-          expect(await failureOf(reading())).toBeInstanceOf(UnauthorizedError)
+          expect(await toFailure(reading())).toBeInstanceOf(UnauthorizedError)
           expect(seen).toMatchObject([
             { kind: 'begin', revision: 5, isResumed: false },
             { kind: 'unpin', revision: 6 },

@@ -11,10 +11,10 @@ import {
   printParseErrorCode,
 } from 'jsonc-parser'
 
+import { describeErrno, tryReadFile, writeFileAtomic } from './atomic-file.ts'
 import { FORMAT_VERSION, migrate } from './migrations.ts'
 import { nearest } from './nearest.ts'
 import { ALL_SETTINGS, type NamedSetting } from './settings.ts'
-import { describeErrno, tryReadFile, writeFileWhole } from './whole-file.ts'
 
 export interface ConfigFile {
   readonly path: string
@@ -40,8 +40,8 @@ export async function readConfigFile(path: string): Promise<ConfigFile | undefin
 /** Replaces the file. If it had an older format, keeps the old file as `config.json.v1`, for example. */
 export async function writeConfigFile({ path, text, migration }: ConfigFile): Promise<void> {
   try {
-    if (migration !== null) await writeFileWhole(oldFileOf(path, migration.from), migration.oldText)
-    await writeFileWhole(path, text)
+    if (migration !== null) await writeFileAtomic(oldFileOf(path, migration.from), migration.oldText)
+    await writeFileAtomic(path, text)
   } catch (cause) {
     const reason = `cannot write ${path}: ${describeErrno(cause)}`
     throw new InvalidRequestError(`${reason}; run the command as the user who owns the file`, { cause })

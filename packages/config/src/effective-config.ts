@@ -1,5 +1,6 @@
 /** The settings that count: environment variables before `config.json` before defaults. */
-import { InvalidRequestError, parseDuration } from '@pinset/interface'
+import { InvalidRequestError } from '@pinset/interface'
+import { parseDuration } from '@pinset/model'
 
 import { type ConfigFile, valueInFile } from './config-file.ts'
 import { type Environment, valueInEnvironment } from './environment.ts'

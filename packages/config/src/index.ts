@@ -13,4 +13,4 @@ export { effectiveConfig, settingValues, type SettingValue } from './effective-c
 export { type Environment, OTHER_VARIABLES, settingVariables, unknownVariables } from './environment.ts'
 export { OFF, valueToText } from './setting.ts'
 export { ALL_SETTINGS, type Config, type NamedSetting } from './settings.ts'
-export { describeErrno, isErrno, syncDirectory, tryReadFile, writeFileWhole } from './whole-file.ts'
+export { describeErrno, isErrno, syncDirectory, tryReadFile, writeFileAtomic } from './atomic-file.ts'

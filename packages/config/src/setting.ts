@@ -1,5 +1,5 @@
 /** The kinds of settings. Each one has a form in `config.json`, and a form as text for environment variables and the command line. */
-import { parseDuration } from '@pinset/interface'
+import { parseDuration } from '@pinset/model'
 
 /** Switches a part off, or means an empty list. */
 export const OFF = 'off'

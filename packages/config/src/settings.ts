@@ -5,8 +5,8 @@
  */
 import { hostname } from 'node:os'
 
-import { duration, flag, integer, list, OFF, pairs, type Setting, text } from './setting.ts'
 import { isApiAddress } from './api-address.ts'
+import { duration, flag, integer, list, OFF, pairs, type Setting, text } from './setting.ts'
 
 const HTTP_API = { values: 'an address HOST:PORT', accepts: isApiAddress }
 const HTTP_API_OR_OFF = {

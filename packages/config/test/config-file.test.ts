@@ -1,8 +1,7 @@
+import { messageOf } from '@pinset/interface'
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { messageOf } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import {

@@ -6,7 +6,7 @@ import {
   type Committed,
   type Consensus,
   type ConsensusEvents,
-  type Duty,
+  type LeaderTask,
   type Emitter,
   type FoundPins,
   type Membership,
@@ -36,19 +36,19 @@ import { ADDED_IN_VERSION, askedOf, type ChangeMembershipRequest } from './codec
 import { readRows } from './driver/applier.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
-import { LeaderDuties } from './leader-duties.ts'
+import { LeaderTasks } from './leader-tasks.ts'
 import type { Applied } from './machine/machine.ts'
 import { highestSerial, originRowKey } from './machine/rows.ts'
 import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership } from './membership/changes.ts'
 import { ClusterMembers } from './membership/cluster-members.ts'
 import { DivergenceWatch } from './membership/compare.ts'
-import { describeSelf, promotions, SelfRecord } from './membership/duties.ts'
 import { Joiner } from './membership/joiner.ts'
+import { describeSelf, promotions, SelfRecord } from './membership/leader-tasks.ts'
 import { MemberClocks } from './membership/member-clocks.ts'
-import type { Newcomer } from './membership/next-membership.ts'
+import type { Newcomer } from './membership/membership-change.ts'
 import { whyTooOld } from './membership/quorum.ts'
-import { Reader } from './reads.ts'
 import type { PinsetConsensusComponents } from './ports.ts'
+import { Reader } from './reads.ts'
 import { haltedError, Replica } from './replica.ts'
 import { serve } from './rpc-service.ts'
 import type { PinsetConsensusInit } from './settings.ts'
@@ -70,7 +70,7 @@ export class PinsetConsensus implements Consensus {
   readonly #reader: Reader
   readonly #joiner: Joiner
   readonly #members: ClusterMembers
-  readonly #duties: LeaderDuties
+  readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
   readonly #divergenceWatch: DivergenceWatch
   readonly #events: SyncEmitter<ConsensusEvents>
@@ -113,9 +113,9 @@ export class PinsetConsensus implements Consensus {
     this.#reader = new Reader(replica, rpc)
     this.#joiner = new Joiner(replica, rpc, self, (record) => this.#bound(record))
     this.#members = new ClusterMembers(replica, this.#joiner, components, (index) => this.#membersTold(index))
-    this.#duties = new LeaderDuties(components.clock, logger, replica.timing.electionTimeoutMs)
-    this.#duties.add(promotions(replica, this.#changes, this.#requests))
-    this.#duties.add(expiry(this, clocks, components))
+    this.#leaderTasks = new LeaderTasks(components.clock, logger, replica.timing.electionTimeoutMs)
+    this.#leaderTasks.add(promotions(replica, this.#changes, this.#requests))
+    this.#leaderTasks.add(expiry(this, clocks, components))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
     this.#divergenceWatch = new DivergenceWatch(replica, clocks, rpc)
   }
@@ -228,8 +228,8 @@ export class PinsetConsensus implements Consensus {
     return await transferLeadership(this.#replica, to, this.#wait())
   }
 
-  whileLeading(duty: Duty): void {
-    this.#duties.add(duty)
+  whileLeading(leaderTask: LeaderTask): void {
+    this.#leaderTasks.add(leaderTask)
   }
 
   leader(): PeerId | null {
@@ -278,7 +278,12 @@ export class PinsetConsensus implements Consensus {
     this.#requests.close(cause)
     this.#forwarder.close()
     this.#proposer.close(cause.message)
-    await Promise.all([this.#joiner.stop(), this.#members.stop(), this.#divergenceWatch.stop(), this.#duties.stop()])
+    await Promise.all([
+      this.#joiner.stop(),
+      this.#members.stop(),
+      this.#divergenceWatch.stop(),
+      this.#leaderTasks.stop(),
+    ])
     await this.#reader.close(cause)
     await this.#replica.stop()
     await this.#selfRecord.settled()
@@ -320,8 +325,8 @@ export class PinsetConsensus implements Consensus {
   }
 
   #softStateChanged(isLeaderOrTermNew: boolean): void {
-    // First end the duties. Otherwise their requests would go to the next leader.
-    this.#duties.changed(this.#replica.isLeader ? this.#replica.term : null)
+    // First end the leader tasks. Otherwise their requests would go to the next leader.
+    this.#leaderTasks.changed(this.#replica.isLeader ? this.#replica.term : null)
     if (isLeaderOrTermNew) {
       const { leader, term } = this.#replica
       this.#requests.sendAll()

@@ -54,11 +54,11 @@ export class Reader {
   readonly #opening = new Set<Promise<SnapshotView>>()
   readonly #stopping = new AbortController()
   /** How often the leader was asked for its commit index. */
-  #questions = 0
+  #requests = 0
   /** The newest question that a read waits for. */
   #wanted = 0
-  /** The newest question that was answered, and the answer. */
-  #confirmed = { question: 0, index: 0 }
+  /** The newest question that was answered, and the response. */
+  #confirmed = { request: 0, index: 0 }
   #isAsking = false
   #retryAtMs = 0
   #detail = ''
@@ -110,7 +110,7 @@ export class Reader {
     if (this.#replica.clock.nowMs() >= this.#retryAtMs) this.#ask()
   }
 
-  /** Another peer leads: do not wait for the answer of the former leader. */
+  /** Another peer leads: do not wait for the response of the former leader. */
   leaderChanged(): void {
     this.#isAsking = false
     this.#ask()
@@ -147,10 +147,10 @@ export class Reader {
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
     const { clock, conditions, limits } = this.#replica
     // The leader may have answered the present question before this read began. So wait for the next one.
-    const question = this.#questions + 1
-    this.#wanted = question
+    const request = this.#requests + 1
+    this.#wanted = request
     this.#ask()
-    const isConfirmed = (): boolean => this.#confirmed.question >= question
+    const isConfirmed = (): boolean => this.#confirmed.request >= request
     const deadlineMs = clock.nowMs() + limits.leaderWaitMs
     if (await conditions.until(isConfirmed, { deadlineMs, signal })) return this.#confirmed.index
     const last = this.#detail === '' ? '' : ` (last: ${this.#detail})`
@@ -161,30 +161,30 @@ export class Reader {
 
   #ask(): void {
     const { leader, peerId } = this.#replica
-    const isWanted = this.#wanted > this.#confirmed.question && !this.#stopping.signal.aborted
+    const isWanted = this.#wanted > this.#confirmed.request && !this.#stopping.signal.aborted
     if (!isWanted || this.#isAsking || leader === null) return
     this.#isAsking = true
-    this.#questions += 1
-    const question = this.#questions
-    const answer =
+    this.#requests += 1
+    const request = this.#requests
+    const response =
       leader === peerId
         ? confirmCommitIndex(this.#replica)
         : this.#rpc.call(leader, CONSENSUS_METHODS.readIndex, null, { signal: this.#stopping.signal })
-    answer.then(
-      (index) => this.#answered(question, index),
-      (err: unknown) => this.#failed(question, toError(err)),
+    response.then(
+      (index) => this.#responded(request, index),
+      (err: unknown) => this.#failed(request, toError(err)),
     )
   }
 
-  #answered(question: number, index: number): void {
-    if (question > this.#confirmed.question) this.#confirmed = { question, index }
-    if (question === this.#questions) this.#isAsking = false
+  #responded(request: number, index: number): void {
+    if (request > this.#confirmed.request) this.#confirmed = { request, index }
+    if (request === this.#requests) this.#isAsking = false
     this.#replica.conditions.check()
     this.#ask()
   }
 
-  #failed(question: number, { message }: Error): void {
-    if (question !== this.#questions) return
+  #failed(request: number, { message }: Error): void {
+    if (request !== this.#requests) return
     const { clock, random, retryDelayMs } = this.#replica
     this.#isAsking = false
     this.#detail = message
@@ -236,13 +236,13 @@ class SnapshotView implements PinsetView {
     return this.#snapshot.meta.pinCount
   }
 
-  get holders(): readonly PeerId[] {
-    return this.#snapshot.meta.holders.map(({ peerId }) => peerId)
+  get allocatedPeers(): readonly PeerId[] {
+    return this.#snapshot.meta.allocatedPeers.map(({ peerId }) => peerId)
   }
 
   held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } {
-    const { allocatedPins, holders, pinCount } = this.#snapshot.meta
-    const allocated = holders.find((holder) => holder.peerId === peerId)?.pins ?? 0
+    const { allocatedPins, allocatedPeers, pinCount } = this.#snapshot.meta
+    const allocated = allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0
     return { allocated, everywhere: pinCount - allocatedPins }
   }
 
@@ -260,7 +260,7 @@ class SnapshotView implements PinsetView {
         signal?.throwIfAborted()
         if (!mayFit(Buffer.from(value.buffer, value.byteOffset, value.length))) continue
         const record = decodePinRecord(value)
-        if (select?.by === 'holder' && !record.pin.allocations.includes(select.peerId)) continue
+        if (select?.by === 'allocation' && !record.pin.allocations.includes(select.peerId)) continue
         yield record
         left -= 1
       }
@@ -323,7 +323,7 @@ class SnapshotView implements PinsetView {
 
 /** Rows contain names and peer ids as text. Searching this text is much faster than decoding each row. */
 function rowFilter(select: PinSelection | undefined): (row: Buffer) => boolean {
-  if (select?.by === 'holder') return (row) => row.includes(select.peerId)
+  if (select?.by === 'allocation') return (row) => row.includes(select.peerId)
   if (select?.by !== 'text') return () => true
   const text = select.text.toLowerCase()
   return (row) => row.toString('latin1').toLowerCase().includes(text)

@@ -8,7 +8,6 @@ import {
   type ClusterStatus,
   DataLossError,
   type Dialer,
-  haltedText,
   type Logger,
   type PeerId,
   RefusedError,
@@ -16,6 +15,7 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
+import { haltedText } from '@pinset/model'
 import {
   createRaft,
   type InstallSnapshot,
@@ -49,7 +49,7 @@ interface ReplicaHandler {
   membershipChanged(): void
   /** A newer membership is committed. */
   membershipCommitted(): void
-  /** Whether callers wait for the answers to their requests. */
+  /** Whether callers wait for the responses to their requests. */
   hasRequests(): boolean
   applied(applied: Applied): void
   restored(meta: StateMeta): void
@@ -77,7 +77,7 @@ export class Replica {
   readonly conditions: Conditions
   readonly driver: Driver
   /** When each other member last answered, and how far it had applied the log then. */
-  readonly memberAnswers = new Map<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>()
+  readonly memberResponses = new Map<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>()
   readonly #core: Raft
   readonly #dialer: Dialer
   readonly #handler: ReplicaHandler
@@ -217,7 +217,7 @@ export class Replica {
     return clusterStatus(this)
   }
 
-  /** Explains why a call finds no leader or gets no answer. */
+  /** Explains why a call finds no leader or gets no response. */
   describeQuorum(): string {
     return describeQuorum(clusterStatus(this))
   }

@@ -13,9 +13,9 @@ import {
   decodeProposedOperation,
   type JoinRequest,
 } from './codec/rpc-codec.ts'
-import type { ChangeMembershipRequest, LeaderAnswer } from './codec/rpc-messages.ts'
+import type { ChangeMembershipRequest, LeaderResponse } from './codec/rpc-messages.ts'
 import type { MembershipChanges } from './membership/changes.ts'
-import type { Newcomer } from './membership/next-membership.ts'
+import type { Newcomer } from './membership/membership-change.ts'
 import { confirmCommitIndex } from './reads.ts'
 import type { Replica } from './replica.ts'
 import type { Proposer } from './writes/proposer.ts'
@@ -84,14 +84,14 @@ async function propose(
   { proposer, replica }: Served,
   encoded: readonly Uint8Array[],
   from: PeerId,
-): Promise<readonly LeaderAnswer[]> {
+): Promise<readonly LeaderResponse[]> {
   const operations = encoded.map(decodeProposedOperation)
   if (operations.some(({ requestId }) => requestId.peerId !== from)) {
     throw new RefusedError(`${from} proposes in the name of another peer`)
   }
   replica.driver.awaitedBy(from)
   return await Promise.all(
-    operations.map((operation) => new Promise<LeaderAnswer>((resolve) => proposer.submit(operation, resolve))),
+    operations.map((operation) => new Promise<LeaderResponse>((resolve) => proposer.submit(operation, resolve))),
   )
 }
 
@@ -99,7 +99,7 @@ async function changeMembership(
   changes: MembershipChanges,
   { change, requestId }: ChangeMembershipRequest,
   { from, signal }: RpcContext,
-): Promise<LeaderAnswer> {
+): Promise<LeaderResponse> {
   if (requestId.peerId !== from) {
     throw new RefusedError(`${from} asks in the name of ${requestId.peerId}`)
   }

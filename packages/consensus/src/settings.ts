@@ -30,7 +30,7 @@ export interface PinsetConsensusInit {
 }
 
 export interface ConsensusLimits {
-  /** How long a call looks for a leader and waits for its answer, in milliseconds. @default 15000 */
+  /** How long a call looks for a leader and waits for its response, in milliseconds. @default 15000 */
   readonly leaderWaitMs: number
   /** How long a read waits for its revision, in milliseconds. @default 30000 */
   readonly revisionWaitMs: number

@@ -1,13 +1,28 @@
 /** The status of the cluster, as this peer sees it. */
-import { absenceText, type ClusterStatus, type ConsensusEvents, type PeerId, nameOf } from '@pinset/interface'
+import { type ClusterStatus, type ConsensusEvents, type PeerId, type StateMeta } from '@pinset/interface'
+import { absenceText, nameOf } from '@pinset/model'
 import type { RaftStatus } from '@pinset/raft'
 
 import { toHex } from './codec/fields.ts'
+import type { Driver } from './driver/driver.ts'
 import type { SyncEmitter } from './emitter.ts'
+import type { Peerset } from './membership/peerset.ts'
 import { quorumOf } from './membership/quorum.ts'
-import type { Replica } from './replica.ts'
+import type { ConsensusStorage } from './ports.ts'
 
-export function clusterStatus(replica: Replica): ClusterStatus {
+/** What the status needs of a `Replica`. */
+interface StatusSource {
+  readonly peerId: PeerId
+  readonly storage: Pick<ConsensusStorage, 'identity'>
+  readonly driver: Pick<Driver, 'haltCause'>
+  readonly meta: StateMeta
+  readonly peerset: Peerset
+  readonly memberResponses: ReadonlyMap<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>
+  status(): RaftStatus
+  isReachable(peerId: PeerId): boolean
+}
+
+export function clusterStatus(replica: StatusSource): ClusterStatus {
   const { peerId, storage, driver, meta, peerset } = replica
   const { clusterId, epoch } = storage.identity
   // A halted peer sends nothing, so the role in its core has no meaning any more.
@@ -39,9 +54,9 @@ export function clusterStatus(replica: Replica): ClusterStatus {
       reachable: replica.isReachable(peerId),
       matchIndex: matchIndexOf(raft, peerId),
       appliedIndex:
-        peerId === replica.peerId ? meta.appliedIndex : (replica.memberAnswers.get(peerId)?.appliedIndex ?? null),
-      answeredAtMs: replica.memberAnswers.get(peerId)?.timeMs ?? null,
-      allocatedPins: meta.holders.find((holder) => holder.peerId === peerId)?.pins ?? 0,
+        peerId === replica.peerId ? meta.appliedIndex : (replica.memberResponses.get(peerId)?.appliedIndex ?? null),
+      respondedAtMs: replica.memberResponses.get(peerId)?.timeMs ?? null,
+      allocatedPins: meta.allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0,
     })),
     quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
     replication,
@@ -50,7 +65,7 @@ export function clusterStatus(replica: Replica): ClusterStatus {
   }
 }
 
-/** Explains why a call finds no leader or gets no answer: which voters are missing, and their addresses. */
+/** Explains why a call finds no leader or gets no response: which voters are missing, and their addresses. */
 export function describeQuorum(status: ClusterStatus): string {
   const { relation, leader, members, quorum } = status
   const absence = absenceText(status)

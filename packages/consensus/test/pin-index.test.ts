@@ -1,8 +1,7 @@
-/** Holders of pins, and finding pins by holder, name, due time and request, in clusters that run. */
+/** Allocated peers of pins, and finding pins by allocated peer, name, due time and request, in clusters that run. */
 import {
   DEFAULT_PIN_OPTIONS,
   type IndexedRequest,
-  metadataOf,
   NotFoundError,
   type PeerId,
   type Pin,
@@ -12,6 +11,7 @@ import {
   type PinsOptions,
   type RequestsOptions,
 } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import { serviceRequest } from './fakes/samples.ts'
@@ -70,7 +70,7 @@ describe.concurrent('the holders of pins', () => {
       { allocated: 500, everywhere: 1 },
       { allocated: 1, everywhere: 1 },
     ])
-    const byThird = await pinsOf(view, { select: { by: 'holder', peerId: third } })
+    const byThird = await pinsOf(view, { select: { by: 'allocation', peerId: third } })
     expect(byThird.map(({ cid }) => cid.toString())).toEqual([cids[0]?.toString()])
   })
 })

@@ -1,7 +1,3 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-
 import { silentLogger } from '@pinset/interface'
 import { createStorage, LevelEnvironment, openStorage } from '@pinset/storage'
 import {
@@ -12,6 +8,9 @@ import {
   type PrivateKey,
   type Transport,
 } from '@pinset/transport'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { foundCluster, OPERATION_VERSION, PinsetConsensus } from '../src/index.ts'

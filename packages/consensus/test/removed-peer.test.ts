@@ -1,7 +1,8 @@
 /** What a peer that was removed does when it is needed again: it may have been added and promoted before it has read so. */
 import { silentLogger, type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
 import type { Message, RaftTransport, RaftTransportHandler } from '@pinset/raft'
-import { createStorage, MemoryDisk, openStorage } from '@pinset/storage'
+import { createStorage, openStorage } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 import { describe, expect, it } from 'vitest'
 
 import { encodeMembershipEntry, OPERATION_VERSION, PinsetConsensus } from '../src/index.ts'

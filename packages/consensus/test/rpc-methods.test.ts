@@ -1,11 +1,11 @@
-import * as fc from 'fast-check'
 import { InvalidRequestError, RefusedError, type RpcMethod } from '@pinset/interface'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../src/codec/limits.ts'
 import { CONSENSUS_METHODS, decodeProposedOperation, encodeProposedOperation } from '../src/codec/rpc-codec.ts'
-import { fingerprintOf, type LeaderAnswer, type ProposedOperation } from '../src/codec/rpc-messages.ts'
-import type { Newcomer } from '../src/membership/next-membership.ts'
+import { fingerprintOf, type LeaderResponse, type ProposedOperation } from '../src/codec/rpc-messages.ts'
+import type { Newcomer } from '../src/membership/membership-change.ts'
 import { countForOneCall } from '../src/writes/forwarder.ts'
 import {
   cidOf,
@@ -50,7 +50,7 @@ const unpinIt = proposed({
   isUpload: false,
   request: { kind: 'unpin', cid: cidOf(1) },
 })
-const answers: readonly LeaderAnswer[] = [
+const replies: readonly LeaderResponse[] = [
   { kind: 'taken' },
   { kind: 'unchanged', revision: 3 },
   { kind: 'not-now', detail: 'not the leader' },
@@ -89,7 +89,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
   sample(
     CONSENSUS_METHODS.propose,
     [{ operations: [pinIt, unpinIt].map(encodeProposedOperation) }, { operations: [] }],
-    [answers],
+    [replies],
   ),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(
@@ -120,7 +120,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
       { change: { kind: 'add-invitation', invitation: invitationOf(ticketOf('bob')) }, requestId },
       { change: { kind: 'rm-invitation', invited: 'bob' }, requestId },
     ],
-    answers,
+    replies,
   ),
 ]
 

@@ -11,7 +11,7 @@ function statusOf(leader: string | null, reachable: readonly string[]): ClusterS
     reachable: reachable.includes(name),
     matchIndex: null,
     appliedIndex: null,
-    answeredAtMs: null,
+    respondedAtMs: null,
     allocatedPins: 0,
   }))
   return {

@@ -1,5 +1,10 @@
-import type { MemberStatus } from '@pinset/interface'
-import { CommitOutcomeUnknownError, NoLeaderError, DEFAULT_PIN_OPTIONS, PIN_MANY_LIMITS } from '@pinset/interface'
+import {
+  CommitOutcomeUnknownError,
+  DEFAULT_PIN_OPTIONS,
+  type MemberStatus,
+  NoLeaderError,
+  PIN_MANY_LIMITS,
+} from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, namesIn, requestOf, TestCluster, until } from './support/test-cluster.ts'
@@ -83,11 +88,11 @@ describe.concurrent('PinsetConsensus of three peers', () => {
     const silent = await cluster.follower()
     const leader = await cluster.leader()
     const seen = (): MemberStatus | undefined => leader.status.members.find(({ peerId }) => peerId === silent.peerId)
-    await until(() => (seen()?.answeredAtMs ?? null) !== null)
+    await until(() => (seen()?.respondedAtMs ?? null) !== null)
     cluster.network.isolate(silent.peerId)
     const isolatedAtMs = Date.now()
     await until(() => seen()?.reachable === false)
-    expect(seen()?.answeredAtMs).toBeLessThanOrEqual(isolatedAtMs)
+    expect(seen()?.respondedAtMs).toBeLessThanOrEqual(isolatedAtMs)
   })
 
   it('a linearizable read on any peer sees what was written through another', async ({ onTestFinished }) => {
@@ -150,12 +155,12 @@ describe.concurrent('PinsetConsensus of three peers', () => {
     const outcomes = await Promise.allSettled(writes)
     await crashing
     const acknowledged = outcomes.flatMap((outcome, at) => (outcome.status === 'fulfilled' ? [`pin ${at}`] : []))
-    const answers = outcomes.map((outcome) =>
+    const responses = outcomes.map((outcome) =>
       outcome.status === 'fulfilled'
         ? outcome.value.outcome.kind === 'pinned' && outcome.value.outcome.changed
         : outcome.reason instanceof CommitOutcomeUnknownError,
     )
-    expect(answers.every(Boolean)).toBe(true)
+    expect(responses.every(Boolean)).toBe(true)
     await leader.start()
     await cluster.agreed()
     expect(follower.status.term).toBeGreaterThan(term)
@@ -251,7 +256,7 @@ describe.concurrent('PinsetConsensus of three peers', () => {
     const follower = await cluster.follower()
     expect(await leader.consensus.transferLeadership(follower.peerId)).toBe(follower.peerId)
     await until(() => leader.status.leader === follower.peerId)
-    // An election may have had the same result before the question arrived.
+    // An election may have had the same result before the request arrived.
     expect(await follower.consensus.transferLeadership(follower.peerId)).toBe(follower.peerId)
     await leader.consensus.logPin(await requestOf('after the handover'))
   })

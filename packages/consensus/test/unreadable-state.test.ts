@@ -1,5 +1,5 @@
 /** A peer that cannot read its state when it applies an entry. The log of the peer is whole. */
-import { readError } from '@pinset/storage'
+import { readError } from '@pinset/storage/testing'
 import { describe, expect, it } from 'vitest'
 
 import { cidOf, requestOf, TestCluster, until, type TestPeer } from './support/test-cluster.ts'

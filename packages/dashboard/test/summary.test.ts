@@ -7,8 +7,8 @@ interface Machine {
   readonly off?: boolean
   readonly hasNoVote?: boolean
   readonly allocatedPins?: number
-  readonly answeredAtMs?: number
-  /** The machine answers the others, but not the question what it has. */
+  readonly respondedAtMs?: number
+  /** The machine answers the others, but not the request what it has. */
   readonly silent?: boolean
   readonly ipfsError?: string
   readonly pins?: PinCounts['byStatus']
@@ -33,14 +33,14 @@ function said(
     haltedReason: null,
     leader: entries[0]?.[0],
     members: entries.map(
-      ([name, { off = false, hasNoVote = false, answeredAtMs = null, allocatedPins = 0 }]) =>
+      ([name, { off = false, hasNoVote = false, respondedAtMs = null, allocatedPins = 0 }]) =>
         ({
           peerId: name,
           name,
           suffrage: hasNoVote ? 'learner' : 'voter',
           wanted: hasNoVote ? 'learner' : 'voter',
           reachable: !off,
-          answeredAtMs,
+          respondedAtMs,
           allocatedPins,
         }) as unknown as MemberStatus,
     ),
@@ -133,8 +133,8 @@ describe('the sentence at the top', () => {
   })
 
   it('says since when it does not answer', () => {
-    const answeredAtMs = new Date().setHours(0, 0, 0)
-    expect(said({ nas: {}, attic: {}, office: { off: true, answeredAtMs } })[1]).toMatch(
+    const respondedAtMs = new Date().setHours(0, 0, 0)
+    expect(said({ nas: {}, attic: {}, office: { off: true, respondedAtMs } })[1]).toMatch(
       /^office has not answered since (00|12):00/u,
     )
   })

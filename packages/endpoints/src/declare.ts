@@ -32,11 +32,11 @@ export type QueryOf<Query extends Options> = {
     | undefined
 }
 
-export type AnswerFormat<Item> =
+export type ResponseFormat<Item> =
   | { readonly kind: 'json'; readonly format: Json<Item> }
   /** One JSON document per line. The status is 204 if there are none. */
   | { readonly kind: 'lines'; readonly format: Json<Item> }
-  /** Server-sent events. The answer has no end. */
+  /** Server-sent events. The response has no end. */
   | { readonly kind: 'events'; readonly format: Json<Item> }
   /** Bytes of this type. */
   | { readonly kind: 'bytes'; readonly type: string }
@@ -49,13 +49,13 @@ interface Limits {
    * @default 'default'
    */
   readonly deadline?: 'default' | 'none' | 'content'
-  /** The request or the answer may be as large as the pinset or a file. Only a few of these run at the same time. */
+  /** The request or the response may be as large as the pinset or a file. Only a few of these run at the same time. */
   readonly stream?: 'list' | 'file' | 'upload' | 'event-stream'
-  /** The endpoint serves pinned web pages: any page may embed the answer, and unknown query options are allowed. */
+  /** The endpoint serves pinned web pages: any page may embed the response, and unknown query options are allowed. */
   readonly forPages?: true
 }
 
-export interface Declaration<
+export interface RouteDefinition<
   Path extends string = string,
   Query extends Options = Options,
   Body = unknown,
@@ -70,7 +70,7 @@ export interface Declaration<
   readonly query: Query
   /** Null: no body. `upload`: the handler reads a body of any length while it arrives. */
   readonly body: Json<Body> | 'upload' | null
-  readonly answer: AnswerFormat<Item>
+  readonly response: ResponseFormat<Item>
 }
 
 interface Init<Path extends string, Query extends Options, Body, Item> extends Limits {
@@ -79,14 +79,14 @@ interface Init<Path extends string, Query extends Options, Body, Item> extends L
   readonly scope: Scope | 'open' | 'link'
   readonly query?: Query
   readonly body?: Json<Body> | 'upload'
-  readonly answer: AnswerFormat<Item>
+  readonly response: ResponseFormat<Item>
 }
 
 type Declare = <const Path extends string, Query extends Options = {}, Body = null, Item = never>(
   init: Init<Path, Query, Body, Item>,
-) => Declaration<Path, Query, Body, Item>
+) => RouteDefinition<Path, Query, Body, Item>
 
-function declareWith(method: Declaration['method']): Declare {
+function declareWith(method: RouteDefinition['method']): Declare {
   return (init) => ({ method, body: null, ...init, query: init.query ?? ({} as never) })
 }
 
@@ -94,8 +94,8 @@ export const get = declareWith('GET')
 export const post = declareWith('POST')
 export const remove = declareWith('DELETE')
 
-export const json = <Item>(format: Json<Item>): AnswerFormat<Item> => ({ kind: 'json', format })
-export const lines = <Item>(format: Json<Item>): AnswerFormat<Item> => ({ kind: 'lines', format })
-export const events = <Item>(format: Json<Item>): AnswerFormat<Item> => ({ kind: 'events', format })
-export const bytes = (type: string): AnswerFormat<never> => ({ kind: 'bytes', type })
-export const EMPTY: AnswerFormat<never> = { kind: 'empty' }
+export const json = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'json', format })
+export const lines = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'lines', format })
+export const events = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'events', format })
+export const bytes = (type: string): ResponseFormat<never> => ({ kind: 'bytes', type })
+export const EMPTY: ResponseFormat<never> = { kind: 'empty' }

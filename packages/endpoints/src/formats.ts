@@ -2,25 +2,26 @@
  * The JSON of pins, peers and the cluster. Names, null values and zero times are those of `api/types.go` in IPFS Cluster. "Addition" means that
  * IPFS Cluster does not have this.
  */
-import type {
-  AddedEntry,
-  GlobalPinInfo,
-  IpfsLink,
-  IpfsStorage,
-  PeerGarbage,
-  PeerId,
-  PeerInfo,
-  PeerVerification,
-  Pin,
-  PinInfo,
-  PinProgress,
-  PinRequest,
-  CopyCounts,
-  PinsetAgreement,
-  Traffic,
+import {
+  type AddedEntry,
+  type CopyCounts,
+  type GlobalPinInfo,
+  type IpfsLink,
+  type IpfsStorage,
+  type PeerGarbage,
+  type PeerId,
+  type PeerInfo,
+  type PeerVerification,
+  type Pin,
+  PIN_STATUSES,
+  type PinInfo,
+  type PinProgress,
+  type PinRequest,
+  type PinsetAgreement,
+  type Traffic,
 } from '@pinset/interface'
-import { PIN_STATUSES } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+
 import {
   boolean,
   cid,
@@ -65,7 +66,7 @@ const REQUEST_FIELDS = {
   cid,
 } as const
 
-/** A pin without its holders. It may have no date. */
+/** A pin without its allocated peers. It may have no date. */
 export const PIN_REQUEST = object<PinRequest>({ ...REQUEST_FIELDS, timestampMs: optional('timestamp', unixTime) })
 
 const PIN_FIELDS = object<Pin>(
@@ -154,7 +155,7 @@ export const PEER: Json<PeerInfo> = via(
       version: text,
       rpcProtocol: named('rpc_protocol_version', text),
       error: text,
-      // Go clients refuse an answer with an empty peer id.
+      // Go clients refuse a response with an empty peer id.
       ipfs: named('ipfs', object({ id: optional('id', text, ''), addresses: texts, error: text }), {
         id: '',
         addresses: [],

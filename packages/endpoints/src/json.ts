@@ -1,5 +1,6 @@
 /** JSON formats. One description writes a value as JSON, reads it again, and gives the JSON schema for OpenAPI. */
-import { cidText, messageOf, type PeerId } from '@pinset/interface'
+import { messageOf, type PeerId } from '@pinset/interface'
+import { cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cidFromText, peerIdFromText, timeFromText, timeToText } from './values.ts'

@@ -1,5 +1,5 @@
 /** Describes the endpoints in OpenAPI 3.1, for programs that make clients and documentation from it. */
-import type { Declaration } from './declare.ts'
+import type { RouteDefinition } from './declare.ts'
 import { PATH_PARAMETERS } from './declare.ts'
 import { integer, object, text } from './json.ts'
 
@@ -14,7 +14,7 @@ const SCOPES_TEXT = {
 
 /** @param endpoints - by operation id. */
 export function openApi(
-  endpoints: Readonly<Record<string, Declaration>>,
+  endpoints: Readonly<Record<string, RouteDefinition>>,
   { title, version }: { readonly title: string; readonly version: string },
 ): Record<string, unknown> {
   const paths: Record<string, Record<string, object>> = {}
@@ -31,7 +31,7 @@ export function openApi(
   }
 }
 
-function operation(operationId: string, endpoint: Declaration): object {
+function operation(operationId: string, endpoint: RouteDefinition): object {
   const { summary, scope, query, body } = endpoint
   return {
     operationId,
@@ -49,7 +49,7 @@ function operation(operationId: string, endpoint: Declaration): object {
     ],
     ...(body === null ? {} : { requestBody: { content: requestContent(body) } }),
     responses: {
-      ...answers(endpoint),
+      ...responses(endpoint),
       default: {
         description: 'An error. The header `X-Pinset-Error` has its code.',
         content: { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } },
@@ -58,7 +58,7 @@ function operation(operationId: string, endpoint: Declaration): object {
   }
 }
 
-function pathParameters({ path }: Declaration): object[] {
+function pathParameters({ path }: RouteDefinition): object[] {
   return [...path.matchAll(/:([a-z]+)|\*/gu)].map(([part, name]) => ({
     name: part === '*' ? 'path' : name,
     in: 'path',
@@ -68,19 +68,19 @@ function pathParameters({ path }: Declaration): object[] {
   }))
 }
 
-function requestContent(body: NonNullable<Declaration['body']>): object {
+function requestContent(body: NonNullable<RouteDefinition['body']>): object {
   return body === 'upload' ? { '*/*': {} } : { 'application/json': { schema: body.schema } }
 }
 
-function answers({ answer }: Declaration): object {
-  switch (answer.kind) {
+function responses({ response }: RouteDefinition): object {
+  switch (response.kind) {
     case 'json':
-      return { 200: { description: 'Done', content: { 'application/json': { schema: answer.format.schema } } } }
+      return { 200: { description: 'Done', content: { 'application/json': { schema: response.format.schema } } } }
     case 'lines':
       return {
         200: {
           description: 'One JSON document in each line',
-          content: { 'application/x-ndjson': { schema: answer.format.schema } },
+          content: { 'application/x-ndjson': { schema: response.format.schema } },
         },
         204: { description: 'Nothing to list' },
       }
@@ -88,11 +88,11 @@ function answers({ answer }: Declaration): object {
       return {
         200: {
           description: 'Server-sent events. The data of each event is one JSON document',
-          content: { 'text/event-stream': { schema: answer.format.schema } },
+          content: { 'text/event-stream': { schema: response.format.schema } },
         },
       }
     case 'bytes':
-      return { 200: { description: 'The content', content: { [answer.type]: {} } } }
+      return { 200: { description: 'The content', content: { [response.type]: {} } } }
     case 'empty':
       return { 204: { description: 'Done' } }
   }

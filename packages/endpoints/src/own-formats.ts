@@ -1,22 +1,24 @@
 /** Formats that IPFS Cluster does not have. */
-import type {
-  AddedUser,
-  BackupStatus,
-  ClusterEvent,
-  ClusterStatus,
-  CreatedInvitation,
-  Invitation,
-  IpfsDisconnection,
-  MemberStatus,
-  OpenInvitation,
-  PeerIdentity,
-  PinListProgress,
-  RebalancePlan,
-  RemovalProgress,
-  ReplicationFactors,
-  User,
+import {
+  type AddedUser,
+  type BackupStatus,
+  type ClusterEvent,
+  type ClusterStatus,
+  type CreatedInvitation,
+  type Invitation,
+  type IpfsDisconnection,
+  type MemberStatus,
+  type OpenInvitation,
+  type PeerIdentity,
+  type PinListProgress,
+  type RebalancePlan,
+  type RemovalProgress,
+  type ReplicationFactors,
+  SCOPES,
+  type User,
 } from '@pinset/interface'
-import { SCOPES } from '@pinset/interface'
+
+import { unixTime, status, PIN, PROGRESS } from './formats.ts'
 import {
   boolean,
   cid,
@@ -34,7 +36,6 @@ import {
   time,
   via,
 } from './json.ts'
-import { unixTime, status, PIN, PROGRESS } from './formats.ts'
 
 export const REPLICATION = object<ReplicationFactors>({ min: integer, max: integer })
 
@@ -98,7 +99,7 @@ const MEMBERS = list(
     reachable: boolean,
     matchIndex: orNull(integer),
     appliedIndex: orNull(integer),
-    answeredAtMs: orNull(integer),
+    respondedAtMs: orNull(integer),
     allocatedPins: integer,
   }),
 )

@@ -1,5 +1,6 @@
 /** Values in the path and in the query of a request. The client writes them, and the server reads them. */
-import { HASH_NAMES, InvalidRequestError, parseChunker, parseDuration, type PeerId } from '@pinset/interface'
+import { HASH_NAMES, InvalidRequestError, type PeerId } from '@pinset/interface'
+import { parseChunker, parseDuration } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cid, type JsonSchema, peerId } from './json.ts'

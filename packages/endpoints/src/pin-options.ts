@@ -1,5 +1,6 @@
 /** Options of pins in the query of a request. IPFS Cluster has the same options. */
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type PinOptions, RESERVED_METADATA } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type PinOptions } from '@pinset/interface'
+import { RESERVED_METADATA } from '@pinset/model'
 
 import type { QueryOf } from './declare.ts'
 import { about, CID_TEXT, DURATION, FACTOR, number, ORIGIN, PEER_ID, TEXT, TIME, values, word } from './parameter.ts'

@@ -4,9 +4,9 @@
  * The signature is a part of the path, so relative links in a web site keep it. Its key is the SHA-256 hash of a token. So every client that has a token
  * can make links, every peer can check them, and they end with the token.
  */
-import type { SignedLink } from '@pinset/interface'
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
+import type { SignedLink } from '@pinset/interface'
 import { base64url } from 'multiformats/bases/base64'
 import type { CID } from 'multiformats/cid'
 

@@ -1,5 +1,6 @@
 /** Reads and writes the text forms of ids and times. */
-import { CorruptError, InvalidRequestError, parseCid, type PeerId } from '@pinset/interface'
+import { CorruptError, InvalidRequestError, type PeerId } from '@pinset/interface'
+import { parseCid } from '@pinset/model'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'

@@ -1,12 +1,19 @@
+import {
+  type ClusterEvent,
+  type GlobalPinInfo,
+  InvalidRequestError,
+  type PeerId,
+  type PeerInfo,
+  type Pin,
+  PIN_STATUSES,
+  type PinOptions,
+} from '@pinset/interface'
 import * as fc from 'fast-check'
 import { base36 } from 'multiformats/bases/base36'
 import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
-
-import type { ClusterEvent, GlobalPinInfo, PeerId, PeerInfo, Pin, PinOptions } from '@pinset/interface'
-import { InvalidRequestError, PIN_STATUSES } from '@pinset/interface'
 
 import {
   EVENT,

@@ -1,5 +1,5 @@
-/** Forms of content that callers may pass to `add()`, and their conversion to one form. */
-import type { AddEntry, FileAttributes } from './ipfs-connector.ts'
+/** Forms of content that callers may pass to `add()`. */
+import type { FileAttributes } from './ports/ipfs-connector.ts'
 
 /** A file or directory to add. */
 export interface AddSourceEntry {
@@ -11,20 +11,3 @@ export interface AddSourceEntry {
 }
 
 export type AddSource = Iterable<AddSourceEntry> | AsyncIterable<AddSourceEntry>
-
-export async function* entriesFromSource(source: AddSource): AsyncGenerator<AddEntry, void> {
-  for await (const { content, ...entry } of source) {
-    yield content === undefined ? entry : { ...entry, content: chunksOf(content) }
-  }
-}
-
-function chunksOf(content: NonNullable<AddSourceEntry['content']>): AsyncIterable<Uint8Array> {
-  if (typeof content === 'string') return stream([new TextEncoder().encode(content)])
-  if (content instanceof Uint8Array) return stream([content])
-  if (content instanceof Blob) return content.stream()
-  return Symbol.asyncIterator in content ? content : stream(content)
-}
-
-async function* stream(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-  yield* chunks
-}

@@ -74,7 +74,7 @@ export class StoppedError extends PinsetError {
   readonly code = 'ERR_STOPPED'
 }
 
-/** Another peer is unreachable, or the connection ended before its answer. */
+/** Another peer is unreachable, or the connection ended before its response. */
 export class PeerUnreachableError extends PinsetError {
   override readonly name = 'PeerUnreachableError'
   readonly code = 'ERR_PEER_UNREACHABLE'

@@ -1,9 +1,9 @@
 /** What `Cluster.watch` reports. */
 import type { CID } from 'multiformats/cid'
 
-import type { MemberStatus } from './consensus.ts'
 import type { AbortOptions } from './options.ts'
 import type { PeerId } from './peer.ts'
+import type { MemberStatus } from './peer.ts'
 import type { Pin } from './pin.ts'
 import type { PinProgress, PinStatus } from './status.ts'
 
@@ -17,7 +17,7 @@ export type PinsetChange = {
   readonly actor?: string
 } & (
   | {
-      /** A new pin, or a pin with other options or holders. */
+      /** A new pin, or a pin with other options or allocated peers. */
       readonly kind: 'pin'
       readonly pin: Pin
       readonly isNew: boolean

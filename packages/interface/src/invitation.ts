@@ -1,6 +1,6 @@
 /** Invitations: a new peer needs one to join a cluster. */
 import type { AbortOptions } from './options.ts'
-import type { Suffrage } from './peer.ts'
+import type { Suffrage } from './suffrage.ts'
 
 export interface Invitation {
   /** Who was invited. The invitation works once. Empty: it works for everybody who has it, until it ends. */
@@ -47,8 +47,3 @@ export const TICKET_BYTES = 16
 
 /** The state is written with all invitations in each batch, about 80 bytes for each one. */
 export const INVITATION_LIMITS = Object.freeze({ maxInvitations: 64, maxNameBytes: 64 })
-
-/** The first 8 hex digits of the hash. */
-export function invitationId(ticketHash: Uint8Array): string {
-  return Array.from(ticketHash.subarray(0, 4), (byte) => byte.toString(16).padStart(2, '0')).join('')
-}

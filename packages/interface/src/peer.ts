@@ -1,5 +1,6 @@
-/** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
+/** The ids of peers, and the replicated membership. */
+import type { Suffrage } from './suffrage.ts'
 import type { StoredUser } from './user.ts'
 
 /** A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs create this type. */
@@ -7,9 +8,6 @@ export type PeerId = string & { readonly __brand: 'PeerId' }
 
 /** The text form of a multiaddr. It is validated where it enters the process. */
 export type MultiaddrText = string
-
-/** A voter counts for a quorum. A learner receives the log but does not count. */
-export type Suffrage = 'voter' | 'learner'
 
 /** A peer in the replicated membership. */
 export interface Member {
@@ -25,13 +23,6 @@ export interface Member {
   readonly wanted: Suffrage
   /** Highest operation version that this peer can apply, ≥ 1. */
   readonly supportedVersion: number
-}
-
-/** How people know this peer: by its name, or by its id if it has none. */
-export function nameOf(
-  peer: { readonly peerId: string } & ({ readonly name: string } | { readonly peerName: string }),
-): string {
-  return ('name' in peer ? peer.name : peer.peerName) || peer.peerId
 }
 
 /** How many peers hold a pin: at least `min` and at most `max`. −1: all peers. */
@@ -87,4 +78,25 @@ export type SettingsChange =
 export interface MembershipAt {
   readonly index: number
   readonly membership: Membership
+}
+
+export interface MemberStatus {
+  readonly peerId: PeerId
+  readonly name: string
+  readonly suffrage: Suffrage
+  readonly wanted: Suffrage
+  readonly addresses: readonly MultiaddrText[]
+  /** Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable if it has not halted. */
+  readonly reachable: boolean
+  /** The highest log index that is certainly on the disk of that peer. Only the leader knows this, so it is null on other peers. */
+  readonly matchIndex: number | null
+  /**
+   * How far this member had applied the log when it last said so. Members ask each other every 10 election timeouts. Null: not known yet. For this
+   * peer, it is the present index.
+   */
+  readonly appliedIndex: number | null
+  /** When this member last said so, in Unix milliseconds. Null: not since this peer has started. Also null for this peer. */
+  readonly respondedAtMs: number | null
+  /** The number of pins whose allocations name this member. Pins for all peers do not count. */
+  readonly allocatedPins: number
 }

@@ -1,7 +1,7 @@
 /** Pins and their options. The names and meanings of the fields are those of `api.Pin` in IPFS Cluster. */
 import type { CID } from 'multiformats/cid'
 
-import type { MultiaddrText, PeerId, ReplicationFactors } from './peer.ts'
+import type { MultiaddrText, PeerId } from './peer.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
@@ -34,18 +34,13 @@ export interface PinRequest extends PinOptions {
 
 /** A pin in the replicated pinset. */
 export interface Pin extends PinRequest {
-  /** The holders: peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
+  /** The allocated peers: peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
   readonly allocations: readonly PeerId[]
   /**
-   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or holders keep it. An upload
+   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or allocated peers keep it. An upload
    * and `pinUpdate` renew it, and an imported list brings its own.
    */
   readonly timestampMs: number
-}
-
-/** Whether this peer has to keep the content of the pin. */
-export function isHolder({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
-  return allocations.length === 0 || allocations.includes(peerId)
 }
 
 /** A pin with the log index of its last change. */
@@ -67,42 +62,6 @@ export const DEFAULT_PIN_OPTIONS: PinOptions = Object.freeze({
   pinUpdate: null,
   origins: [],
 })
-
-/**
- * A text that is equal for pins with the same options. Holders, time and `pinUpdate` do not matter.
- *
- * @param defaults - of the cluster, for factors that are 0.
- */
-export function pinOptionsKey(pin: PinOptions, defaults: ReplicationFactors): string {
-  return JSON.stringify([
-    pin.name,
-    pin.mode,
-    pin.replicationFactorMin || defaults.min,
-    pin.replicationFactorMax || defaults.max,
-    pin.userAllocations,
-    pin.expireAtMs,
-    Object.entries(pin.metadata).sort(([a], [b]) => (a < b ? -1 : 1)),
-    pin.origins,
-  ])
-}
-
-/** Whether two pins have the same options. Their names may differ. */
-export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
-  return (
-    a.mode === b.mode &&
-    a.expireAtMs === b.expireAtMs &&
-    a.pinUpdate?.toString() === b.pinUpdate?.toString() &&
-    a.replicationFactorMin === b.replicationFactorMin &&
-    a.replicationFactorMax === b.replicationFactorMax &&
-    areEqual(a.userAllocations, b.userAllocations) &&
-    areEqual(a.origins, b.origins) &&
-    (a.metadata === b.metadata || areEqual(Object.entries(a.metadata).flat(), Object.entries(b.metadata).flat()))
-  )
-}
-
-function areEqual(a: readonly string[], b: readonly string[]): boolean {
-  return a === b || (a.length === b.length && a.every((text, at) => text === b[at]))
-}
 
 /** Limits for the options of a pin. An operation has at most 32 KiB in the log. */
 export const PIN_LIMITS = Object.freeze({

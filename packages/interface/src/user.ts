@@ -59,7 +59,3 @@ export interface Users {
 
 /** The state is written with all users in each batch, about 60 bytes for each user. */
 export const USER_LIMITS = Object.freeze({ maxUsers: 64, maxNameBytes: 64 })
-
-export function includesScope(given: Scope, needed: Scope): boolean {
-  return SCOPES.indexOf(given) >= SCOPES.indexOf(needed)
-}

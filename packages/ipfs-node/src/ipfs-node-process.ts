@@ -1,4 +1,5 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
+import type { Logger, Startable } from '@pinset/interface'
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -6,8 +7,6 @@ import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-
-import type { Logger, Startable } from '@pinset/interface'
 
 import { settingsToArguments } from './settings.ts'
 import type { NodeSettings } from './settings.ts'

@@ -4,10 +4,9 @@
  * When it is ready, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
  * standard input closes, which happens when its parent ends.
  */
+import type { LogFields, Logger } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
 import { setFlagsFromString } from 'node:v8'
-
-import type { LogFields, Logger } from '@pinset/interface'
 
 import { serve } from './serve.ts'
 import { argumentsToSettings } from './settings.ts'
@@ -43,7 +42,7 @@ if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString('--exte
 // The files of the node include its private key.
 process.umask(0o077)
 
-/** Ends the process, so that the parent restarts it. Running calls get their answers first. */
+/** Ends the process, so that the parent restarts it. Running calls get their responses first. */
 const onBroken = (err: unknown): void => {
   logger.error('The IPFS node cannot write to its disk; it restarts', { err })
   setTimeout(end, ANSWER_MS)

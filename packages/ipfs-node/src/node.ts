@@ -3,10 +3,6 @@
  *
  * The node connects only to peers from the API, from routing servers and from the DHT. It has no local discovery and no port mapping.
  */
-import { readFileSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
@@ -17,17 +13,20 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
 import { ClassicLevel } from 'classic-level'
+import { readFileSync } from 'node:fs'
+import { mkdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 
-import { BlockStore } from './blocks/block-store.ts'
-import { WriteGuard } from './blocks/write-guard.ts'
+import { Bitswap } from './bitswap/bitswap.ts'
+import { BlockStore } from './blockstore/block-store.ts'
+import { WriteGuard } from './blockstore/write-guard.ts'
 import { NodeError } from './errors.ts'
-import { Exchange } from './exchange/exchange.ts'
-import { Announcer } from './network/announcer.ts'
-import { parsePeerAddress, Peering } from './network/peering.ts'
-import { Routing } from './network/routing.ts'
 import { GarbageCollector } from './pins/garbage-collector.ts'
 import { PinTable } from './pins/pin-table.ts'
 import { Pins } from './pins/pins.ts'
+import { parsePeerAddress, Peering } from './routing/peering.ts'
+import { Reprovider } from './routing/reprovider.ts'
+import { Routing } from './routing/routing.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface IpfsNode {
@@ -37,7 +36,7 @@ export interface IpfsNode {
   readonly publicKey: Uint8Array
   readonly libp2p: Libp2p
   readonly store: BlockStore
-  readonly exchange: Exchange
+  readonly bitswap: Bitswap
   readonly pins: Pins
   readonly peering: Peering
   close(): Promise<void>
@@ -77,9 +76,9 @@ export async function openNode(
       directory: join(directory, 'blocks'),
       onPut: (cid) => {
         garbage.blockAdded()
-        exchange.offer(cid)
+        bitswap.offer(cid)
       },
-      makeRoom: () => garbage.makeRoom(),
+      freeUpSpace: () => garbage.freeUpSpace(),
       guard,
     })
     await store.open()
@@ -91,16 +90,16 @@ export async function openNode(
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
-      onData: (id) => exchange.heard(id),
+      onData: (id) => bitswap.heard(id),
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
     })
     closers.push(() => libp2p.stop())
     const routing = new Routing({ libp2p, logger }, { servers, usesDht: dht.length > 0 })
     closers.push(() => routing.stop())
-    const exchange = new Exchange({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
-    await exchange.start()
-    closers.push(() => exchange.stop(new Error('the IPFS node is stopping')))
+    const bitswap = new Bitswap({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
+    await bitswap.start()
+    closers.push(() => bitswap.stop(new Error('the IPFS node is stopping')))
     await Promise.resolve(libp2p.start()).catch(explainListenError)
     const peering = new Peering({ libp2p, logger })
     closers.push(() => peering.stop())
@@ -109,16 +108,16 @@ export async function openNode(
       peering.add(id, [address])
     }
     const table = new PinTable(db, guard)
-    const announcer = announcePins ? new Announcer({ libp2p, table, logger }) : undefined
-    closers.push(() => announcer?.stop())
+    const reprovider = announcePins ? new Reprovider({ libp2p, table, logger }) : undefined
+    closers.push(() => reprovider?.stop())
     const pins = new Pins(
-      { table, store, exchange },
-      { onPin: (cid) => announcer?.announce(cid), onUnpin: () => garbage.pinRemoved() },
+      { table, store, bitswap },
+      { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
     )
     const garbage = new GarbageCollector({ pins, store, logger })
     closers.push(() => garbage.stop())
     const publicKey = publicKeyToProtobuf(privateKey.publicKey)
-    return { version: VERSION, directory, publicKey, libp2p, store, exchange, pins, peering, close }
+    return { version: VERSION, directory, publicKey, libp2p, store, bitswap, pins, peering, close }
   } catch (err) {
     await close()
     throw err

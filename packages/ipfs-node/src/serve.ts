@@ -1,17 +1,16 @@
 /** Starts the IPFS node and its API. */
+import type { Libp2p } from '@libp2p/interface'
 import { chmod, rm } from 'node:fs/promises'
 import type { Server } from 'node:http'
 import { isIP, BlockList } from 'node:net'
 
-import type { Libp2p } from '@libp2p/interface'
-
-import { blockCommands } from './commands/block-commands.ts'
-import { fileCommands } from './commands/file-commands.ts'
-import { nodeCommands } from './commands/node-commands.ts'
-import { pinCommands } from './commands/pin-commands.ts'
-import { createRpcServer } from './http/server.ts'
 import { openNode } from './node.ts'
 import type { NodeComponents } from './node.ts'
+import { blockCommands } from './rpc/commands/block-commands.ts'
+import { fileCommands } from './rpc/commands/file-commands.ts'
+import { nodeCommands } from './rpc/commands/node-commands.ts'
+import { pinCommands } from './rpc/commands/pin-commands.ts'
+import { createRpcServer } from './rpc/server.ts'
 import type { NodeSettings } from './settings.ts'
 
 export interface RunningNode {

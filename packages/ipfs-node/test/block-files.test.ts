@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-
 import { afterEach, expect, it } from 'vitest'
 
 const SOURCE = pathToFileURL(join(import.meta.dirname, '..', 'src', 'blocks', 'block-files.ts')).href

@@ -1,16 +1,15 @@
 /** The RPC API as a client sees it. A real Kubo passes the same tests. */
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { text } from 'node:stream/consumers'
-
-import { CID } from 'multiformats/cid'
-import { create as createDigest } from 'multiformats/hashes/digest'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { bytesOf } from '../../ipfs/test/samples.ts'
+import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
 
 const kinds = hasKubo ? ['embedded node', 'Kubo'] : ['embedded node']
@@ -31,9 +30,9 @@ describe.each(kinds)('%s', (kind) => {
 
   /** The status and message of an error. */
   const refusal = async (call: string, init = {}): Promise<unknown> => {
-    const response = await node.request(call, init)
-    const text = await response.text()
-    return [response.status, text.startsWith('{') ? (JSON.parse(text) as { Message: string }).Message : text.trim()]
+    const res = await node.request(call, init)
+    const text = await res.text()
+    return [res.status, text.startsWith('{') ? (JSON.parse(text) as { Message: string }).Message : text.trim()]
   }
   /** Adds a folder that contains a file and a folder. */
   const addFolder = async (seed: number): Promise<{ root: string; folder: string; file: string }> => {
@@ -163,12 +162,12 @@ describe.each(kinds)('%s', (kind) => {
     const lines = await node.lines(`pin/add?arg=${cid}&progress=true`)
     expect(lines.at(-1)).toEqual({ Pins: [cid] })
 
-    const response = request(`${node.url}/api/v0/pin/add?arg=${MISSING}&progress=true&timeout=700ms`, {
+    const res = request(`${node.url}/api/v0/pin/add?arg=${MISSING}&progress=true&timeout=700ms`, {
       method: 'POST',
     }).end()
-    const [answer] = (await once(response, 'response')) as [IncomingMessage]
-    expect((await text(answer)).split('\n')).toContain('{}')
-    expect(answer.trailers).toEqual({
+    const [response] = (await once(res, 'response')) as [IncomingMessage]
+    expect((await text(response)).split('\n')).toContain('{}')
+    expect(response.trailers).toEqual({
       'x-stream-error': expect.stringContaining('context deadline exceeded') as string,
     })
   })
@@ -241,8 +240,8 @@ describe.each(kinds)('%s', (kind) => {
     expect(await node.one(`resolve?arg=/ipld/${album}/photos/0`)).toEqual({
       Path: expect.stringMatching(new RegExp(`^/ip(?:fs|ld)/${photo}$`, 'u')) as string,
     })
-    const answer = await node.request(`resolve?arg=/ipld/${album}/name`)
-    expect(await answer.text()).not.toContain(`/${album}"`)
+    const response = await node.request(`resolve?arg=/ipld/${album}/name`)
+    expect(await response.text()).not.toContain(`/${album}"`)
   })
 
   it('stores and returns blocks', async () => {
@@ -344,11 +343,11 @@ it('knows the size of its blocks after a restart', async () => {
 
 it('survives a request with an invalid URL', async () => {
   const node = await nodes.start()
-  const [answer] = (await once(request(node.url, { path: '//', method: 'POST' }).end(), 'response')) as [
+  const [response] = (await once(request(node.url, { path: '//', method: 'POST' }).end(), 'response')) as [
     IncomingMessage,
   ]
-  expect(answer.statusCode).toBe(404)
-  answer.resume()
+  expect(response.statusCode).toBe(404)
+  response.resume()
 })
 
 it('pins and keeps nothing if the client disconnects during an upload', async () => {
@@ -371,8 +370,8 @@ it('pins and keeps nothing if the client disconnects during an upload', async ()
 
 it('refuses unknown options instead of ignoring them', async () => {
   const node = await nodes.start()
-  const response = await node.request('add?inline=true', { files: [{ path: 'f', content: 'a' }] })
-  expect([response.status, await response.text()]).toEqual([400, 'unrecognized option "inline"\n'])
+  const res = await node.request('add?inline=true', { files: [{ path: 'f', content: 'a' }] })
+  expect([res.status, await res.text()]).toEqual([400, 'unrecognized option "inline"\n'])
 })
 
 it('refuses to pack a folder whose paths are too long to unpack', async () => {

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../ipfs/test/samples.ts'
+import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 
@@ -21,9 +21,9 @@ function chooser(seed: number): (below: number) => number {
 }
 
 it('every pin is complete after pins, aborts, unpins, collections and lost connections at the same time', async () => {
-  const holder = await nodes.start()
+  const allocatedPeer = await nodes.start()
   const others = [await nodes.start(), await nodes.start()]
-  const addresses = await Promise.all([holder, ...others].map((node) => node.address()))
+  const addresses = await Promise.all([allocatedPeer, ...others].map((node) => node.address()))
   const peer = async (node: TestNode): Promise<void> => {
     for (const address of addresses)
       if (address !== (await node.address())) await node.one(`swarm/peering/add?arg=${address}`)
@@ -33,7 +33,7 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   const contents = Array.from({ length: 9 }, (_, i) =>
     Buffer.concat([bytesOf(524_288, i % 3), bytesOf(500_000, 50 + i)]),
   )
-  const cids = await Promise.all(contents.map((content) => holder.add(content)))
+  const cids = await Promise.all(contents.map((content) => allocatedPeer.add(content)))
   const unexpected: string[] = []
   const endMs = performance.now() + RUN_MS
 
@@ -63,7 +63,7 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   expect(unexpected).toEqual([])
 
   for (const node of others) for (const cid of cids) await node.one(`pin/add?arg=${cid}&timeout=20s`)
-  await must(holder.running).close()
+  await must(allocatedPeer.running).close()
   for (const node of others) await node.lines('repo/gc')
   await must(must(others[0]).running).close()
   for (const [index, cid] of cids.entries())

@@ -2,8 +2,6 @@
  * Pin, garbage collection, verify and export, compared with two oracles that share no code with the node: a plain `Set` over the links that the
  * generator chose, and Kubo.
  */
-import { hash } from 'node:crypto'
-
 import { CarBlockIterator, CarBufferWriter } from '@ipld/car'
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
@@ -11,10 +9,11 @@ import * as dagPb from '@ipld/dag-pb'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
+import { hash } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { bytesOf, collect as toArray, must } from '../../ipfs/test/samples.ts'
+import { bytesOf, collect as toArray, must } from '../../kubo-rpc/test/samples.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
 const IDENTITY = 0x00

@@ -39,8 +39,8 @@ describe('the garbage collector', () => {
     vi.useRealTimers()
   })
 
-  const makeRoom = async (): Promise<boolean> => {
-    const making = collector.makeRoom()
+  const freeUpSpace = async (): Promise<boolean> => {
+    const making = collector.freeUpSpace()
     await vi.advanceTimersByTimeAsync(durationMs)
     return await making
   }
@@ -68,7 +68,7 @@ describe('the garbage collector', () => {
 
   it('runs at once when a write does not fit, once for all waiting writes', async () => {
     garbage = [GARBAGE]
-    expect(await Promise.all([collector.makeRoom(), collector.makeRoom()])).toEqual([true, true])
+    expect(await Promise.all([collector.freeUpSpace(), collector.freeUpSpace()])).toEqual([true, true])
     expect(collections).toBe(1)
   })
 
@@ -76,19 +76,19 @@ describe('the garbage collector', () => {
     const end = Promise.withResolvers<void>()
     garbage = Array.from({ length: 1000 }, () => GARBAGE)
     beforeEnd = end.promise
-    expect(await collector.makeRoom()).toBe(true)
-    expect(await collector.makeRoom()).toBe(true)
+    expect(await collector.freeUpSpace()).toBe(true)
+    expect(await collector.freeUpSpace()).toBe(true)
     end.resolve()
   })
 
   it('runs again at once when a pin was removed and a write does not fit', async () => {
     durationMs = 60_000
-    expect(await makeRoom()).toBe(false)
-    expect(await makeRoom()).toBe(false)
+    expect(await freeUpSpace()).toBe(false)
+    expect(await freeUpSpace()).toBe(false)
     expect(collections).toBe(1)
     garbage = [GARBAGE]
     collector.pinRemoved()
-    expect(await makeRoom()).toBe(true)
+    expect(await freeUpSpace()).toBe(true)
   })
 
   it('uses at most a tenth of the time on a full disk if no pin is removed', async () => {
@@ -96,7 +96,7 @@ describe('the garbage collector', () => {
     durationMs = 60_000
     for (let minute = 0; minute < 200; minute += 2) {
       collector.blockAdded()
-      expect(await makeRoom()).toBe(false)
+      expect(await freeUpSpace()).toBe(false)
       await vi.advanceTimersByTimeAsync(60_000)
     }
     await vi.advanceTimersByTimeAsync(durationMs) // the end of the last collection

@@ -1,24 +1,23 @@
-import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-
 import * as dagCbor from '@ipld/dag-cbor'
 import { blockLinks, CidSet } from '@pinset/dag'
 import { ClassicLevel } from 'classic-level'
 import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 
-import { BlockFiles } from '../src/blocks/block-files.ts'
-import { BlockStore } from '../src/blocks/block-store.ts'
-import { cidOf } from '../src/blocks/codecs.ts'
-import { WriteGuard } from '../src/blocks/write-guard.ts'
+import { must } from '../../kubo-rpc/test/samples.ts'
+import type { Bitswap } from '../src/bitswap/bitswap.ts'
+import { BlockFiles } from '../src/blockstore/block-files.ts'
+import { BlockStore } from '../src/blockstore/block-store.ts'
+import { cidOf } from '../src/blockstore/codecs.ts'
+import { WriteGuard } from '../src/blockstore/write-guard.ts'
 import { NodeError } from '../src/errors.ts'
-import type { Exchange } from '../src/exchange/exchange.ts'
 import { PinTable } from '../src/pins/pin-table.ts'
 import { Pins } from '../src/pins/pins.ts'
-import { must } from '../../ipfs/test/samples.ts'
 import { until } from './test-nodes.ts'
 
 interface Block {
@@ -69,12 +68,12 @@ describe('garbage collection', () => {
             reservedBytes: 0,
             freeBytes: async () => capacity - (await store.usage()).bytes,
             onPut: () => {},
-            makeRoom: async () => (await collect(pins)) > 0,
+            freeUpSpace: async () => (await collect(pins)) > 0,
           })
           await store.open()
           const table = new PinTable(db)
-          const exchange = exchangeOf(blocks)
-          const pins = new Pins({ table, store, exchange }, { onPin: () => {}, onUnpin: () => {} })
+          const bitswap = bitswapOf(blocks)
+          const pins = new Pins({ table, store, bitswap }, { onPin: () => {}, onUnpin: () => {} })
           await play(blocks, plan, { store, table, pins })
           await store.close()
         }),
@@ -95,7 +94,7 @@ async function collect(pins: Pins): Promise<number> {
 }
 
 /** Another node that has all blocks. */
-function exchangeOf(blocks: readonly Block[]): Pick<Exchange, 'get'> {
+function bitswapOf(blocks: readonly Block[]): Pick<Bitswap, 'get'> {
   const known = new Map(blocks.map(({ cid, bytes }) => [cid.toString(), bytes]))
   return {
     get: async (cid, { transfer, signal }) => {
@@ -201,7 +200,7 @@ it('fetches a pinned block again that the disk has lost, and keeps the blocks be
     const store = new BlockStore({ directory: join(directory, 'blocks'), onPut: () => {} })
     await store.open()
     const pins = new Pins(
-      { table: new PinTable(db), store, exchange: exchangeOf([leaf, root]) },
+      { table: new PinTable(db), store, bitswap: bitswapOf([leaf, root]) },
       { onPin: () => {}, onUnpin: () => {} },
     )
     await pins.add(root.cid, { isRecursive: true, name: '', signal: new AbortController().signal })
@@ -244,14 +243,14 @@ it('deletes garbage when a quota refuses a file, although the disk has free byte
   const write = vi.spyOn(BlockFiles.prototype, 'write')
   try {
     write.mockRejectedValueOnce(Object.assign(new Error('quota exceeded'), { code: 'EDQUOT' }))
-    const makeRoom = vi.fn<() => Promise<boolean>>(async () => true)
-    const store = new BlockStore({ directory, onPut: () => {}, makeRoom })
+    const freeUpSpace = vi.fn<() => Promise<boolean>>(async () => true)
+    const store = new BlockStore({ directory, onPut: () => {}, freeUpSpace })
     await store.open()
     const bytes = Buffer.alloc(100_000)
     const transfer = store.begin()
     await transfer.put(cidOf(bytes, 'raw', 'sha2-256', 1), bytes)
     await transfer.settle()
-    expect(makeRoom).toHaveBeenCalledOnce()
+    expect(freeUpSpace).toHaveBeenCalledOnce()
     await store.close()
   } finally {
     write.mockRestore()

@@ -3,7 +3,7 @@ import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { correctProtobufNumbers } from '../src/content/protobuf-numbers.ts'
+import { correctProtobufNumbers } from '../src/unixfs/protobuf-numbers.ts'
 
 correctProtobufNumbers()
 

@@ -3,8 +3,8 @@ import { silentLogger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { Peering } from '../src/network/peering.ts'
-import { must } from '../../ipfs/test/samples.ts'
+import { must } from '../../kubo-rpc/test/samples.ts'
+import { Peering } from '../src/routing/peering.ts'
 import { until } from './test-nodes.ts'
 
 async function start(): Promise<Libp2p> {

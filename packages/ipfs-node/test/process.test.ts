@@ -1,4 +1,5 @@
 /** The IPFS node as a separate process, as a peer starts it. */
+import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdir, rename, stat } from 'node:fs/promises'
@@ -7,13 +8,10 @@ import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
-
-import { silentLogger } from '@pinset/interface'
-import type { LogFields, Logger } from '@pinset/interface'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
+import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
-import { bytesOf, must } from '../../ipfs/test/samples.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()
@@ -38,10 +36,10 @@ describe('the IPFS node process', () => {
     await start(directory, socketPath)
 
     expect((await stat(socketPath)).mode & 0o777).toBe(0o600)
-    const [response] = (await once(request({ socketPath, path: '/api/v0/id', method: 'POST' }).end(), 'response')) as [
+    const [res] = (await once(request({ socketPath, path: '/api/v0/id', method: 'POST' }).end(), 'response')) as [
       IncomingMessage,
     ]
-    expect(JSON.parse(await text(response))).toMatchObject({ ID: expect.any(String) as string })
+    expect(JSON.parse(await text(res))).toMatchObject({ ID: expect.any(String) as string })
   })
 
   it('logs why it cannot start, and retries with growing pauses', async () => {
@@ -99,8 +97,8 @@ describe('the IPFS node process', () => {
     process.kill(must(running.pid), 'SIGKILL')
 
     const isBack = async (): Promise<boolean> => {
-      const answer = await node.one('id').catch(() => undefined)
-      return answer?.['ID'] === ID
+      const response = await node.one('id').catch(() => undefined)
+      return response?.['ID'] === ID
     }
     await until(async () => !(await isBack()))
     await until(isBack)

@@ -2,13 +2,13 @@ import type { Libp2p, PeerId } from '@libp2p/interface'
 import { silentLogger } from '@pinset/interface'
 import { expect, it } from 'vitest'
 
-import { cidOf } from '../src/blocks/codecs.ts'
-import { RemotePeer, WANT_HAVE } from '../src/exchange/remote-peer.ts'
+import { RemotePeer, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
+import { cidOf } from '../src/blockstore/codecs.ts'
 
 const ROUNDS = 50
 const WANTS = 1000
 
-it('stops reading blocks for a node that does not read the answers', async () => {
+it('stops reading blocks for a node that does not read the responses', async () => {
   let lookUps = 0
   const store = {
     get: async () => undefined,

@@ -4,11 +4,11 @@ import { createNode } from '@pinset/libp2p'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { bytesOf } from '../../ipfs/test/samples.ts'
+import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { stallingProxy } from '../../libp2p/test/tcp-proxy.ts'
-import { cidOf } from '../src/blocks/codecs.ts'
-import { bitswapMessage } from '../src/exchange/messages.ts'
-import { PROTOCOL } from '../src/exchange/remote-peer.ts'
+import { bitswapMessage } from '../src/bitswap/messages.ts'
+import { PROTOCOL } from '../src/bitswap/remote-peer.ts'
+import { cidOf } from '../src/blockstore/codecs.ts'
 import { type TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()

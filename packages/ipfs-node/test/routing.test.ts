@@ -2,10 +2,9 @@
 import { createServer } from 'node:http'
 import type { RequestListener, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../ipfs/test/samples.ts'
+import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 
@@ -29,8 +28,8 @@ afterEach(async () => {
   await nodes.close()
 })
 
-async function startServer(answer: RequestListener): Promise<string> {
-  const server = createServer(answer)
+async function startServer(response: RequestListener): Promise<string> {
+  const server = createServer(response)
   closers.push(() => {
     server.close()
     server.closeAllConnections()
@@ -39,12 +38,12 @@ async function startServer(answer: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-const sendList = (response: ServerResponse, providers: readonly unknown[] | null): void => {
-  response.setHeader('content-type', 'application/json')
-  response.end(JSON.stringify({ Providers: providers }))
+const sendList = (res: ServerResponse, providers: readonly unknown[] | null): void => {
+  res.setHeader('content-type', 'application/json')
+  res.end(JSON.stringify({ Providers: providers }))
 }
 
-/** The entry for this node in the answer of a routing server. */
+/** The entry for this node in the response of a routing server. */
 async function recordOf(node: TestNode): Promise<unknown> {
   const [, address, id] = /^(.*)\/p2p\/(.*)$/.exec(await node.address()) ?? []
   return { Schema: 'peer', ID: id, Addrs: [address], Protocols: ['transport-bitswap'] }
@@ -56,9 +55,9 @@ describe('content that only an unknown node has', () => {
     const cid = await giver.add('found by routing', 'cid-version=0')
     const record = await recordOf(giver)
     const asked: (string | undefined)[] = []
-    const server = await startServer((request, response) => {
+    const server = await startServer((request, res) => {
       asked.push(request.url)
-      sendList(response, [record])
+      sendList(res, [record])
     })
     const taker = await nodes.start({ routing: [server] })
 
@@ -78,15 +77,15 @@ describe('content that only an unknown node has', () => {
     ]
     const routing = await Promise.all([
       startServer(() => {}),
-      startServer((_, response) => response.end('<html>')),
-      startServer((_, response) => {
-        const write = (): boolean => response.write('x'.repeat(65_536))
-        response.on('drain', write)
+      startServer((_, res) => res.end('<html>')),
+      startServer((_, res) => {
+        const write = (): boolean => res.write('x'.repeat(65_536))
+        res.on('drain', write)
         write()
       }),
-      startServer((_, response) => {
-        response.setHeader('content-type', 'application/x-ndjson')
-        for (const record of records) response.write(`${JSON.stringify(record)}\n`) // and keeps the stream open
+      startServer((_, res) => {
+        res.setHeader('content-type', 'application/x-ndjson')
+        for (const record of records) res.write(`${JSON.stringify(record)}\n`) // and keeps the stream open
       }),
     ])
     const taker = await nodes.start({ routing })
@@ -97,16 +96,16 @@ describe('content that only an unknown node has', () => {
 
 it('a pin without data explains the reason', async () => {
   const cases: [RequestListener, RegExp][] = [
-    [(_, response) => response.writeHead(404).end(), /^127.0.0.1:\d+ knows no node that has it$/],
-    [(_, response) => sendList(response, null), /knows no node that has it$/],
-    [(_, response) => sendList(response, [DEAD, DEAD]), /knows 2 nodes that have it, but none can be reached$/],
-    [(_, response) => sendList(response, [WITHOUT_TCP]), /1 node .*: 1 of them not by TCP, so a Kubo may reach more$/],
-    [(_, response) => response.writeHead(500).end(), /cannot be asked who has it: HTTP status 500$/],
-    [(_, response) => response.end('<html>'), /cannot be asked who has it: the answer is not JSON$/],
+    [(_, res) => res.writeHead(404).end(), /^127.0.0.1:\d+ knows no node that has it$/],
+    [(_, res) => sendList(res, null), /knows no node that has it$/],
+    [(_, res) => sendList(res, [DEAD, DEAD]), /knows 2 nodes that have it, but none can be reached$/],
+    [(_, res) => sendList(res, [WITHOUT_TCP]), /1 node .*: 1 of them not by TCP, so a Kubo may reach more$/],
+    [(_, res) => res.writeHead(500).end(), /cannot be asked who has it: HTTP status 500$/],
+    [(_, res) => res.end('<html>'), /cannot be asked who has it: the answer is not JSON$/],
   ]
   await Promise.all(
-    cases.map(async ([answer, expected]) => {
-      const node = await nodes.start({ routing: [await startServer(answer)] })
+    cases.map(async ([response, expected]) => {
+      const node = await nodes.start({ routing: [await startServer(response)] })
       expect(await searchedBy(node)).toMatch(expected)
     }),
   )
@@ -114,8 +113,8 @@ it('a pin without data explains the reason', async () => {
 
 /** The message of a waiting node about its search. */
 async function searchedBy(node: TestNode): Promise<string> {
-  const response = await node.request(`pin/add?arg=${MISSING}&progress=true`)
-  for await (const text of must(response.body ?? undefined).pipeThrough(new TextDecoderStream())) {
+  const res = await node.request(`pin/add?arg=${MISSING}&progress=true`)
+  for await (const text of must(res.body ?? undefined).pipeThrough(new TextDecoderStream())) {
     const [, searched] = /"Searched":"([^"]*)"/.exec(text) ?? []
     if (searched !== undefined) return searched
   }

@@ -1,11 +1,10 @@
 /** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
+import { silentLogger } from '@pinset/interface'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { silentLogger } from '@pinset/interface'
-
-import { must } from '../../ipfs/test/samples.ts'
+import { must } from '../../kubo-rpc/test/samples.ts'
 import { serve } from '../src/serve.ts'
 import type { RunningNode } from '../src/serve.ts'
 import type { NodeSettings } from '../src/settings.ts'
@@ -38,7 +37,7 @@ export class TestNode {
     })
   }
 
-  /** The lines of the answer. @throws with the message of the node. */
+  /** The lines of the response. @throws with the message of the node. */
   async lines<T = Record<string, unknown>>(call: string, init: Parameters<TestNode['request']>[1] = {}): Promise<T[]> {
     const response = await this.request(call, init)
     const text = await response.text()

@@ -1,10 +1,9 @@
 import { Readable } from 'node:stream'
-
 import { describe, expect, it } from 'vitest'
 
-import { collect } from '../../ipfs/test/samples.ts'
-import { Options } from '../src/http/command.ts'
-import { uploadedParts } from '../src/http/uploaded-parts.ts'
+import { collect } from '../../kubo-rpc/test/samples.ts'
+import { Options } from '../src/rpc/command.ts'
+import { uploadedParts } from '../src/rpc/uploaded-parts.ts'
 
 const FILES = 5_000
 

@@ -1,10 +1,9 @@
+import { CID } from 'multiformats/cid'
 import { readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { CID } from 'multiformats/cid'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../ipfs/test/samples.ts'
+import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { type TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()

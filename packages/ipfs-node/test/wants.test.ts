@@ -2,10 +2,10 @@ import type { PeerId } from '@libp2p/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { cidOf } from '../src/blocks/codecs.ts'
-import { blockKey } from '../src/exchange/keys.ts'
-import { RemotePeer, type RemotePeerComponents, WANT_BLOCK } from '../src/exchange/remote-peer.ts'
-import { Session, Wants } from '../src/exchange/wants.ts'
+import { blockKey } from '../src/bitswap/keys.ts'
+import { RemotePeer, type RemotePeerComponents, WANT_BLOCK } from '../src/bitswap/remote-peer.ts'
+import { Session, Wants } from '../src/bitswap/wants.ts'
+import { cidOf } from '../src/blockstore/codecs.ts'
 
 /** Records the requests instead of sending them. */
 class RecordingPeer extends RemotePeer {

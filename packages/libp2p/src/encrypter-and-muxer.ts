@@ -1,9 +1,8 @@
 /** Noise and yamux, with their patches. */
-import { createHash } from 'node:crypto'
-
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { ConnectionEncrypter, StreamMuxerFactory } from '@libp2p/interface'
+import { createHash } from 'node:crypto'
 
 import { endNegotiation, limitNegotiation } from './patches/read-limits.ts'
 import { holdWindowUpdates } from './patches/window-updates.ts'

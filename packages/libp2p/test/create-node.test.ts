@@ -1,11 +1,10 @@
-import { once } from 'node:events'
-
 import { noise } from '@chainsafe/libp2p-noise'
 import { yamux } from '@chainsafe/libp2p-yamux'
 import type { Connection, Stream, StreamMuxer } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
+import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { createNode, type Node, type NodeInit } from '../src/index.ts'

@@ -2,47 +2,40 @@
  * Creates the parts of a peer, connects them, and starts and stops them in order. Only this module knows all implementations. If a part fails to
  * start, the parts before it are stopped.
  */
+import { Allocator, createCluster, followSiblings, IpfsConnections, IpfsWatch, PinTracker } from '@pinset/cluster'
+import type { Config } from '@pinset/config'
+import { type Clock, PinsetConsensus } from '@pinset/consensus'
+import {
+  type Cluster,
+  type Consensus,
+  type LeaderTask,
+  type IpfsRpc,
+  type Logger,
+  type PeerId,
+} from '@pinset/interface'
+import { IpfsNodeProcess } from '@pinset/ipfs-node'
+import { KuboConnector } from '@pinset/kubo-rpc'
+import { absenceText, isAllocatedTo, parseDuration } from '@pinset/model'
+import { LevelEnvironment, openStorage } from '@pinset/storage'
+import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 
-import type { Config } from '@pinset/config'
-import { type Clock, PinsetConsensus } from '@pinset/consensus'
-import {
-  absenceText,
-  type Cluster,
-  type Consensus,
-  type Duty,
-  type IpfsRpc,
-  isHolder,
-  type Logger,
-  parseDuration,
-  type PeerId,
-} from '@pinset/interface'
-import { KuboConnector } from '@pinset/ipfs'
-import { IpfsNodeProcess } from '@pinset/ipfs-node'
-import { LevelEnvironment, openStorage } from '@pinset/storage'
-import { createTransport, type Transport } from '@pinset/transport'
-
-import { Allocator } from './allocation/allocator.ts'
+import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
+import { ClusterInvitations } from './auth/invitations.ts'
+import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
-import { createCluster } from './cluster/create-cluster.ts'
-import { ClusterSecret } from './cluster-secret.ts'
-import type { DataDirectory } from './data-directory.ts'
-import { IpfsWatch } from './ipfs-watch.ts'
-import { followSiblings } from './ipfs-siblings.ts'
-import { deleteWhenJoined, readInvitation } from './invitation-text.ts'
-import { ClusterInvitations } from './invitations.ts'
-import { type Identity, readClusterKey } from './keys.ts'
-import { IpfsConnections } from './members/ipfs-connections.ts'
-import { stopAll } from './stop-all.ts'
-import { startDiskCheck, whenDiskHasRoom } from './disk-check.ts'
 import { Counters } from './metrics/counters.ts'
-import { PinTracker } from './pin-tracker/pin-tracker.ts'
-import { recallPorts, rememberPorts } from './ports-file.ts'
-import { ClusterUsers, localToken } from './users.ts'
+import { metricsText } from './metrics/metrics-text.ts'
+import { ClusterSecret } from './repo/cluster-secret.ts'
+import type { DataDirectory } from './repo/data-directory.ts'
+import { startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
+import { type Identity, readClusterKey } from './repo/keys.ts'
+import { recallPorts, rememberPorts } from './repo/ports-file.ts'
+import { stopAll } from './stop-all.ts'
 import { VERSION } from './version.ts'
 
 export interface CreatePeerOptions {
@@ -62,7 +55,7 @@ export interface Peer {
   /** Resolves when the peer has to be stopped and started again, because of a damaged database, or because a full disk has room again. */
   readonly ended: Promise<'damaged' | 'has-room'>
   /** As `Consensus.whileLeading`. */
-  readonly whileLeading: (duty: Duty) => void
+  readonly whileLeading: (leaderTask: LeaderTask) => void
   stop(): Promise<void>
 }
 
@@ -150,7 +143,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       owned,
     )
     owned.push(async () => endJournal())
-    const waiting = whenDiskHasRoom([storage, tracker], [directory.consensus, directory.path], () =>
+    const waiting = waitForFreeSpace([storage, tracker], [directory.consensus, directory.path], () =>
       ended.resolve('has-room'),
     )
     owned.push(() => waiting.stop())
@@ -161,7 +154,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       ipfs,
       addresses: transport.listenAddresses(),
       ended: ended.promise,
-      whileLeading: (duty) => consensus.whileLeading(duty),
+      whileLeading: (leaderTask) => consensus.whileLeading(leaderTask),
       stop,
     }
   } catch (error) {
@@ -221,7 +214,7 @@ async function startAboveConsensus(
       environment: new LevelEnvironment(directory.path),
       logger,
     },
-    { concurrency: config.ipfs.concurrentPins, isAllocatedHere: (pin) => isHolder(pin, peerId) },
+    { concurrency: config.ipfs.concurrentPins, isAllocatedHere: (pin) => isAllocatedTo(pin, peerId) },
   )
   const users = new ClusterUsers(consensus, await localToken(directory))
   const clusterSecret = new ClusterSecret({ consensus, directory, logger })
@@ -244,10 +237,16 @@ async function startAboveConsensus(
       watch,
       ipfsConnections,
       counters,
+      metrics: (options) =>
+        metricsText(
+          { consensus, tracker, allocator, watch, ipfsConnections, counters, backups },
+          { peerId, name: config.name, directory: directory.path },
+          options,
+        ),
       rpc: transport,
       dialer: transport,
     },
-    { peerId, name: config.name, tags: config.tags, directory: directory.path },
+    { peerId, name: config.name, tags: config.tags, version: VERSION },
   )
   const siblings = followSiblings({ consensus, rpc: transport, ipfs, ipfsConnections, logger }, { ownPeerId: peerId })
   owned.push(() => siblings.stop())
@@ -258,7 +257,7 @@ async function startAboveConsensus(
     await part.start()
   }
   // The leader asks all peers, also itself. So this peer must answer first.
-  consensus.whileLeading(allocator.duty)
+  consensus.whileLeading(allocator.leaderTask)
   return { cluster, ipfs, tracker }
 }
 

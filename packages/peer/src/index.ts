@@ -1,7 +1,7 @@
 /** A peer: create its data directory (`initPeer`), run it (`startPeer`), invite other peers (`createInvitation`). */
 export { storedPins } from './backups/stored-pins.ts'
-export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './init-peer.ts'
-export { createInvitation } from './invitation-text.ts'
-export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './recover-cluster.ts'
+export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
+export { createInvitation } from './auth/invitation-text.ts'
+export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './offline/recover-cluster.ts'
 export { type RunFile, type RunningPeer, startPeer, type StartPeerOptions } from './start-peer.ts'
 export { VERSION } from './version.ts'

@@ -1,9 +1,4 @@
 /** Starts the HTTP APIs of a peer: one for each address in the `api` part of `config.json`. */
-import { X509Certificate } from 'node:crypto'
-import { readFile } from 'node:fs/promises'
-import { hostname, networkInterfaces } from 'node:os'
-import { resolve } from 'node:path'
-
 import {
   type Api,
   type ApiComponents,
@@ -16,9 +11,13 @@ import {
 import { apiAddress, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import type { IpfsRpc } from '@pinset/interface'
+import { X509Certificate } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { hostname, networkInterfaces } from 'node:os'
+import { resolve } from 'node:path'
 
 import type { CreatePeerOptions, Peer } from './create-peer.ts'
-import { type ApiName, recallPort, rememberPort } from './ports-file.ts'
+import { type ApiName, recallPort, rememberPort } from './repo/ports-file.ts'
 
 /** A missing URL means that the peer does not have this API. */
 export interface ApiUrls {
@@ -55,8 +54,8 @@ export async function startApis(
       : { cert: resolve(directory.path, tls.cert), key: resolve(directory.path, tls.key) }
   const common = { ...access, hostNames: [hostname(), ...hostNames], corsOrigins: cors.origins }
   const startWith = async (name: ApiName, init: ApiInit): Promise<string> => {
-    const onAnswer: ApiComponents['onAnswer'] = (request) => counters.answered(name, request)
-    const api = CREATE[name]({ cluster, ipfs, logger, onAnswer }, { ...common, ...init })
+    const onResponse: ApiComponents['onResponse'] = (request) => counters.responded(name, request)
+    const api = CREATE[name]({ cluster, ipfs, logger, onResponse }, { ...common, ...init })
     owned.push(() => api.stop())
     return (await api.start()).url
   }

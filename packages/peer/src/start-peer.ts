@@ -1,17 +1,16 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
+import { type Environment, migrationText, settingVariables, unknownVariables, writeConfigFile } from '@pinset/config'
+import { InvalidRequestError, type Cluster, type LeaderTask, type Logger, type PeerId } from '@pinset/interface'
+import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 
-import { type Environment, migrationText, settingVariables, unknownVariables, writeConfigFile } from '@pinset/config'
-import { InvalidRequestError, type Cluster, type Duty, type Logger, type PeerId } from '@pinset/interface'
-import { lockDirectory } from '@pinset/storage'
-
-import { checkIdentity, readConfig } from './config.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
-import { dataDirectory, isErrno, unwritable, writeFileWhole } from './data-directory.ts'
-import { readIdentity } from './keys.ts'
-import { stopAll } from './stop-all.ts'
+import { checkIdentity, readConfig } from './repo/config.ts'
+import { dataDirectory, isErrno, unwritable, writeFileAtomic } from './repo/data-directory.ts'
+import { readIdentity } from './repo/keys.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
+import { stopAll } from './stop-all.ts'
 
 export interface StartPeerOptions {
   readonly directory: string
@@ -34,7 +33,7 @@ export interface RunningPeer {
    * Runs this function whenever this peer leads, so on one machine of the cluster only. For a moment, two machines may run it; `term` is then higher on
    * the new leader. The function must end when its signal is aborted, because `stop()` waits for it.
    */
-  whileLeading(duty: Duty): void
+  whileLeading(leaderTask: LeaderTask): void
   /** Idempotent. */
   stop(): Promise<void>
 }
@@ -76,7 +75,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     }
     const init = { directory, config, identity, logger, environment: settingVariables(env) }
     let parts = await startParts(init, options.signal)
-    const duties: Duty[] = []
+    const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()
     const stopped = once(stopping.signal, 'abort')
     const keepRunning = async (): Promise<void> => {
@@ -93,7 +92,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         } else hasNewDatabase = true
         await stopAll(parts.owned, logger)
         parts = await startParts(init, stopping.signal)
-        for (const duty of duties) parts.peer.whileLeading(duty)
+        for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
       }
     }
     const restarted = keepRunning()
@@ -108,9 +107,9 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       api: parts.api,
       addresses: parts.peer.addresses,
       failed,
-      whileLeading(duty) {
-        duties.push(duty)
-        parts.peer.whileLeading(duty)
+      whileLeading(leaderTask) {
+        leaderTasks.push(leaderTask)
+        parts.peer.whileLeading(leaderTask)
       },
       stop: () =>
         (stop ??= (async () => {
@@ -145,7 +144,7 @@ async function startParts(
     signal?.throwIfAborted()
     const { api, local } = await startApis({ peer, directory, config, logger }, owned)
     const run: RunFile = { pid: process.pid, peerId: peer.peerId, ...local, addresses: peer.addresses, environment }
-    await writeFileWhole(directory.run, `${JSON.stringify(run, null, 2)}\n`)
+    await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
     owned.push(() => rm(directory.run, { force: true }))
     signal?.throwIfAborted()
     return { peer, api, owned }

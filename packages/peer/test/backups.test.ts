@@ -1,15 +1,14 @@
+import { PIN } from '@pinset/endpoints'
+import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
-
-import { PIN } from '@pinset/endpoints'
-import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { cidOf } from '../../cluster/test/fakes/samples.ts'
 import { type Backups, type BackupsInit, startBackups } from '../src/backups/backups.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { cidOf } from './fakes/samples.ts'
 
 const DAY_MS = 86_400_000
 

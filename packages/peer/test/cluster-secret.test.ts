@@ -1,15 +1,14 @@
+import { type PeerRelation, silentLogger } from '@pinset/interface'
+import { generateSecret } from '@pinset/transport'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { type PeerRelation, silentLogger } from '@pinset/interface'
-import { generateSecret } from '@pinset/transport'
 import { expect, it } from 'vitest'
 
-import { ClusterSecret } from '../src/cluster-secret.ts'
-import { dataDirectory } from '../src/data-directory.ts'
-import { readClusterKey, writeClusterKey } from '../src/keys.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { ClusterSecret } from '../src/repo/cluster-secret.ts'
+import { dataDirectory } from '../src/repo/data-directory.ts'
+import { readClusterKey, writeClusterKey } from '../src/repo/keys.ts'
 
 it('cluster.key keeps the secret of the invitation until the log of a new peer is complete', async () => {
   const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'pinset-secret-')))

@@ -3,13 +3,12 @@ import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { newSettings, readConfig } from '../src/config.ts'
-import { dataDirectory, type DataDirectory, writeFileWhole } from '../src/data-directory.ts'
-import { createIdentity, readClusterKey, readIdentity, parseSecret, writeClusterKey } from '../src/keys.ts'
-import { recallPort, recallPorts, rememberPort, rememberPorts } from '../src/ports-file.ts'
+import { newSettings, readConfig } from '../src/repo/config.ts'
+import { dataDirectory, type DataDirectory, writeFileAtomic } from '../src/repo/data-directory.ts'
+import { createIdentity, readClusterKey, readIdentity, parseSecret, writeClusterKey } from '../src/repo/keys.ts'
+import { recallPort, recallPorts, rememberPort, rememberPorts } from '../src/repo/ports-file.ts'
 
 describe('the files of a data directory', () => {
   let directory: DataDirectory
@@ -70,8 +69,8 @@ describe('the files of a data directory', () => {
   })
 
   it('writeFileWhole() leaves no temporary file', async () => {
-    await writeFileWhole(directory.run, 'one')
-    await writeFileWhole(directory.run, 'two')
+    await writeFileAtomic(directory.run, 'one')
+    await writeFileAtomic(directory.run, 'two')
     expect(await readdir(directory.path)).toEqual(['run.json'])
   })
 

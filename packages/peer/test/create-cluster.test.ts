@@ -11,28 +11,28 @@ import {
   type RpcMethod,
   silentLogger,
 } from '@pinset/interface'
-import { MemoryDisk } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
+import { Allocator } from '../../cluster/src/allocator/allocator.ts'
+import type { ClusterComponents } from '../../cluster/src/components.ts'
+import { createCluster } from '../../cluster/src/create-cluster.ts'
+import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
+import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
+import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
+import { toResponse } from '../../cluster/test/fakes/samples.ts'
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
-import { Allocator } from '../src/allocation/allocator.ts'
-import { createToken, ClusterUsers } from '../src/users.ts'
-import type { ClusterComponents } from '../src/cluster/components.ts'
-import { createCluster } from '../src/cluster/create-cluster.ts'
-import { ClusterInvitations } from '../src/invitations.ts'
-import { IpfsWatch } from '../src/ipfs-watch.ts'
-import { IpfsConnections } from '../src/members/ipfs-connections.ts'
+import { ClusterInvitations } from '../src/auth/invitations.ts'
+import { createToken, ClusterUsers } from '../src/auth/users.ts'
 import { Counters } from '../src/metrics/counters.ts'
-import { PinTracker } from '../src/pin-tracker/pin-tracker.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { FakeIpfs } from './fakes/fake-ipfs.ts'
-import { answerOf } from './fakes/samples.ts'
 
 const SELF = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN' as PeerId
 const NEWCOMER = '12D3KooWEyoppNCUx8Yx66oV9fJnriXwCcXwDDUA2kj6vnc6iDEp' as PeerId
 const ADDRESS = `/ip4/127.0.0.1/tcp/9096/p2p/${NEWCOMER}`
-const ANSWER = answerOf({ name: 'fourth', addresses: [ADDRESS] })
+const ANSWER = toResponse({ name: 'fourth', addresses: [ADDRESS] })
 
 /** Accepts every new peer. */
 class AdmittingConsensus extends FakeConsensus {
@@ -68,7 +68,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
   const secret = { renew: () => Promise.reject(new Error('not asked')), save: async () => {} }
   const users = new ClusterUsers(consensus, createToken())
   const dialer = { listenAddresses: () => [] } as unknown as ClusterComponents['dialer']
-  const init = { peerId: SELF, name: 'first', tags: {}, directory: '', newcomerWaitMs }
+  const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
   return {
     peer: createCluster(
       {
@@ -82,6 +82,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, logger: silentLogger }, init),
         counters: new Counters(),
+        metrics: async () => '',
         backups: { status: undefined },
         rpc,
         dialer,

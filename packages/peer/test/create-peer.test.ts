@@ -1,8 +1,8 @@
 import { type ClusterStatus, type PeerId, silentLogger } from '@pinset/interface'
 import { describe, expect, it, vi } from 'vitest'
 
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { journalLeaders, journalRemoval } from '../src/create-peer.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
 
 describe('create-peer.ts', () => {
   it('journalRemoval() warns once per removal and says what to do', () => {

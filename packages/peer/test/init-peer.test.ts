@@ -1,16 +1,15 @@
+import { effectiveConfig, newConfigFile } from '@pinset/config'
+import { silentLogger } from '@pinset/interface'
 import { copyFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { effectiveConfig, newConfigFile } from '@pinset/config'
-import { silentLogger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { initPeer } from '../src/init-peer.ts'
-import { createInvitation } from '../src/invitation-text.ts'
-import { ipfsHint } from '../src/ipfs-hint.ts'
+import { createInvitation } from '../src/auth/invitation-text.ts'
+import { initPeer } from '../src/offline/init-peer.ts'
+import { ipfsHint } from '../src/offline/ipfs-hint.ts'
 import { startPeer } from '../src/start-peer.ts'
 
 let root: string

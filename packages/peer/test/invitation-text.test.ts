@@ -2,7 +2,7 @@ import { InvalidRequestError } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { invitationToToken, tokenToInvitation } from '../src/invitation-text.ts'
+import { invitationToToken, tokenToInvitation } from '../src/auth/invitation-text.ts'
 
 const INVITATION = {
   secret: new Uint8Array(32).fill(0xab),

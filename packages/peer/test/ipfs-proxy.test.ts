@@ -1,29 +1,28 @@
 /** The IPFS proxy in front of an IPFS node that misbehaves, and with hostile clients. `test/end-to-end/clients.test.ts` has the commands of Kubo. */
+import { createIpfsProxy } from '@pinset/api'
+import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
+import { KuboConnector } from '@pinset/kubo-rpc'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, request as httpRequest, type Server, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-
-import { createIpfsProxy } from '@pinset/api'
-import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
-import { KuboConnector } from '@pinset/ipfs'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { cidOf, FakeCluster } from '../../api/test/fake-cluster.ts'
 
 describe('createIpfsProxy()', () => {
   let node: Server
-  let answer: (request: IncomingMessage, response: ServerResponse) => void
+  let respond: (request: IncomingMessage, res: ServerResponse) => void
   let asked: string[] = []
   let port: number
   const cluster = new FakeCluster()
   const stack = new AsyncDisposableStack()
 
   beforeAll(async () => {
-    node = createServer((request, response) => {
+    node = createServer((request, res) => {
       asked.push(request.url ?? '')
-      answer(request, response)
+      respond(request, res)
     }).listen(0, '127.0.0.1')
     await once(node, 'listening')
     stack.defer(() => void node.close())
@@ -37,7 +36,7 @@ describe('createIpfsProxy()', () => {
   afterAll(() => stack.disposeAsync())
   beforeEach(() => {
     asked = []
-    answer = (_request, response) => void response.end()
+    respond = (_request, res) => void res.end()
   })
 
   const call = async (path: string, headers: Record<string, string> = {}, body?: string): Promise<IncomingMessage> => {
@@ -47,28 +46,25 @@ describe('createIpfsProxy()', () => {
   /** Sends bytes that an HTTP client would refuse to send. */
   const sendRaw = async (request: string): Promise<string> => await text(connect(port, '127.0.0.1').end(request))
 
-  it('passes on the request, the answer and its trailer, but no credentials', async () => {
+  it('passes on the request, the response and its trailer, but no credentials', async () => {
     let headers: IncomingMessage['headers'] = {}
-    answer = (request, response) => {
+    respond = (request, res) => {
       ;({ headers } = request)
-      response.writeHead(200, { 'x-stream-output': '1', trailer: 'X-Stream-Error' })
-      request.on('data', (chunk: Buffer) => response.write(chunk))
+      res.writeHead(200, { 'x-stream-output': '1', trailer: 'X-Stream-Error' })
+      request.on('data', (chunk: Buffer) => res.write(chunk))
       request.on('end', () => {
-        response.addTrailers({ 'X-Stream-Error': 'the disk is gone' })
-        response.end()
+        res.addTrailers({ 'X-Stream-Error': 'the disk is gone' })
+        res.end()
       })
     }
-    const response = await call(
+    const res = await call(
       '/api/v0/files/write?api-auth=basic:a:b&arg=/a%20b&create=true',
       { authorization: 'Basic YTpi' },
       'content',
     )
 
-    expect(await text(response)).toBe('content')
-    expect([response.headers['x-stream-output'], response.trailers['x-stream-error']]).toEqual([
-      '1',
-      'the disk is gone',
-    ])
+    expect(await text(res)).toBe('content')
+    expect([res.headers['x-stream-output'], res.trailers['x-stream-error']]).toEqual(['1', 'the disk is gone'])
     expect(asked).toEqual(['/api/v0/files/write?arg=/a%20b&create=true'])
     expect(headers.authorization).toBeUndefined()
   })
@@ -88,10 +84,9 @@ describe('createIpfsProxy()', () => {
   })
 
   it('passes on errors of the node with their status', async () => {
-    answer = (_request, response) =>
-      void response.writeHead(403, { 'content-type': 'text/plain' }).end('403 - Forbidden')
-    const response = await call('/api/v0/cat/bafkqaaa')
-    expect([response.statusCode, await text(response)]).toEqual([403, '403 - Forbidden'])
+    respond = (_request, res) => void res.writeHead(403, { 'content-type': 'text/plain' }).end('403 - Forbidden')
+    const res = await call('/api/v0/cat/bafkqaaa')
+    expect([res.statusCode, await text(res)]).toEqual([403, '403 - Forbidden'])
     expect(asked).toEqual(['/api/v0/cat?arg=bafkqaaa'])
   })
 
@@ -114,9 +109,9 @@ describe('createIpfsProxy()', () => {
     '/webui',
     'http://127.0.0.1/api/v0/config',
   ])('never passes on %s', async (path) => {
-    const response = await sendRaw(`POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n`)
-    expect(response).toMatch(/^HTTP\/1\.1 (?:400|403|500) /)
-    expect(response).toMatch(/"Type":"error"\}$/)
+    const res = await sendRaw(`POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n\r\n`)
+    expect(res).toMatch(/^HTTP\/1\.1 (?:400|403|500) /)
+    expect(res).toMatch(/"Type":"error"\}$/)
     expect(asked).toEqual([])
   })
 
@@ -124,8 +119,8 @@ describe('createIpfsProxy()', () => {
     ['two lengths', 'Content-Length: 3\r\nContent-Length: 4\r\n'],
     ['a length and chunks', 'Content-Length: 3\r\nTransfer-Encoding: chunked\r\n'],
   ])('never passes on a request with %s', async (_name, headers) => {
-    const response = await sendRaw(`POST /api/v0/version HTTP/1.1\r\nHost: 127.0.0.1\r\n${headers}\r\n`)
-    expect(response).toMatch(/^HTTP\/1\.1 400 /)
+    const res = await sendRaw(`POST /api/v0/version HTTP/1.1\r\nHost: 127.0.0.1\r\n${headers}\r\n`)
+    expect(res).toMatch(/^HTTP\/1\.1 400 /)
     expect(asked).toEqual([])
   })
 
@@ -144,30 +139,30 @@ describe('createIpfsProxy()', () => {
   it('reads an endless answer only as fast as the client, and ends the call when the client leaves', async () => {
     let sentBytes = 0
     const left = Promise.withResolvers<void>()
-    answer = (_request, response) => {
-      response.on('close', () => left.resolve())
+    respond = (_request, res) => {
+      res.on('close', () => left.resolve())
       const chunk = Buffer.alloc(65_536)
       const more = (): void => {
         do sentBytes += chunk.length
-        while (response.write(chunk))
-        response.once('drain', more)
+        while (res.write(chunk))
+        res.once('drain', more)
       }
       more()
     }
-    const response = await call('/api/v0/cat?arg=bafkqaaa')
+    const res = await call('/api/v0/cat?arg=bafkqaaa')
     // The client does not read, so the node has to stop when the buffers on the way are full.
     for (let before = -1, turns = 0; turns < 200; before = sentBytes) {
       await nextTurn()
       turns = sentBytes === before ? turns + 1 : 0
     }
     expect(sentBytes).toBeGreaterThan(0)
-    response.destroy()
+    res.destroy()
     await left.promise
   })
 
   it('ends the call when the client leaves before the node has answered', async () => {
     const arrived = Promise.withResolvers<IncomingMessage>()
-    answer = (request) => arrived.resolve(request)
+    respond = (request) => arrived.resolve(request)
     const request = httpRequest({ port, host: '127.0.0.1', path: '/api/v0/cat?arg=bafkqaaa', method: 'POST' }).end()
     request.on('error', () => {})
     const { socket } = await arrived.promise
@@ -176,10 +171,10 @@ describe('createIpfsProxy()', () => {
     expect(socket.destroyed).toBe(true)
   })
 
-  it('breaks off the answer when the node does', async () => {
-    answer = (_request, response) => {
-      response.write('half')
-      setImmediate(() => response.destroy())
+  it('breaks off the response when the node does', async () => {
+    respond = (_request, res) => {
+      res.write('half')
+      setImmediate(() => res.destroy())
     }
     await expect(text(await call('/api/v0/cat?arg=bafkqaaa'))).rejects.toThrow(/aborted/)
   })

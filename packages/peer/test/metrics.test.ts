@@ -13,10 +13,10 @@ import {
 import { tmpdir } from 'node:os'
 import { describe, expect, it } from 'vitest'
 
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { memberOf, pinOf } from '../../cluster/test/fakes/samples.ts'
 import { Counters } from '../src/metrics/counters.ts'
 import { metricsText } from '../src/metrics/metrics-text.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { memberOf, pinOf } from './fakes/samples.ts'
 
 const SELF = memberOf('alice').peerId
 
@@ -29,11 +29,11 @@ function valuesIn(text: string): Record<string, number> {
 describe('Counters', () => {
   it('counts writes by their result, and passes the result on', async () => {
     const counters = new Counters()
-    const answer = (outcome: object): Promise<Committed<PinOutcome>> =>
+    const respond = (outcome: object): Promise<Committed<PinOutcome>> =>
       Promise.resolve({ outcome: outcome as PinOutcome, revision: 7 })
-    await expect(counters.write(answer({ kind: 'pinned' }))).resolves.toMatchObject({ revision: 7 })
-    await counters.write(answer({ kind: 'conflict' }))
-    await counters.write(answer({ kind: 'expired' }))
+    await expect(counters.write(respond({ kind: 'pinned' }))).resolves.toMatchObject({ revision: 7 })
+    await counters.write(respond({ kind: 'conflict' }))
+    await counters.write(respond({ kind: 'expired' }))
     const errors = [
       new RefusedError('removed'),
       new NoLeaderError('none'),
@@ -58,9 +58,9 @@ describe('Counters', () => {
 
   it('counts HTTP requests, and measures only those whose duration matters', async () => {
     const counters = new Counters()
-    counters.answered('api', { endpoint: 'GET /id', status: 200, durationMs: 20 })
-    counters.answered('api', { endpoint: 'GET /pins', status: 200, durationMs: null })
-    counters.answered('pinningService', { endpoint: 'GET /pins', status: 200, durationMs: 30 })
+    counters.responded('api', { endpoint: 'GET /id', status: 200, durationMs: 20 })
+    counters.responded('api', { endpoint: 'GET /pins', status: 200, durationMs: null })
+    counters.responded('pinningService', { endpoint: 'GET /pins', status: 200, durationMs: 30 })
     const values = valuesIn(await counters.text())
     expect(values).toMatchObject({
       'pinset_http_requests_total{api="rest",endpoint="GET /id",status="200"}': 1,
@@ -88,7 +88,7 @@ describe('metricsText()', () => {
     reachable: true,
     matchIndex: null,
     appliedIndex: 5,
-    answeredAtMs: null,
+    respondedAtMs: null,
     allocatedPins: 0,
     ...changes,
   })

@@ -1,16 +1,14 @@
+import { type AddedEntry, DEFAULT_PIN_OPTIONS, type LogFields, silentLogger } from '@pinset/interface'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
-import type { AddedEntry, LogFields } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
+import { cidOf } from '../../cluster/test/fakes/samples.ts'
 import { initPeer, startPeer } from '../src/index.ts'
-import { cidOf } from './fakes/samples.ts'
 
 describe('startPeer()', () => {
   let parent: string

@@ -3,8 +3,8 @@ import { InvalidRequestError, type SignedLink, USER_LIMITS } from '@pinset/inter
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { createToken, ClusterUsers } from '../src/users.ts'
-import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
+import { createToken, ClusterUsers } from '../src/auth/users.ts'
 
 const A = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4')
 const B = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')

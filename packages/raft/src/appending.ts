@@ -1,7 +1,7 @@
 /** The leader appends new entries to its log. */
-import { drop, leaderOrDrop, type Core, type LeaderState } from './state.ts'
-import { entryBytes } from './settings.ts'
 import { isVoter } from './membership-history.ts'
+import { entryBytes } from './settings.ts'
+import { drop, leaderOrDrop, type Core, type LeaderState } from './state.ts'
 import type { Entry, EntryKind, RaftMembership } from './types.ts'
 
 export function handlePropose(core: Core, data: Uint8Array, context: number): void {

@@ -5,13 +5,13 @@
  * votes. A vote must be on disk before any message depends on it (P5, P49).
  */
 import { appendOwn } from './appending.ts'
-import { invariant } from './invariant.ts'
 import { advanceCommit } from './commit.ts'
+import { invariant } from './invariant.ts'
 import { isVoter } from './membership-history.ts'
 import { syncProgress } from './membership.ts'
-import { ReadQueue } from './reads.ts'
-import { becomeFollower, drawTimeout, endHandover, grantVote, setHardState } from './roles.ts'
 import { hasQuorum, tallyVotes } from './quorum.ts'
+import { ReadQueue } from './read-queue.ts'
+import { becomeFollower, drawTimeout, endHandover, grantVote, setHardState } from './roles.ts'
 import { isActive } from './sending.ts'
 import { MAX_TERM } from './settings.ts'
 import { isInstalling, leaderOf, votersOf, type Core, type LeaderState } from './state.ts'
@@ -81,22 +81,22 @@ export function handleVoteRequest(core: Core, message: RequestVote): void {
   }
   // A repeated request changes nothing, because a leader may already be elected.
   if (granted && core.vote !== message.from) grantVote(core, message.from)
-  answerVote(core, message.from, granted)
+  respondToVote(core, message.from, granted)
 }
 
 /** The request has an earlier term: refuse it and tell the current term. */
 export function refuseOldVoteRequest(core: Core, message: RequestVote): void {
-  if (message.kind === 'requestVote') answerVote(core, message.from, false)
+  if (message.kind === 'requestVote') respondToVote(core, message.from, false)
   else core.outbox.send({ kind: 'preVoteResponse', from: core.id, to: message.from, term: core.term, granted: false })
 }
 
 export function handleVoteResponse(core: Core, message: RequestVoteResponse): void {
   const { role } = core
-  const answersMe =
+  const respondsToMe =
     message.kind === 'requestVoteResponse'
       ? role.role === 'candidate' && message.term === core.term
       : role.role === 'pre-candidate' && message.term === (message.granted ? core.term + 1 : core.term)
-  if (!answersMe || (role.role !== 'candidate' && role.role !== 'pre-candidate')) return
+  if (!respondsToMe || (role.role !== 'candidate' && role.role !== 'pre-candidate')) return
   if (!role.votes.has(message.from)) role.votes.set(message.from, message.granted)
   countVotes(core)
 }
@@ -137,7 +137,7 @@ function isGrantable(core: Core, message: RequestVote): boolean {
   return (isFuture || isFree) && core.log.isUpToDate(message.last)
 }
 
-function answerVote(core: Core, to: NodeId, granted: boolean): void {
+function respondToVote(core: Core, to: NodeId, granted: boolean): void {
   core.outbox.sendAfter(core.persistence.lastSeq, {
     kind: 'requestVoteResponse',
     from: core.id,

@@ -58,7 +58,7 @@ export function handleHeartbeat(core: Core, message: Heartbeat): void {
 }
 
 /** The message is from a leader of an earlier term. Tell it the current term, so that it steps down (P20). */
-export function answerOldLeader(
+export function respondToOldLeader(
   core: Core,
   from: NodeId,
   kind: 'appendEntries' | 'heartbeat' | 'installSnapshot',
@@ -69,16 +69,16 @@ export function answerOldLeader(
   else reject(core, from, 0, index, { term: 0, index: 0 })
 }
 
-/** Confirm all entries up to `matchIndex`. The answer is sent once they are on disk. */
+/** Confirm all entries up to `matchIndex`. The response is sent once they are on disk. */
 export function accept(core: Core, to: NodeId, readRound: number, matchIndex: Index): void {
-  answer(core, to, readRound, { kind: 'accepted', matchIndex })
+  respond(core, to, readRound, { kind: 'accepted', matchIndex })
 }
 
 function reject(core: Core, to: NodeId, readRound: number, rejectedIndex: Index, hint: EntryId): void {
-  answer(core, to, readRound, { kind: 'rejected', rejectedIndex, hint })
+  respond(core, to, readRound, { kind: 'rejected', rejectedIndex, hint })
 }
 
-function answer(core: Core, to: NodeId, readRound: number, outcome: AppendEntriesResponse['outcome']): void {
+function respond(core: Core, to: NodeId, readRound: number, outcome: AppendEntriesResponse['outcome']): void {
   const message = { kind: 'appendEntriesResponse', from: core.id, to, term: core.term, readRound, outcome } as const
   core.outbox.sendAfter(core.persistence.lastSeq, message)
 }

@@ -10,7 +10,7 @@ import {
   holdsToLeader,
   refuseOldVoteRequest,
 } from './election.ts'
-import { answerOldLeader, handleAppendEntries, handleHeartbeat } from './follower.ts'
+import { respondToOldLeader, handleAppendEntries, handleHeartbeat } from './follower.ts'
 import { nodesOf } from './membership-history.ts'
 import { handleAppendResponse, handleHeartbeatResponse } from './responses.ts'
 import { becomeFollower } from './roles.ts'
@@ -22,7 +22,7 @@ import { makesSense } from './validation.ts'
 export function handleMessage(core: Core, message: Message): void {
   if (!makesSense(message, core.id)) return
   if (message.term < core.term) {
-    answerEarlierTerm(core, message)
+    respondToEarlierTerm(core, message)
     return
   }
   if (message.term > core.term && !enterTerm(core, message)) return
@@ -31,7 +31,7 @@ export function handleMessage(core: Core, message: Message): void {
 
 /** The message has a higher term. Take over this term, whatever the message is (P26). Returns false if the message must be ignored. */
 function enterTerm(core: Core, message: Message): boolean {
-  if (isAnswerOfRemoved(core, message)) return false
+  if (isResponseOfRemoved(core, message)) return false
   switch (message.kind) {
     case 'preVote':
     case 'requestVote':
@@ -57,25 +57,25 @@ function enterTerm(core: Core, message: Message): boolean {
 }
 
 /**
- * Whether a removed node answers this leader. A higher term in its answer does not end the leadership (P23).
+ * Whether a removed node answers this leader. A higher term in its response does not end the leadership (P23).
  *
  * If a newer leader exists, most voters know its term. This leader then learns the term from them, or steps down because too few of them answer.
  */
-function isAnswerOfRemoved(core: Core, { kind, from }: Message): boolean {
+function isResponseOfRemoved(core: Core, { kind, from }: Message): boolean {
   if (core.role.role !== 'leader' || (kind !== 'appendEntriesResponse' && kind !== 'heartbeatResponse')) return false
   const { current } = core.log.memberships
   if (current === null) return false
   return !nodesOf(current.membership).includes(from)
 }
 
-function answerEarlierTerm(core: Core, message: Message): void {
+function respondToEarlierTerm(core: Core, message: Message): void {
   switch (message.kind) {
     case 'appendEntries':
-      answerOldLeader(core, message.from, message.kind, message.prev.index)
+      respondToOldLeader(core, message.from, message.kind, message.prev.index)
       return
     case 'heartbeat':
     case 'installSnapshot':
-      answerOldLeader(core, message.from, message.kind, 0)
+      respondToOldLeader(core, message.from, message.kind, 0)
       return
     case 'preVote':
     case 'requestVote':

@@ -74,7 +74,7 @@ export class Outbox {
     this.#gathered.sendAfter = sendAfter.filter(({ message }) => message.kind !== 'appendEntriesResponse')
   }
 
-  /** Keep only the answers to the host. Do not send the messages that wait, and do not ask the host for anything. */
+  /** Keep only the responses to the host. Do not send the messages that wait, and do not ask the host for anything. */
   discard(): void {
     const { accepted, dropped, reads, transferred } = this.#gathered
     this.#gathered = { ...empty(), accepted, dropped, reads, transferred }

@@ -16,7 +16,7 @@ export interface RaftLogStore {
 }
 
 /** How a node answers when another node wants to send it a snapshot. */
-export type SnapshotAnswer =
+export type SnapshotResponse =
   | { readonly kind: 'refused'; readonly reason: string }
   /** `resumeAfter` is the cursor of the last chunk that is already there. It is empty for a new transfer. */
   | { readonly kind: 'accepted'; readonly resumeAfter: Uint8Array; readonly sink: SnapshotSink }
@@ -32,7 +32,7 @@ export interface SnapshotSink {
 
 export interface RaftTransportHandler {
   onMessage(message: Message): void
-  onSnapshot(message: InstallSnapshot): Promise<SnapshotAnswer>
+  onSnapshot(message: InstallSnapshot): Promise<SnapshotResponse>
   /** Messages to this node were dropped, or its connection was lost. */
   onUnreachable(node: NodeId): void
 }

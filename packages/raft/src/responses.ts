@@ -1,7 +1,7 @@
-/** The leader handles the answers of its followers. */
+/** The leader handles the responses of its followers. */
 import { advanceCommit } from './commit.ts'
-import { confirmReads } from './reads.ts'
 import type { Progress } from './progress.ts'
+import { confirmReads } from './reads.ts'
 import type { Core, LeaderState } from './state.ts'
 import type { AppendEntriesResponse, HeartbeatResponse, NodeId } from './types.ts'
 
@@ -23,7 +23,7 @@ export function handleAppendResponse(core: Core, message: AppendEntriesResponse)
   conclude(core, role)
 }
 
-/** Each answer to a heartbeat makes the leader send again, because earlier messages may be lost (P13). */
+/** Each response to a heartbeat makes the leader send again, because earlier messages may be lost (P13). */
 export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse): void {
   const { role } = core
   if (role.role !== 'leader') return
@@ -78,7 +78,7 @@ function hear(core: Core, leader: LeaderState, progress: Progress, readRound: nu
   if (readRound > progress.ackedRound && readRound <= leader.reads.round) progress.ackedRound = readRound
 }
 
-/** Answer the reads that this answer has confirmed, unless it has ended the leadership. */
+/** Answer the reads that this response has confirmed, unless it has ended the leadership. */
 function conclude(core: Core, leader: LeaderState): void {
   if (core.role !== leader) return
   confirmReads(core, leader)

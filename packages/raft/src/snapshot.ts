@@ -8,8 +8,8 @@ import { commitTo } from './commit.ts'
 import { accept } from './follower.ts'
 import { invariant } from './invariant.ts'
 import { lowestLoading } from './loading.ts'
-import { tryDecode } from './membership.ts'
 import { snapshotToBase } from './log.ts'
+import { tryDecode } from './membership.ts'
 import { becomeFollower } from './roles.ts'
 import { isInstalling, leaderOf, type Core } from './state.ts'
 import type { Index, InstallSnapshot, NodeId, RaftMembership, SnapshotMeta } from './types.ts'
@@ -45,7 +45,7 @@ export function handleSnapshotSent(core: Core, to: NodeId, received: boolean): v
   if (progress?.flow.kind !== 'snapshot') return
   const { electionTicks } = core.settings
   if (received && progress.flow.index > 0) {
-    // The node uses the snapshot soon. Its next answer shows whether it does.
+    // The node uses the snapshot soon. Its next response shows whether it does.
     progress.snapshotFailures = 0
     progress.snapshotRetryTick = core.now + electionTicks
     progress.becomeProbe(progress.flow.index + 1, true)

@@ -8,7 +8,7 @@ import type { MembershipAt } from './membership-history.ts'
 import type { Outbox } from './outbox.ts'
 import type { Persistence } from './persistence.ts'
 import type { Progress } from './progress.ts'
-import type { ReadQueue } from './reads.ts'
+import type { ReadQueue } from './read-queue.ts'
 import type { Settings } from './settings.ts'
 import type { Entry, Index, NodeId, SnapshotMeta, SoftState, Term } from './types.ts'
 

@@ -4,9 +4,9 @@
  * Meanwhile, the leader takes no new entries. If the other voter does not take over within an election timeout, the leader continues.
  */
 import { isVoter } from './membership-history.ts'
+import type { Progress } from './progress.ts'
 import { isActive } from './sending.ts'
 import { drop, leaderOrDrop, votersOf, type Core, type LeaderState } from './state.ts'
-import type { Progress } from './progress.ts'
 import type { NodeId } from './types.ts'
 
 export function handleTransfer(core: Core, to: NodeId | null, context: number): void {

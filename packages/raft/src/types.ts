@@ -127,7 +127,7 @@ export type Input =
   /** `passive`: other members say that this node was removed, so it must not campaign. */
   | { readonly kind: 'tick'; readonly passive?: boolean }
   | { readonly kind: 'message'; readonly message: Message }
-  /** Append an entry. The answer, `accepted` or `dropped`, has the same `context`. */
+  /** Append an entry. The response, `accepted` or `dropped`, has the same `context`. */
   | { readonly kind: 'propose'; readonly data: Uint8Array; readonly context: number }
   /** Append a membership entry. The newest membership must be at `expectedIndex`, and must be committed. */
   | {
@@ -148,11 +148,11 @@ export type Input =
   | { readonly kind: 'applied'; readonly index: Index }
   /** The state is on disk up to `index`, so the log may be compacted up to there. */
   | { readonly kind: 'compact'; readonly index: Index }
-  /** The answer to one of `loads`. Answer all of them: meanwhile, the core does not compact the log. */
+  /** The response to one of `loads`. Answer all of them: meanwhile, the core does not compact the log. */
   | { readonly kind: 'entriesLoaded'; readonly request: number; readonly entries: readonly Entry[] }
   /** The host has opened a snapshot for a follower. If the next `Ready` has no `installSnapshot` for it, close it. */
   | { readonly kind: 'snapshotOpened'; readonly to: NodeId; readonly snapshot: SnapshotMeta }
-  /** The answer to one of `snapshotsNeeded`. `received`: the follower has the whole snapshot. */
+  /** The response to one of `snapshotsNeeded`. `received`: the follower has the whole snapshot. */
   | { readonly kind: 'snapshotSent'; readonly to: NodeId; readonly received: boolean }
   /** The whole snapshot is on disk, next to the state in use. */
   | { readonly kind: 'snapshotReceived'; readonly snapshot: SnapshotMeta }
@@ -268,7 +268,7 @@ export interface RaftInit {
   readonly maxApplyingBytes?: number
   /** Bytes of recent entries kept in memory. @default 4194304 */
   readonly maxCachedBytes?: number
-  /** Reads that may wait for an answer. @default 65536 */
+  /** Reads that may wait for a response. @default 65536 */
   readonly maxPendingReads?: number
   /** Returns a random number from 0 to less than 1. Raft uses no other randomness. */
   readonly random: () => number

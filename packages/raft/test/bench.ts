@@ -1,6 +1,5 @@
 /** One Raft core without a network. */
 import type { Entry, EntryId, Input, Message, NodeId, Raft } from '../src/index.ts'
-
 import { Cluster, type NodeOptions, type TestNode } from './cluster.ts'
 import type { Disk } from './disk.ts'
 

@@ -18,7 +18,6 @@ import {
   type Ready,
   type SnapshotMeta,
 } from '../src/index.ts'
-
 import { decodeMembership, deepFreeze, Disk, diskWith, encodeMembership, text } from './disk.ts'
 
 export const ELECTION_TICKS = 10
@@ -114,7 +113,7 @@ export class TestNode {
     if (index > this.status.appliedIndex) this.step({ kind: 'applied', index })
   }
 
-  answerLoads(): void {
+  completeLoads(): void {
     for (const { request, from, to } of this.pendingLoads.splice(0)) {
       const entries = this.disk.entries.filter(({ index }) => index >= from && index <= to)
       if (entries[0]?.index !== from) throw new Error(`${this.id} was asked for ${from}, which is not on disk`)
@@ -167,7 +166,7 @@ export class TestNode {
     if (ready.receive) this.#cluster.received(this, ready.receive.snapshot)
     if (!this.manualSync && this.writing.length > 0) this.sync()
     if (!this.manualApply && this.up) this.reportApplied()
-    if (!this.manualLoads && this.up) this.answerLoads()
+    if (!this.manualLoads && this.up) this.completeLoads()
   }
 }
 

@@ -49,7 +49,7 @@ describe('election', () => {
     expect(bench.sent()).toEqual([{ kind: 'preVoteResponse', from: 'a', to: 'c', term: 2, granted: true }])
   })
 
-  it('a pre-vote is refused if the log is shorter; the answer contains the current term', () => {
+  it('a pre-vote is refused if the log is shorter; the response contains the current term', () => {
     const bench = new Bench('a', diskWith(ABC, [], [1, 3]))
     bench.receive(preVote('b', 'a', 9, { term: 1, index: 2 }))
     expect(bench.sent()).toEqual([{ kind: 'preVoteResponse', from: 'a', to: 'b', term: 3, granted: false }])

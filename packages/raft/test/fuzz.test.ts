@@ -67,7 +67,7 @@ class Chaos {
     else if (dice < 0.6) this.network(rates.loss)
     else if (dice < 0.75) node.sync(cluster.random() < 0.5 ? 1 : Infinity)
     else if (dice < 0.8) this.whenUp(node, () => node.reportApplied())
-    else if (dice < 0.84) this.whenUp(node, () => node.answerLoads())
+    else if (dice < 0.84) this.whenUp(node, () => node.completeLoads())
     else if (dice < 0.9)
       this.anyLeader((leader) =>
         leader.step({ kind: 'propose', data: new TextEncoder().encode(`${context}`), context }),
@@ -206,7 +206,7 @@ class Chaos {
       node.manualLoads = false
       if (node.up) {
         node.sync()
-        node.answerLoads()
+        node.completeLoads()
         node.reportApplied()
       } else node.restart()
     }

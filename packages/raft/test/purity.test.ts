@@ -1,5 +1,4 @@
 import { readdirSync, readFileSync } from 'node:fs'
-
 import { describe, expect, it } from 'vitest'
 
 const SOURCES = new URL('../src/', import.meta.url)

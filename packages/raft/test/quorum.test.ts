@@ -10,8 +10,8 @@ const IDS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i']
 function naiveQuorumIndex(voters: readonly string[], values: ReadonlyMap<string, number>): number {
   let best = 0
   for (const candidate of values.values()) {
-    const holders = voters.filter((id) => (values.get(id) ?? 0) >= candidate).length
-    if (holders * 2 > voters.length) best = Math.max(best, candidate)
+    const allocatedPeers = voters.filter((id) => (values.get(id) ?? 0) >= candidate).length
+    if (allocatedPeers * 2 > voters.length) best = Math.max(best, candidate)
   }
   return best
 }
@@ -45,13 +45,13 @@ describe('quorum', () => {
   it('tallyVotes() decides as soon as no missing vote can change the result', () => {
     const vote = fc.constantFrom(true, false, undefined)
     fc.assert(
-      fc.property(fc.array(vote, { minLength: 1, maxLength: 9 }), (answers) => {
-        const voters = IDS.slice(0, answers.length)
+      fc.property(fc.array(vote, { minLength: 1, maxLength: 9 }), (responses) => {
+        const voters = IDS.slice(0, responses.length)
         const votes = new Map(
-          voters.flatMap((id, at) => (answers[at] === undefined ? [] : [[id, answers[at]] as const])),
+          voters.flatMap((id, at) => (responses[at] === undefined ? [] : [[id, responses[at]] as const])),
         )
-        const granted = answers.filter((answer) => answer === true).length
-        const missing = answers.filter((answer) => answer === undefined).length
+        const granted = responses.filter((response) => response === true).length
+        const missing = responses.filter((response) => response === undefined).length
         const best = (granted + missing) * 2 > voters.length
         const worst = granted * 2 > voters.length
         const expected = worst ? 'won' : best ? 'pending' : 'lost'

@@ -56,7 +56,7 @@ describe('Raft paper', () => {
       expect(bench.node.disk.hardState).toEqual({ term, vote: null })
     })
 
-    it('§5.1 the same after an answer with a higher term (P26)', () => {
+    it('§5.1 the same after a response with a higher term (P26)', () => {
       const bench = make()
       const term = bench.status.term + 3
       bench.receive({ kind: 'heartbeatResponse', from: 'b', to: 'a', term, readRound: 0 })
@@ -142,10 +142,10 @@ describe('Raft paper', () => {
     bench.node.restart()
     bench.receive(vote('c', 'a', 2, MEMBERSHIP_ID))
     bench.receive(vote('b', 'a', 2, MEMBERSHIP_ID))
-    const answers = bench
+    const responses = bench
       .sent()
       .map((message) => (message.kind === 'requestVoteResponse' ? [message.to, message.granted] : message.kind))
-    expect(answers).toEqual([
+    expect(responses).toEqual([
       ['b', true],
       ['c', false],
       ['b', true],
@@ -205,14 +205,14 @@ describe('Raft paper', () => {
     [3, ['b']],
     [5, ['b', 'c']],
     [5, ['b', 'd', 'e']],
-  ] as const)('§5.3 of %i voters, %j and the leader commit', (size, holders) => {
+  ] as const)('§5.3 of %i voters, %j and the leader commit', (size, allocatedPeers) => {
     const ids = ['a', 'b', 'c', 'd', 'e'].slice(0, size)
     const bench = new Bench('a', diskWith(ids))
     bench.step({ kind: 'campaign' })
     for (const from of ids.slice(1)) bench.receive({ kind: 'preVoteResponse', from, to: 'a', term: 2, granted: true })
     for (const from of ids.slice(1))
       bench.receive({ kind: 'requestVoteResponse', from, to: 'a', term: 2, granted: true })
-    for (const [at, from] of holders.entries()) {
+    for (const [at, from] of allocatedPeers.entries()) {
       expect(bench.status.commitIndex).toBe(0)
       bench.receive(ack(from, 2, 2))
       if (at + 2 > size / 2) break
@@ -254,8 +254,8 @@ describe('Raft paper', () => {
     (_name, terms, prev, expected) => {
       const bench = new Bench('a', diskWith(ABC, [], terms, 3))
       bench.receive(append('b', 'a', 3, prev, [op(3, prev.index + 1)], 0))
-      const [answer] = bench.sent()
-      expect(answer).toMatchObject({ kind: 'appendEntriesResponse', outcome: { kind: 'rejected', ...expected } })
+      const [response] = bench.sent()
+      expect(response).toMatchObject({ kind: 'appendEntriesResponse', outcome: { kind: 'rejected', ...expected } })
       expect(bench.status.lastId.index).toBe(terms.length + 1)
     },
   )

@@ -26,7 +26,7 @@ function beat(from: string, term: number): Message {
   return { kind: 'heartbeatResponse', from, to: 'a', term, readRound: 0 }
 }
 
-/** The leader of term `t`, one of three nodes, before the first answer. */
+/** The leader of term `t`, one of three nodes, before the first response. */
 function leader(terms: readonly number[] = [], options: NodeOptions = {}): Bench {
   const bench = new Bench('a', diskWith(ABC, [], terms), options)
   bench.step({ kind: 'campaign' })
@@ -92,7 +92,7 @@ describe('replication', () => {
     expect(bench.status.lastId.index).toBe(2)
   })
 
-  it('sends one message first, and after the answer sends without waiting', () => {
+  it('sends one message first, and after the response sends without waiting', () => {
     const bench = leader()
     expect(appends(bench)).toHaveLength(1)
     for (const value of ['x', 'y']) bench.cluster.propose('a', value)
@@ -124,7 +124,7 @@ describe('replication', () => {
     ).toEqual([['b', 5]])
   })
 
-  it('stops at the limit of messages without answers, and continues after an answer', () => {
+  it('stops at the limit of messages without answers, and continues after a response', () => {
     const bench = leader([], { maxInflightMessages: 2 })
     bench.receive(ack('b', 2, 2))
     bench.sent()
@@ -164,7 +164,7 @@ describe('replication', () => {
     expect(appends(bench).map(({ prev, entries }) => [prev.index, entries.length])).toEqual([[2, 3]])
   })
 
-  it('sends again after an answer to a heartbeat, if the first message was lost (P13)', () => {
+  it('sends again after a response to a heartbeat, if the first message was lost (P13)', () => {
     const bench = leader()
     bench.sent() // lost
     bench.receive(beat('b', 2))
@@ -191,7 +191,7 @@ describe('replication', () => {
     expect(appends(bench)).toEqual([])
   })
 
-  it('an answer that confirms unknown entries changes nothing', () => {
+  it('a response that confirms unknown entries changes nothing', () => {
     const bench = leader()
     bench.receive(ack('b', 2, 2))
     const before = bench.raft.describe()
@@ -303,7 +303,7 @@ describe('replication', () => {
     bench.step({ kind: 'entriesLoaded', request: 1, entries: [op(9, 1)] })
     expect(bench.node.disk.stateIndex).toBe(0)
     bench.node.pendingLoads.shift()
-    bench.node.answerLoads()
+    bench.node.completeLoads()
     expect(bench.node.disk.stateIndex).toBe(6)
   })
 
@@ -318,7 +318,7 @@ describe('replication', () => {
     bench.receive(replacing)
     expect(bench.sent()).toEqual([])
     expect(bench.status.lastId.index).toBe(5)
-    bench.node.answerLoads()
+    bench.node.completeLoads()
     bench.receive(replacing)
     expect(bench.sent()).toMatchObject([{ outcome: { kind: 'accepted', matchIndex: 2 } }])
     expect(bench.node.disk.entries.slice(1)).toEqual([op(4, 2)])

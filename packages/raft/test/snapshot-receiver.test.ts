@@ -170,7 +170,7 @@ describe('snapshot (receiver)', () => {
     bench.receive(install(meta(2, 9)))
     bench.step({ kind: 'snapshotReceived', snapshot: meta(2, 9) })
     expect(bench.status.receipt?.kind).toBe('received')
-    bench.node.answerLoads()
+    bench.node.completeLoads()
     expect(bench.status).toMatchObject({ receipt: null, appliedIndex: 9 })
   })
 

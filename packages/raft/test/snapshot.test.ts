@@ -104,7 +104,7 @@ describe('compact', () => {
     expect(load?.from).toBe(3)
     cluster.node('a').step({ kind: 'compact', index: 5 })
     expect(cluster.node('a').status.base.index).toBe(2)
-    cluster.node('a').answerLoads()
+    cluster.node('a').completeLoads()
     cluster.node('a').step({ kind: 'compact', index: 5 })
     expect(cluster.node('a').status.base.index).toBe(5)
   })
@@ -208,7 +208,7 @@ describe('snapshot (leader)', () => {
     expect(cluster.wanted).toEqual([])
   })
 
-  it('an answer with newer entries ends the transfer', () => {
+  it('a response with newer entries ends the transfer', () => {
     const cluster = behind()
     cluster.autoSnapshots = false
     cluster.run(4)

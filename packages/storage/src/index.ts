@@ -13,7 +13,5 @@ export type {
 } from './key-value.ts'
 export { LevelEnvironment } from './level/level-environment.ts'
 export { lockDirectory } from './lock.ts'
-export { MemoryDisk, diskError, readError } from './memory/memory-disk.ts'
-export type { DiskEvent, DiskRead } from './memory/memory-disk.ts'
 export { openStorage } from './open-storage.ts'
 export type { Storage } from './types.ts'

@@ -1,9 +1,8 @@
 /** Lets only one process use a data directory. */
-import { mkdir, open } from 'node:fs/promises'
-import { join } from 'node:path'
-
 import { LockedError } from '@pinset/interface'
 import { tryLock, unlock } from 'fs-native-extensions'
+import { mkdir, open } from 'node:fs/promises'
+import { join } from 'node:path'
 
 /** Node.js closes a file when no variable refers to it any more, and this would release the lock. */
 const lockedFiles = new Set<Awaited<ReturnType<typeof open>>>()
@@ -26,10 +25,10 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const file = await open(path, 'a+')
   try {
     if (!tryLock(file.fd)) {
-      const holder = (await readAll(file)).trim()
+      const owner = (await readAll(file)).trim()
       throw new LockedError(
-        /^\d+$/.test(holder)
-          ? `the peer in ${directory} is already running as process ${holder}; stop it with: kill ${holder}`
+        /^\d+$/.test(owner)
+          ? `the peer in ${directory} is already running as process ${owner}; stop it with: kill ${owner}`
           : `the peer in ${directory} is already running; stop it first`,
       )
     }

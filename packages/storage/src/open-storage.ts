@@ -4,10 +4,8 @@
  * A damaged database is not repaired. The peer moves it to another directory, and joins its cluster again with an empty database, which has a new
  * storage id. But if the other members cannot decide without this peer, the peer keeps its database and becomes read-only.
  */
+import { CorruptError, DataLossError, messageOf, NotFoundError, type StateMeta } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
-
-import { CorruptError, DataLossError, NotFoundError, messageOf } from '@pinset/interface'
-import type { StateMeta } from '@pinset/interface'
 
 import { ClusterFile, readClusterFile } from './cluster-file.ts'
 import type { ClusterRecord } from './cluster-file.ts'

@@ -3,8 +3,16 @@
  *
  * A state from another peer is first stored next to the state in use, with the next number. The log says which number is in use.
  */
-import { CorruptError, RefusedError, StoppedError } from '@pinset/interface'
-import type { DatabaseIdentity, KnownCluster, StateMeta, StateReceiver, StateStore } from '@pinset/interface'
+import {
+  CorruptError,
+  type DatabaseIdentity,
+  type KnownCluster,
+  RefusedError,
+  type StateMeta,
+  type StateReceiver,
+  type StateStore,
+  StoppedError,
+} from '@pinset/interface'
 import { type Entry, type HardState, invariant } from '@pinset/raft'
 
 import type { ClusterFile } from './cluster-file.ts'

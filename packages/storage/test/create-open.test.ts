@@ -8,10 +8,11 @@ import {
 } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { LevelEnvironment, MemoryDisk, StorageFormatError, createStorage, openStorage } from '../src/index.ts'
+import { LevelEnvironment, StorageFormatError, createStorage, openStorage } from '../src/index.ts'
 import { BASE_KEY, HEAD_KEY, IDENTITY_KEY } from '../src/log/log-records.ts'
 import { formatOperation } from '../src/record/format.ts'
 import { META_KEY } from '../src/state/state-records.ts'
+import { MemoryDisk } from '../src/testing/index.ts'
 import {
   FOUNDING,
   bytes,
@@ -52,7 +53,7 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('createStorage on %s', (adapte
       operationVersion: 0,
       pinCount: 0,
       allocatedPins: 0,
-      holders: [],
+      allocatedPeers: [],
     }
     expect(storage.state.meta).toEqual(meta(0, empty))
     const snapshot = await storage.state.snapshot()

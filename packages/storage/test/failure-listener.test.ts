@@ -3,8 +3,9 @@ import { CorruptError, DataLossError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { openStorage } from '../src/index.ts'
-import type { MemoryDisk, Storage } from '../src/index.ts'
+import type { Storage } from '../src/index.ts'
 import type { KeyValueStore } from '../src/key-value.ts'
+import type { MemoryDisk } from '../src/testing/index.ts'
 import { entries, membershipEntry, memoryPeer, meta, persister, settle } from './support/storages.ts'
 
 const LOG = 'consensus/log'

@@ -1,9 +1,8 @@
+import { LockedError } from '@pinset/interface'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-
-import { LockedError } from '@pinset/interface'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { lockDirectory } from '../src/lock.ts'
@@ -12,7 +11,7 @@ import { temporaryDirectory } from './support/storages.ts'
 const LOCK_FILE = fileURLToPath(new URL('../src/lock.ts', import.meta.url))
 
 /** Another process locks the directory until it is killed. */
-async function holder(directory: string) {
+async function owner(directory: string) {
   const script = `
     const { lockDirectory } = await import(${JSON.stringify(LOCK_FILE)})
     await lockDirectory(${JSON.stringify(directory)}).then(() => console.log('held'), (err) => console.log(err.name))
@@ -28,7 +27,7 @@ async function holder(directory: string) {
 describe('lockDirectory', () => {
   it('lockDirectory() refuses while another process has the lock, and names this process', async () => {
     const directory = await temporaryDirectory()
-    const { child, said } = await holder(directory)
+    const { child, said } = await owner(directory)
     expect(said).toBe('held')
 
     const error: unknown = await lockDirectory(directory).catch((err: unknown) => err)
@@ -46,10 +45,10 @@ describe('lockDirectory', () => {
   it('lockDirectory() refuses a second lock until the first one is released', async () => {
     const directory = await temporaryDirectory()
     const lock = await lockDirectory(`${directory}/made/here`)
-    expect((await holder(`${directory}/made/here`)).said).toBe('LockedError')
+    expect((await owner(`${directory}/made/here`)).said).toBe('LockedError')
     await expect(lockDirectory(`${directory}/made/here`)).rejects.toBeInstanceOf(LockedError)
     await lock.release()
     await lock.release()
-    expect((await holder(`${directory}/made/here`)).said).toBe('held')
+    expect((await owner(`${directory}/made/here`)).said).toBe('held')
   })
 })

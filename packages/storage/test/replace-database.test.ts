@@ -3,9 +3,9 @@ import { CorruptError, DataLossError, type KnownCluster } from '@pinset/interfac
 import { describe, expect, it } from 'vitest'
 
 import { StorageFormatError, openStorage } from '../src/index.ts'
-import type { MemoryDisk } from '../src/index.ts'
 import { HEAD_KEY, entryKey } from '../src/log/log-records.ts'
 import { toRecord } from '../src/record/record.ts'
+import type { MemoryDisk } from '../src/testing/index.ts'
 import { collect, entries, memoryPeer, meta, row } from './support/storages.ts'
 
 const LOG = 'consensus/log'

@@ -1,8 +1,6 @@
 /** Creates the transport over libp2p. */
 import type { PrivateKey } from '@libp2p/interface'
-import type { Logger } from '@pinset/interface'
-
-import { InvalidRequestError } from '@pinset/interface'
+import { InvalidRequestError, type Logger } from '@pinset/interface'
 
 import { SECRET_BYTES } from './keys.ts'
 import { DEFAULT_LIMITS } from './limits.ts'

@@ -3,10 +3,9 @@
  *
  * Before the handshake succeeds, only short frames are accepted.
  */
-import { NotAdmittedError } from '@pinset/interface'
-import type { Admission, PeerId, StreamIdentity } from '@pinset/interface'
+import { type Admission, NotAdmittedError, type PeerId, type StreamIdentity } from '@pinset/interface'
 
-import { type Hello, helloAnswerFrame, helloFrame } from './codec/hello-codec.ts'
+import { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 import type { FrameStream } from './frame-stream.ts'
 import type { Processes } from './processes.ts'
 
@@ -53,11 +52,11 @@ export async function greet(
 ): Promise<Side> {
   const askedAtStep = processes.ask()
   frames.send(helloFrame.encode(own.hello))
-  const answer = helloAnswerFrame.decode(await frames.next(signal))
-  const other: Side = { peer, hello: answer.hello }
-  processes.answered(peer, other.hello, askedAtStep)
-  if (answer.isDuplicate) admission.duplicated(peer)
-  if (answer.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${answer.refusal}`)
+  const response = helloResponseFrame.decode(await frames.next(signal))
+  const other: Side = { peer, hello: response.hello }
+  processes.responded(peer, other.hello, askedAtStep)
+  if (response.isDuplicate) admission.duplicated(peer)
+  if (response.refusal !== '') throw new NotAdmittedError(`${peer} refused: ${response.refusal}`)
   const reason = versionMismatch(own, other) ?? processes.refusal(peer, other.hello)
   if (reason !== null) throw new NotAdmittedError(reason)
   return other
@@ -69,7 +68,7 @@ export async function receiveGreeting(frames: FrameStream, peer: PeerId, signal:
 
 /** Accept the stream. */
 export function welcome(frames: FrameStream, own: Side): void {
-  frames.send(helloAnswerFrame.encode({ hello: own.hello, refusal: '', isDuplicate: false }))
+  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: '', isDuplicate: false }))
 }
 
 /** Refuse the stream. Resolves once the other side has closed it, or the signal is aborted. */
@@ -79,7 +78,7 @@ export async function refuse(
   { reason, isDuplicate = false }: { readonly reason: string; readonly isDuplicate?: boolean },
   signal: AbortSignal,
 ): Promise<void> {
-  frames.send(helloAnswerFrame.encode({ hello: own.hello, refusal: reason, isDuplicate }))
+  frames.send(helloResponseFrame.encode({ hello: own.hello, refusal: reason, isDuplicate }))
   frames.finish()
   try {
     for (;;) await frames.next(signal)

@@ -1,5 +1,5 @@
-/** The network between peers, over libp2p or in memory. The codecs are exported for fuzz tests. */
-export { type Hello, helloAnswerFrame, helloFrame } from './codec/hello-codec.ts'
+/** The network between peers, over libp2p. The codecs are exported for fuzz tests. */
+export { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './codec/raft-codec.ts'
 export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'
 export { type SnapshotFrame, snapshotFrame } from './codec/snapshot-codec.ts'
@@ -25,4 +25,3 @@ export { Processes } from './processes.ts'
 export type { ProcessIdentity } from './processes.ts'
 export { RemoteError } from './rpc/rpc-errors.ts'
 export type { Transport } from './transport.ts'
-export { TransportNetwork } from './transport-network.ts'

@@ -1,11 +1,9 @@
 /** The private key of a peer, its peer id, and the secret of the cluster. */
-import { randomBytes } from 'node:crypto'
-
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
-import { InvalidRequestError } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
+import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { randomBytes } from 'node:crypto'
 
 export type { PrivateKey } from '@libp2p/interface'
 

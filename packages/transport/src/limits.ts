@@ -37,7 +37,7 @@ export interface TransportLimits {
   /** Connections from other machines that are not encrypted yet. */
   readonly pendingLinks: number
   /** Connections from all peers together that are not members. */
-  readonly strangerLinks: number
+  readonly nonMemberLinks: number
   /** Peers that are not members and whose addresses are kept, to answer or call them again. */
   readonly rememberedPeers: number
 }
@@ -62,7 +62,7 @@ export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   silentLinkMs: 5_000,
   spareLinkMs: 1_000,
   pendingLinks: 1_000,
-  strangerLinks: 128,
+  nonMemberLinks: 128,
   rememberedPeers: 1_000,
 })
 

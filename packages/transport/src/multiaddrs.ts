@@ -1,7 +1,6 @@
 /** Checks multiaddrs that people have typed. */
 import { multiaddr } from '@multiformats/multiaddr'
-import { InvalidRequestError } from '@pinset/interface'
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import { InvalidRequestError, type MultiaddrText, type PeerId } from '@pinset/interface'
 
 import { parsePeerId, shown } from './keys.ts'
 

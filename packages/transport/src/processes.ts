@@ -14,7 +14,7 @@ export type ProcessIdentity = Pick<Hello, 'storageId' | 'processId'>
 
 interface Known {
   readonly storageId: string
-  /** In the order of their first answers. The last one is the present process. */
+  /** In the order of their first responses. The last one is the present process. */
   readonly processIds: readonly string[]
   /** The step at which the present process answered first. */
   readonly sinceStep: number
@@ -33,10 +33,10 @@ export class Processes {
     return ++this.#step
   }
 
-  answered(peer: PeerId, { storageId, processId }: ProcessIdentity, askedAtStep: number): void {
+  responded(peer: PeerId, { storageId, processId }: ProcessIdentity, askedAtStep: number): void {
     const known = this.#peers.get(peer)
     const before = known?.storageId === storageId ? known.processIds : []
-    if (before.at(-1) === processId || askedAtStep < (known?.sinceStep ?? 0)) return // the answer of an older process
+    if (before.at(-1) === processId || askedAtStep < (known?.sinceStep ?? 0)) return // the response of an older process
     if (this.#peers.size >= MAX_PEERS) this.#peers.clear()
     this.#peers.set(peer, {
       storageId,

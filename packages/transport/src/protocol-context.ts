@@ -1,10 +1,10 @@
 /** What the Raft, snapshot and RPC protocols share. */
 import type { Admission, Logger, PeerId } from '@pinset/interface'
 
+import type { ConnectionManager } from './connection-manager.ts'
 import type { Side } from './handshake.ts'
 import { helloOf } from './handshake.ts'
 import type { TransportLimits } from './limits.ts'
-import type { Links } from './links.ts'
 import type { NoticeLog } from './notice-log.ts'
 import type { Processes } from './processes.ts'
 import type { TrafficMeters } from './traffic.ts'
@@ -13,7 +13,7 @@ export interface ProtocolContext {
   readonly localPeer: PeerId
   /** `start` sets it. */
   admission: Admission
-  readonly links: Links
+  readonly links: ConnectionManager
   readonly limits: TransportLimits
   readonly logger: Logger
   readonly notices: NoticeLog

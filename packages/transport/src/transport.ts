@@ -1,32 +1,36 @@
 /** The transport of one peer: Raft messages, snapshots, RPC, and the connections for them. */
+import {
+  type AbortOptions,
+  type Admission,
+  type Dialer,
+  type Logger,
+  type MultiaddrText,
+  type PeerAddresses,
+  type PeerId,
+  type Rpc,
+  type RpcHandler,
+  type RpcMethod,
+  StoppedError,
+  type Traffic,
+} from '@pinset/interface'
+import {
+  type InstallSnapshot,
+  invariant,
+  type RaftTransport,
+  type RaftTransportHandler,
+  type SnapshotSendResult,
+} from '@pinset/raft'
 import { randomUUID } from 'node:crypto'
 
-import type {
-  Admission,
-  AbortOptions,
-  Dialer,
-  Logger,
-  MultiaddrText,
-  PeerAddresses,
-  PeerId,
-  Rpc,
-  RpcHandler,
-  RpcMethod,
-  Traffic,
-} from '@pinset/interface'
-import { StoppedError } from '@pinset/interface'
-import { invariant } from '@pinset/raft'
-import type { InstallSnapshot, RaftTransport, RaftTransportHandler, SnapshotSendResult } from '@pinset/raft'
-
 import type { StreamedMessage } from './codec/raft-codec.ts'
+import { ConnectionManager } from './connection-manager.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import type { TransportLimits } from './limits.ts'
-import { Links } from './links.ts'
 import type { ByteStream, Link, Network, Protocol } from './network/network.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
-import { RaftStreams } from './raft/raft-streams.ts'
 import type { ProtocolContext } from './protocol-context.ts'
+import { RaftStreams } from './raft/raft-streams.ts'
 import { RpcCalls } from './rpc/rpc-calls.ts'
 import { RpcServer } from './rpc/rpc-server.ts'
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.ts'
@@ -68,7 +72,7 @@ const NOBODY: Admission = {
 export class NetworkTransport implements Transport {
   readonly peerId: PeerId
   readonly #network: Network
-  readonly #links: Links
+  readonly #links: ConnectionManager
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #calls: RpcCalls
@@ -87,7 +91,7 @@ export class NetworkTransport implements Transport {
     const limits = { ...DEFAULT_LIMITS, ...init.limits }
     const notices = new NoticeLog(logger)
     const isMember = (peer: PeerId): boolean => this.#context.admission.isMember(peer)
-    this.#links = new Links({ network, isMember, logger, notices, limits })
+    this.#links = new ConnectionManager({ network, isMember, logger, notices, limits })
     this.#context = {
       localPeer: network.localPeer,
       admission: NOBODY,
@@ -190,7 +194,7 @@ export class NetworkTransport implements Transport {
   }
 
   setSecrets(secrets: readonly Uint8Array[]): void {
-    if (this.#network.setSecrets(secrets)) this.#links.closeStrangers()
+    if (this.#network.setSecrets(secrets)) this.#links.closeNonMembers()
   }
 
   sinceHeardMs(peer: PeerId): number | null {

@@ -1,13 +1,13 @@
+import { CorruptError } from '@pinset/interface'
+import { field, message as messageOf } from '@pinset/protocol'
+import type { Entry, EntryId } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-
-import { CorruptError, field, message as messageOf } from '@pinset/interface'
-import type { Entry, EntryId } from '@pinset/raft'
 
 import {
   decodeRaftFrame,
   encodeRaftMessage,
-  helloAnswerFrame,
+  helloResponseFrame,
   helloFrame,
   rpcFrame,
   snapshotFrame,
@@ -150,7 +150,7 @@ const CODECS: readonly {
   {
     name: 'answers to first frames',
     value: fc.record({ hello, refusal: text, isDuplicate: fc.boolean() }),
-    ...helloAnswerFrame,
+    ...helloResponseFrame,
   },
 ]
 

@@ -1,6 +1,13 @@
 /** Fakes that implement the ports round a transport, and a few waits. */
 import type { Admission, LogFields, Logger, PeerId, RpcMethod, StreamIdentity } from '@pinset/interface'
-import type { InstallSnapshot, Message, NodeId, RaftTransportHandler, SnapshotAnswer, SnapshotSink } from '@pinset/raft'
+import type {
+  InstallSnapshot,
+  Message,
+  NodeId,
+  RaftTransportHandler,
+  SnapshotResponse,
+  SnapshotSink,
+} from '@pinset/raft'
 
 import type { StreamedMessage } from '../src/index.ts'
 
@@ -13,7 +20,7 @@ export class FakeAdmission implements Admission {
   readonly duplicatedBy: PeerId[] = []
   readonly asked: { readonly peer: PeerId; readonly storageId: string }[] = []
   readonly contactedBy: PeerId[] = []
-  /** Called at each question, before it is answered. */
+  /** Called at each request, before it is answered. */
   onAsked: () => void = () => undefined
 
   identity(): StreamIdentity {
@@ -69,7 +76,10 @@ export class FakeHandler implements RaftTransportHandler {
   readonly messages: Message[] = []
   readonly unreachable: NodeId[] = []
   readonly snapshots: InstallSnapshot[] = []
-  answer: (message: InstallSnapshot) => Promise<SnapshotAnswer> = async () => ({ kind: 'refused', reason: 'not now' })
+  respond: (message: InstallSnapshot) => Promise<SnapshotResponse> = async () => ({
+    kind: 'refused',
+    reason: 'not now',
+  })
   onEach: (message: Message) => void = () => undefined
 
   onMessage(message: Message): void {
@@ -77,9 +87,9 @@ export class FakeHandler implements RaftTransportHandler {
     this.onEach(message)
   }
 
-  async onSnapshot(message: InstallSnapshot): Promise<SnapshotAnswer> {
+  async onSnapshot(message: InstallSnapshot): Promise<SnapshotResponse> {
     this.snapshots.push(message)
-    return await this.answer(message)
+    return await this.respond(message)
   }
 
   onUnreachable(node: NodeId): void {
@@ -121,7 +131,7 @@ export async function until(what: string, condition: () => boolean, timeoutMs = 
   }
 }
 
-export async function failureOf(promise: Promise<unknown>): Promise<Error & { code?: string }> {
+export async function toFailure(promise: Promise<unknown>): Promise<Error & { code?: string }> {
   try {
     await promise
   } catch (err) {

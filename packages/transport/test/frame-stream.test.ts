@@ -1,7 +1,6 @@
+import { CorruptError } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-
-import { CorruptError } from '@pinset/interface'
 
 import { FrameStream } from '../src/frame-stream.ts'
 import type { FrameStreamInit } from '../src/frame-stream.ts'

@@ -1,6 +1,5 @@
-import { describe, expect, it } from 'vitest'
-
 import { InvalidRequestError } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
 
 import {
   generatePrivateKey,

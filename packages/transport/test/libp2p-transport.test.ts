@@ -1,11 +1,9 @@
+import { InvalidRequestError, PeerUnreachableError } from '@pinset/interface'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { fileURLToPath } from 'node:url'
-
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-
-import { InvalidRequestError, PeerUnreachableError } from '@pinset/interface'
 
 import { helloFrame } from '../src/codec/hello-codec.ts'
 import { createTransport, generatePrivateKey, generateSecret } from '../src/index.ts'
@@ -17,7 +15,7 @@ import type { LabPeer } from './conformance/lab.ts'
 import { raftSuite } from './conformance/raft-suite.ts'
 import { rpcSuite } from './conformance/rpc-suite.ts'
 import { snapshotSuite } from './conformance/snapshot-suite.ts'
-import { FakeAdmission, FakeLogger, failureOf, heartbeat, method, until } from './fakes.ts'
+import { FakeAdmission, FakeLogger, toFailure, heartbeat, method, until } from './fakes.ts'
 import { createLibp2pAdapter } from './libp2p-adapter.ts'
 
 const LOOPBACK = '/ip4/127.0.0.1/tcp/0'
@@ -49,7 +47,7 @@ describe('the libp2p transport', () => {
   it('a peer with another secret is told so on both sides', async () => {
     const limits = { dialTimeoutMs: 5_000 }
     const [a, b] = [await createLab().peer('a', { limits }), await createLab().peer('b', { limits })]
-    const failure = await failureOf(a.transport.callAddress(addressOf(b), ping, null))
+    const failure = await toFailure(a.transport.callAddress(addressOf(b), ping, null))
     expect(failure).toBeInstanceOf(PeerUnreachableError)
     expect(failure.message).toMatch(/has another secret/)
     await until('the other side has said so', () => b.logger.matching(/broken off before encryption/).length > 0)
@@ -67,14 +65,14 @@ describe('the libp2p transport', () => {
     expect(await callWith(old, 'a')).toBe('pong')
     expect(await callWith(next, 'b')).toBe('pong')
     hub.transport.setSecrets([next])
-    expect((await failureOf(callWith(old, 'c'))).message).toContain('has another secret')
+    expect((await toFailure(callWith(old, 'c'))).message).toContain('has another secret')
     expect(await callWith(next, 'd')).toBe('pong')
   })
 
   it('callAddress() names the peer that is found at the address instead', async () => {
     const [a, b, c] = [await lab.peer('a'), await lab.peer('b'), await lab.peer('c')]
     const address = addressOf(b).replace(b.id, c.id)
-    const failure = await failureOf(a.transport.callAddress(address, ping, null))
+    const failure = await toFailure(a.transport.callAddress(address, ping, null))
     expect(failure).toBeInstanceOf(PeerUnreachableError)
     expect(failure.message).toContain(`is ${b.id}, not ${c.id}`)
   })
@@ -86,7 +84,7 @@ describe('the libp2p transport', () => {
       expect(await a.transport.callAddress(addressOf(b), ping, null)).toBe('pong')
     expect(b.logger.lines.filter(({ message }) => message === 'A connection was opened')).toHaveLength(1)
     const wrong = addressOf(b).replace(/tcp\/\d+/, 'tcp/1')
-    expect((await failureOf(a.transport.callAddress(wrong, ping, null))).message).toContain('nobody listens')
+    expect((await toFailure(a.transport.callAddress(wrong, ping, null))).message).toContain('nobody listens')
     expect(await a.transport.call(b.id, ping, null)).toBe('pong')
   })
 
@@ -96,7 +94,7 @@ describe('the libp2p transport', () => {
     const atC = addressOf(c).replace(/\/p2p\/.*/, '')
     await c.transport.stop()
     a.transport.setPeers([{ peerId: c.id, addresses: [atB, atC] }])
-    const failure = await failureOf(a.transport.call(c.id, ping, null))
+    const failure = await toFailure(a.transport.call(c.id, ping, null))
     expect(failure.message).toContain(`the peer at ${atB} is ${b.id}, not ${c.id}`)
     expect(failure.message).toContain(`nobody listens at ${atC}`)
   })
@@ -104,7 +102,7 @@ describe('the libp2p transport', () => {
   it('does not dial itself when another peer gives an address that is its own', async () => {
     const [a, b] = [await lab.peer('a'), await lab.peer('b')]
     const own = addressOf(a).replace(/\/p2p\/.*/, '')
-    const failure = await failureOf(a.transport.callAddress(`${own}/p2p/${b.id}`, ping, null))
+    const failure = await toFailure(a.transport.callAddress(`${own}/p2p/${b.id}`, ping, null))
     expect(failure.message).toContain(`${own} is an address of this peer itself`)
     expect(a.logger.matching(/cannot be reached/), 'the caller knows').toEqual([])
     b.transport.handle(ping, async () => 'pong')
@@ -121,10 +119,10 @@ describe('the libp2p transport', () => {
     const { port } = silent.address() as AddressInfo
     a.transport.setPeers([{ peerId: b.id, addresses: [`/ip4/127.0.0.1/tcp/${port}`] }])
     const [socket] = (await once(silent, 'connection')) as [Socket]
-    const answer = a.transport.call(b.id, ping, null)
-    await failureOf(b.transport.callAddress(addressOf(a), method('test.none', { policy: 'open' }), null))
+    const response = a.transport.call(b.id, ping, null)
+    await toFailure(b.transport.callAddress(addressOf(a), method('test.none', { policy: 'open' }), null))
     socket.destroy()
-    expect(await answer).toBe('pong')
+    expect(await response).toBe('pong')
     expect(a.logger.matching(/cannot be reached/)).toEqual([])
     silent.close()
   })
@@ -137,7 +135,7 @@ describe('the libp2p transport', () => {
     await until('it is said', () => a.logger.matching(/nobody listens/).length > 0)
     for (let round = 0; round < 20; round++) {
       a.transport.send(heartbeat(a.id, b.id, round))
-      await failureOf(a.transport.call(b.id, ping, null))
+      await toFailure(a.transport.call(b.id, ping, null))
     }
     expect(a.logger.matching(/nobody listens/)).toHaveLength(1)
     expect(a.logger.matching(/be reached again/)).toHaveLength(0)
@@ -153,7 +151,7 @@ describe('the libp2p transport', () => {
       { logger: new FakeLogger() },
       { privateKey: await generatePrivateKey(), secrets, listen, electionTimeoutMs: 200 },
     )
-    const failure = await failureOf(second.start(new FakeAdmission()))
+    const failure = await toFailure(second.start(new FakeAdmission()))
     expect(failure).toBeInstanceOf(InvalidRequestError)
     expect(failure.message).toMatch(/cannot listen on \/ip4\/127\.0\.0\.1\/tcp\/\d+: the port is in use/)
     await second.stop()
@@ -169,9 +167,9 @@ describe('the libp2p transport', () => {
         { logger: new FakeLogger() },
         { privateKey: await generatePrivateKey(), secrets, listen: [LOOPBACK], electionTimeoutMs: 200, ...init },
       )
-    expect(await failureOf(create({ listen: ['127.0.0.1:9096'] }))).toBeInstanceOf(InvalidRequestError)
-    expect(await failureOf(create({ announce: ['/ip4/1.2.3'] }))).toBeInstanceOf(InvalidRequestError)
-    expect(await failureOf(create({ secrets: [Uint8Array.of(1, 2, 3)] }))).toBeInstanceOf(InvalidRequestError)
+    expect(await toFailure(create({ listen: ['127.0.0.1:9096'] }))).toBeInstanceOf(InvalidRequestError)
+    expect(await toFailure(create({ announce: ['/ip4/1.2.3'] }))).toBeInstanceOf(InvalidRequestError)
+    expect(await toFailure(create({ secrets: [Uint8Array.of(1, 2, 3)] }))).toBeInstanceOf(InvalidRequestError)
   })
 
   it('start() says what to change when it cannot listen on an address', async () => {
@@ -184,7 +182,7 @@ describe('the libp2p transport', () => {
         electionTimeoutMs: 200,
       },
     )
-    const failure = await failureOf(transport.start(new FakeAdmission()))
+    const failure = await toFailure(transport.start(new FakeAdmission()))
     expect(failure.message).toBe(
       'cannot listen on /ip4/203.0.113.1/tcp/0: this machine does not have this address; use 0.0.0.0 for all its addresses',
     )
@@ -213,8 +211,8 @@ describe('the libp2p transport', () => {
     const hub = await lab.peer('hub')
     hub.transport.handle(ping, async () => 'pong')
     const peers = await Promise.all(Array.from({ length: 12 }, (_, position) => lab.peer(`peer-${position}`)))
-    const answers = await Promise.all(peers.map((peer) => peer.transport.callAddress(addressOf(hub), ping, null)))
-    expect(answers).toEqual(Array.from({ length: 12 }, () => 'pong'))
+    const responses = await Promise.all(peers.map((peer) => peer.transport.callAddress(addressOf(hub), ping, null)))
+    expect(responses).toEqual(Array.from({ length: 12 }, () => 'pong'))
   })
 
   it('two peers that dial each other at once end up with one connection, and lose no message', async () => {
@@ -240,24 +238,24 @@ describe('the libp2p transport', () => {
   })
 
   it('a member gets in while more strangers than may keep connections on which nothing happens', async () => {
-    const hub = await lab.peer('hub', { limits: { strangerLinks: 4 } })
+    const hub = await lab.peer('hub', { limits: { nonMemberLinks: 4 } })
     const member = await lab.peer('member')
     hub.admission.members = new Set([member.id])
-    const strangers: Network[] = []
+    const nonMembers: Network[] = []
     const idle = { onLink: () => undefined, onLinkClosed: () => undefined, onStream: () => undefined }
     try {
       for (let position = 0; position < 8; position++) {
         const init = { privateKey: await generatePrivateKey(), secrets, listen: [], announce: [], maxPending: 1 }
-        const stranger = await createLibp2pNetwork(init, new FakeLogger())
-        strangers.push(stranger)
-        await stranger.start(idle)
-        await stranger.dial(hub.id, [addressOf(hub)], AbortSignal.timeout(5_000)).catch(() => undefined)
+        const nonMember = await createLibp2pNetwork(init, new FakeLogger())
+        nonMembers.push(nonMember)
+        await nonMember.start(idle)
+        await nonMember.dial(hub.id, [addressOf(hub)], AbortSignal.timeout(5_000)).catch(() => undefined)
       }
       hub.transport.handle(ping, async () => 'pong')
       expect(await member.transport.callAddress(addressOf(hub), ping, null)).toBe('pong')
       expect(hub.logger.matching(/connections of peers that are not members/)).toHaveLength(1)
     } finally {
-      await Promise.all(strangers.map((stranger) => stranger.stop()))
+      await Promise.all(nonMembers.map((nonMember) => nonMember.stop()))
     }
   })
 

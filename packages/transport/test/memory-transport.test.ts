@@ -1,17 +1,15 @@
+import { type PeerId, PeerUnreachableError } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { PeerUnreachableError } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
-
-import { TransportNetwork } from '../src/index.ts'
+import { MemoryTransports } from '../src/testing/index.ts'
 import { addressOf, introduce, Lab } from './conformance/lab.ts'
 import type { LabPeer, TransportAdapter } from './conformance/lab.ts'
 import { raftSuite } from './conformance/raft-suite.ts'
 import { rpcSuite } from './conformance/rpc-suite.ts'
 import { snapshotSuite } from './conformance/snapshot-suite.ts'
-import { failureOf, heartbeat, method, until } from './fakes.ts'
+import { toFailure, heartbeat, method, until } from './fakes.ts'
 
-function createAdapter(network = new TransportNetwork()): TransportAdapter {
+function createAdapter(network = new MemoryTransports()): TransportAdapter {
   return {
     async create({ name, ...init }) {
       return network.createTransport(`memory-${name}` as PeerId, init)
@@ -27,10 +25,10 @@ describe('the memory transport', () => {
 
 describe('TransportNetwork', () => {
   const ping = method<null, string>('test.ping', { timeoutMs: 10_000 })
-  let network: TransportNetwork
+  let network: MemoryTransports
   let lab: Lab
   beforeEach(() => {
-    network = new TransportNetwork()
+    network = new MemoryTransports()
     lab = new Lab(createAdapter(network))
   })
   afterEach(async () => {
@@ -43,7 +41,7 @@ describe('TransportNetwork', () => {
     for (const peer of [b, c]) peer.transport.handle(ping, async () => 'pong')
     expect(await a.transport.call(b.id, ping, null)).toBe('pong')
     network.cut(a.id, b.id)
-    expect(await failureOf(a.transport.call(b.id, ping, null))).toBeInstanceOf(PeerUnreachableError)
+    expect(await toFailure(a.transport.call(b.id, ping, null))).toBeInstanceOf(PeerUnreachableError)
     expect(await a.transport.call(c.id, ping, null)).toBe('pong')
     network.heal(a.id, b.id)
     await until('they hear each other', () => (a.transport.sinceHeardMs(b.id) ?? Infinity) < 100)
@@ -55,7 +53,7 @@ describe('TransportNetwork', () => {
     introduce(a, b, c)
     b.transport.handle(ping, async () => 'pong')
     network.isolate(a.id)
-    expect(await failureOf(a.transport.call(b.id, ping, null))).toBeInstanceOf(PeerUnreachableError)
+    expect(await toFailure(a.transport.call(b.id, ping, null))).toBeInstanceOf(PeerUnreachableError)
     expect(await c.transport.call(b.id, ping, null)).toBe('pong')
     network.heal()
     await until('it is heard again', () => b.transport.sinceHeardMs(a.id) !== null)
@@ -78,7 +76,7 @@ describe('TransportNetwork', () => {
   })
 
   it('strangers keep so many connections and no more: the oldest idle one is closed, never that of a member', async () => {
-    const hub = await lab.peer('hub', { limits: { strangerLinks: 2 } })
+    const hub = await lab.peer('hub', { limits: { nonMemberLinks: 2 } })
     const wait = method<null, string>('test.wait', { policy: 'open', timeoutMs: 10_000 })
     const open = method<null, string>('test.open', { policy: 'open' })
     const gate = Promise.withResolvers<string>()
@@ -90,9 +88,9 @@ describe('TransportNetwork', () => {
     hub.transport.setPeers([{ peerId: wanted.id, addresses: [] }])
     await member.transport.callAddress(addressOf(hub), open, null)
     await wanted.transport.callAddress(addressOf(hub), open, null)
-    const strangers = await Promise.all(['s', 't', 'u', 'v'].map((name) => lab.peer(name)))
-    const [busy, idle, third, last] = strangers as [LabPeer, LabPeer, LabPeer, LabPeer]
-    const answer = busy.transport.callAddress(addressOf(hub), wait, null)
+    const nonMembers = await Promise.all(['s', 't', 'u', 'v'].map((name) => lab.peer(name)))
+    const [busy, idle, third, last] = nonMembers as [LabPeer, LabPeer, LabPeer, LabPeer]
+    const response = busy.transport.callAddress(addressOf(hub), wait, null)
     await idle.transport.callAddress(addressOf(hub), open, null)
     await third.transport.callAddress(addressOf(hub), open, null)
     const closed = (peer: LabPeer): boolean =>
@@ -102,7 +100,7 @@ describe('TransportNetwork', () => {
     await until('the next idle one is closed', () => closed(third))
     expect([member, wanted, busy, last].map(closed)).toEqual([false, false, false, false])
     gate.resolve('done')
-    expect(await answer).toBe('done')
+    expect(await response).toBe('done')
   })
 
   it.each([

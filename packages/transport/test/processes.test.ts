@@ -10,10 +10,10 @@ function helloOf(processId: string, storageId = 's1'): Hello {
   return { protocolVersion: 1, clusterId: 'c', epoch: 1, storageId, release: 'test', processId }
 }
 
-/** Processes that answer one after the other, each to a frame that was sent after the answer before it. */
-function heard(...answers: readonly Hello[]): Processes {
+/** Processes that answer one after the other, each to a frame that was sent after the response before it. */
+function heard(...responses: readonly Hello[]): Processes {
   const processes = new Processes()
-  for (const answer of answers) processes.answered(peer, answer, processes.ask())
+  for (const response of responses) processes.responded(peer, response, processes.ask())
   return processes
 }
 
@@ -35,9 +35,9 @@ describe('Processes', () => {
     const [one, two, three] = [helloOf('1'), helloOf('2'), helloOf('3')]
     const processes = heard(one, two, one)
     expect(processes.refusal(peer, three)).toBeNull()
-    processes.answered(peer, three, processes.ask())
+    processes.responded(peer, three, processes.ask())
     expect(processes.refusal(peer, three)).toBeNull()
-    processes.answered(peer, two, processes.ask())
+    processes.responded(peer, two, processes.ask())
     expect(processes.refusal(peer, three)).toContain('Stop both')
   })
 
@@ -45,8 +45,8 @@ describe('Processes', () => {
     const [one, two] = [helloOf('1'), helloOf('2')]
     const processes = heard(one)
     const early = processes.ask()
-    processes.answered(peer, two, processes.ask())
-    processes.answered(peer, one, early)
+    processes.responded(peer, two, processes.ask())
+    processes.responded(peer, one, early)
     expect(processes.refusal(peer, two)).toBeNull()
   })
 

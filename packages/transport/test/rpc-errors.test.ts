@@ -1,6 +1,5 @@
-import { describe, expect, it } from 'vitest'
-
 import * as domain from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
 
 import { RemoteError } from '../src/index.ts'
 import { errorToFailure, failureToError } from '../src/rpc/rpc-errors.ts'

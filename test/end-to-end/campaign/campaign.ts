@@ -13,7 +13,7 @@ const CLIENTS = 3
 const CLIENT_PAUSE_MS = 100
 /** A busy machine may need this long to start a process. */
 const STEP_TIMEOUT_MS = 180_000
-/** Each question to all peers needs some milliseconds of the processor. */
+/** Each request to all peers needs some milliseconds of the processor. */
 const QUESTION_PAUSE_MS = 200
 /** A command fails without a leader, and a busy machine may lose its leader at any time. */
 const MAX_ATTEMPTS = 3

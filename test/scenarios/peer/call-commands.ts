@@ -1,8 +1,8 @@
 /** Commands for the calls of clients and operators: writes, reads, and changes of the membership. */
 import type { PeerId } from '@pinset/interface'
 
-import type { Command } from '../scenario-file.ts'
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
+import type { Command } from '../scenario-file.ts'
 import { describeOutcome } from './describe-machine.ts'
 import { cidOf, keyOf, ON_ALL_PEERS, parseDuration, START_MS } from './names.ts'
 import type { ScenarioPeer } from './scenario-peer.ts'

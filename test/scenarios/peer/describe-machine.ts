@@ -5,8 +5,8 @@ import { CID } from 'multiformats/cid'
 import { cidsOf, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../packages/consensus/src/codec/membership-codec.ts'
 import type { OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
-import type { AppliedOperation } from '../../../packages/consensus/src/machine/apply-operation.ts'
 import type { AppliedEntry } from '../../../packages/consensus/src/machine/machine.ts'
+import type { AppliedOperation } from '../../../packages/consensus/src/machine/rows.ts'
 import {
   decodeExpiryQueue,
   decodeExpiryRow,
@@ -76,8 +76,8 @@ export function describeRow({ table, key, value }: Row): string {
     }
     case 'origin': {
       const { lowWater, open } = decodeOriginRow(value)
-      const answers = [...open].map(([serial, { kind, revision }]) => `${serial}:${kind}@${revision}`)
-      return `origin ${textOf(key).replace('\0', '@')} low=${lowWater} open=(${answers.join(' ')})`
+      const responses = [...open].map(([serial, { kind, revision }]) => `${serial}:${kind}@${revision}`)
+      return `origin ${textOf(key).replace('\0', '@')} low=${lowWater} open=(${responses.join(' ')})`
     }
     case 'request': {
       const serial = Number(Buffer.from(key.subarray(-8)).readBigUInt64BE())

@@ -1,5 +1,6 @@
 /** A copy of a whole disk, like a copy of a data directory. */
-import { MemoryDisk, type KeyValue } from '@pinset/storage'
+import { type KeyValue } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 
 export class DiskCopy {
   readonly location: string

@@ -29,8 +29,8 @@ function claim(from: ScenarioPeer, to: ScenarioPeer): string {
   if (clusterId === null) throw new Error(`${to.peerId} belongs to no cluster`)
   const members = [from, to].map(memberOf).sort((one, other) => (one.peerId < other.peerId ? -1 : 1))
   const id = { term: 100, index: 100 }
-  const answer = { clusterId, epoch, index: id.index, members, appliedIndex: id.index, appliedTerm: id.term }
-  from.network?.handle(CONSENSUS_METHODS.membership, async () => answer)
+  const response = { clusterId, epoch, index: id.index, members, appliedIndex: id.index, appliedTerm: id.term }
+  from.network?.handle(CONSENSUS_METHODS.membership, async () => response)
   return ''
 }
 

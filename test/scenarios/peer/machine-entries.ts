@@ -1,5 +1,6 @@
 /** Creates log entries from the commands of a scenario. */
-import { type Member, metadataOf, type PeerId, type PinRequest, NO_MEMBERS } from '@pinset/interface'
+import { type Member, type PeerId, type PinRequest, NO_MEMBERS } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import type { Entry, EntryKind } from '@pinset/raft'
 
 import {

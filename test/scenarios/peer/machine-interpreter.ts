@@ -14,7 +14,8 @@
  */
 import type { StateStore } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
-import { createStorage, MemoryDisk, openStorage, type Storage } from '@pinset/storage'
+import { createStorage, openStorage, type Storage } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 
 import { decodeEntries } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { loadRows } from '../../../packages/consensus/src/machine/loaded-rows.ts'

@@ -2,7 +2,7 @@
  * Connects one peer to the others: implements the interfaces of the transport with the links of the scenario.
  *
  * - As in the real transport, the receiver decides by epoch, peer and storage id whether a stream may connect.
- * - Requests and answers are encoded and decoded. If an answer is lost, the request may have been carried out.
+ * - Requests and answers are encoded and decoded. If a response is lost, the request may have been carried out.
  */
 import {
   type Codec,
@@ -89,15 +89,15 @@ export class PeerNetwork implements RaftTransport, Rpc, Dialer {
       `snapshot at ${message.snapshot.term}/${message.snapshot.index}`,
     )
     if (target.#handler === null || !target.#admits(this.#peer)) throw unreachable(message.to)
-    const answer = await target.#handler.onSnapshot({ ...message, snapshot: { ...message.snapshot } })
-    if (answer.kind === 'refused') return answer
+    const reply = await target.#handler.onSnapshot({ ...message, snapshot: { ...message.snapshot } })
+    if (reply.kind === 'refused') return reply
     const fill = async (): Promise<void> => {
-      for await (const chunk of open(answer.resumeAfter)) {
+      for await (const chunk of open(reply.resumeAfter)) {
         await this.#pass(target, `chunk of ${chunk.length}B`)
         options.signal?.throwIfAborted()
-        await answer.sink.write(chunk.slice())
+        await reply.sink.write(chunk.slice())
       }
-      await answer.sink.end()
+      await reply.sink.end()
       await target.#pass(this, 'snapshot received')
     }
     let isNoticed = true
@@ -110,7 +110,7 @@ export class PeerNetwork implements RaftTransport, Rpc, Dialer {
     try {
       await Promise.race([fill(), broken])
     } catch (err) {
-      if (isNoticed) answer.sink.abort(err as Error)
+      if (isNoticed) reply.sink.abort(err as Error)
       throw err
     } finally {
       this.#streams.delete(message.to)

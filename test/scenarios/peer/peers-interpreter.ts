@@ -36,16 +36,16 @@
  * - `forge-append x b [term=N] [unpin=y] [membership]`: x sends a committed entry to b, as a leader does. Without `unpin`, no peer can read the
  *   entry.
  */
-import { MemoryDisk } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 
 import type { Interpreter } from '../golden.ts'
 import type { Command } from '../scenario-file.ts'
-import { DiskCommands } from './disk-commands.ts'
-import { describePeer, lastIdOf } from './describe-peers.ts'
-import { parseDuration } from './names.ts'
 import { CallCommands } from './call-commands.ts'
+import { describePeer, lastIdOf } from './describe-peers.ts'
+import { DiskCommands } from './disk-commands.ts'
 import { ForgedCommands } from './forged-commands.ts'
 import { LinkCommands } from './link-commands.ts'
+import { parseDuration } from './names.ts'
 import { ScenarioPeer } from './scenario-peer.ts'
 import { World } from './world.ts'
 

@@ -1,5 +1,4 @@
 /** One peer of a scenario: the production code of consensus and storage, with a disk in memory. Commands start, stop and crash it. */
-import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
 import {
   type Clock,
   type ConsensusLimits,
@@ -9,7 +8,9 @@ import {
   PinsetConsensus,
   recoverCluster,
 } from '@pinset/consensus'
-import { createStorage, type DiskEvent, MemoryDisk, openStorage, type Storage } from '@pinset/storage'
+import type { ClusterStatus, Logger, PeerId } from '@pinset/interface'
+import { createStorage, openStorage, type Storage } from '@pinset/storage'
+import { type DiskEvent, MemoryDisk } from '@pinset/storage/testing'
 
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
 import { START_MS } from './names.ts'
@@ -36,8 +37,8 @@ export interface StartOptions {
 type Level = 'debug' | 'info' | 'warn' | 'error'
 const LEVELS: readonly Level[] = ['debug', 'info', 'warn', 'error']
 
-/** The peer has crashed, so the client gets no answer. */
-class NoAnswer extends Error {
+/** The peer has crashed, so the client gets no response. */
+class NoResponse extends Error {
   override readonly name = 'no answer'
 }
 
@@ -217,12 +218,12 @@ export class ScenarioPeer implements Owner {
     this.#gates = []
     if (running === null) return
     running.end()
-    running.crashed.reject(new NoAnswer(`${this.peerId} has crashed`))
+    running.crashed.reject(new NoResponse(`${this.peerId} has crashed`))
     void running.consensus.stop().catch(() => {})
     void running.storage.close().catch(() => {})
   }
 
-  /** The answer to a call, unless the peer crashes first. */
+  /** The response to a call, unless the peer crashes first. */
   async ask<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Value> {
     const { running } = this
     if (running === null) throw new Error(`${this.peerId} does not run`)

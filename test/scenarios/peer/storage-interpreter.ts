@@ -13,8 +13,9 @@
  * - `sweep` with commands in indented lines: crash at each of their writes and syncs, with no or all unsynced batches on disk, and print what the
  *   next start finds.
  */
-import { createStorage, MemoryDisk, openStorage, type Storage } from '@pinset/storage'
 import type { StateReceiver } from '@pinset/interface'
+import { createStorage, openStorage, type Storage } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
 
 import {
   BASE_KEY,

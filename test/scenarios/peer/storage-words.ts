@@ -80,7 +80,7 @@ export function metaAt(index: number, term: number): StateMeta {
     operationVersion: 1,
     pinCount: 1,
     allocatedPins: 0,
-    holders: [],
+    allocatedPeers: [],
   }
 }
 

@@ -78,7 +78,7 @@ export class Cluster implements Surroundings {
       for (const host of hosts) {
         host.persist()
         host.reportApplied()
-        host.answerLoads()
+        host.completeLoads()
       }
       const message = this.messages.find(({ from, to }) => ids.includes(from) && ids.includes(to))
       if (message !== undefined) this.deliver(message)

@@ -5,8 +5,8 @@
  */
 import type { Entry, HardState, Index, PersistOp, RaftBoot, Term } from '@pinset/raft'
 
-import { bootOf, SimulatedLog } from '../../simulator/simulated-log.ts'
 import type { DurableView } from '../../simulator/invariants/durable-promises.ts'
+import { bootOf, SimulatedLog } from '../../simulator/simulated-log.ts'
 
 /** The applied entries, by index. */
 export type State = ReadonlyMap<Index, string>

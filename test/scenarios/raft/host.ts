@@ -129,7 +129,7 @@ export class Host {
       this.step({ kind: 'applied', index: appliedIndex })
   }
 
-  answerLoads(): void {
+  completeLoads(): void {
     for (const { request, from, to, maxBytes } of this.loads.splice(0))
       this.step({ kind: 'entriesLoaded', request, entries: this.disk.log.read(from, to, maxBytes) })
   }
@@ -166,7 +166,7 @@ export class Host {
     if (ready.receive !== null) this.receiving = ready.receive.snapshot
     if (!this.held.has('writes')) this.persist()
     if (!this.held.has('applies')) this.reportApplied()
-    if (!this.held.has('loads')) this.answerLoads()
+    if (!this.held.has('loads')) this.completeLoads()
   }
 
   #apply(ready: Ready): void {

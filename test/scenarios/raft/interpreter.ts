@@ -44,7 +44,7 @@ class RaftWords {
     ['put-back', (command) => this.#putBack(command)],
     ['forget-state', (command) => this.#forgetState(command)],
     ['report-applied', (command) => this.#host(command).reportApplied()],
-    ['answer-loads', (command) => this.#host(command).answerLoads()],
+    ['answer-loads', (command) => this.#host(command).completeLoads()],
     // Inputs.
     ['tick', (command) => this.#tick(command)],
     ['timeout', (command) => void (this.#host(command).nextTimeout = command.toInteger(command.argument('ticks')))],
@@ -140,7 +140,7 @@ class RaftWords {
     for (const what of command.arguments()) host.held.delete(heldOf(command, what))
     if (!host.held.has('writes')) host.persist()
     if (!host.held.has('applies')) host.reportApplied()
-    if (!host.held.has('loads')) host.answerLoads()
+    if (!host.held.has('loads')) host.completeLoads()
   }
 
   #restart(command: Command): void {

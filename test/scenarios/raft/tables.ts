@@ -1,7 +1,7 @@
 /**
  * Tables of commit indexes and votes, from a real core.
  *
- * Each line is tested with several orders of the answers. The result must be the same.
+ * Each line is tested with several orders of the responses. The result must be the same.
  */
 import { createRaft, type Message, type NodeId, type Raft, type Ready } from '@pinset/raft'
 
@@ -12,7 +12,7 @@ const ELECTION_TICKS = 10
 
 interface Case {
   readonly text: string
-  /** Numbers by node; `-` means no answer. */
+  /** Numbers by node; `-` means no response. */
   readonly values: ReadonlyMap<NodeId, string>
 }
 
@@ -39,7 +39,7 @@ export function commitTable(command: Command): string[] {
   })
 }
 
-/** Each line, for example `a=yes b=no c=-`, contains the answers to the candidate `a`, the first voter. Prints the result. */
+/** Each line, for example `a=yes b=no c=-`, contains the responses to the candidate `a`, the first voter. Prints the result. */
 export function voteTable(command: Command): string[] {
   const voters = command.list('voters') ?? []
   const learners = command.list('learners') ?? []

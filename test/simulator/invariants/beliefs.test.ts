@@ -10,24 +10,24 @@ import { type Allegiance, LeaderLoyalty } from './leader-loyalty.ts'
 import { LostDatabases } from './lost-databases.ts'
 import { log } from './samples.ts'
 
-const answer = (from: string, to = 'a'): Message => ({ kind: 'heartbeatResponse', from, to, term: 3, readRound: 1 })
+const respond = (from: string, to = 'a'): Message => ({ kind: 'heartbeatResponse', from, to, term: 3, readRound: 1 })
 
 describe('confirmed reads', () => {
   const voters = ['a', 'b', 'c']
 
   it('served() wants answers of a quorum that were made after the read began', () => {
     const reads = new ConfirmedReads()
-    const old = answer('b')
+    const old = respond('b')
     reads.made(old)
     reads.began(1)
     reads.heard(old)
     expect(() => reads.served('a', 1, voters)).toThrow('since which only [a] of [a b c] have spoken')
     reads.began(2)
-    const fresh = answer('b')
+    const fresh = respond('b')
     reads.made(fresh)
     expect(() => reads.served('a', 2, voters)).toThrow('confirmed reads')
     reads.began(3)
-    const last = answer('b')
+    const last = respond('b')
     reads.made(last)
     reads.heard(last)
     reads.served('a', 3, voters)
@@ -37,7 +37,7 @@ describe('confirmed reads', () => {
     const reads = new ConfirmedReads()
     reads.began(1)
     for (const from of ['b', 'x', 'y']) {
-      const message = answer(from)
+      const message = respond(from)
       reads.made(message)
       reads.heard(message)
     }
@@ -49,7 +49,7 @@ describe('confirmed reads', () => {
   it('failed() ends it: only what was confirmed by then is served', () => {
     const reads = new ConfirmedReads()
     const hear = (from: string) => {
-      const message = answer(from)
+      const message = respond(from)
       reads.made(message)
       reads.heard(message)
     }
@@ -74,7 +74,7 @@ describe('confirmed reads', () => {
   it('served() wants the quorum of one of the sets of voters that may have been in force', () => {
     const reads = new ConfirmedReads()
     reads.began(1)
-    const message = answer('b')
+    const message = respond('b')
     reads.made(message)
     reads.heard(message)
     reads.served('a', 1, ['a', 'b', 'c', 'd'], voters)
@@ -98,10 +98,10 @@ describe('confirmed reads', () => {
   it('heard() gives nothing for what nobody has made, nor for what an earlier run has heard', () => {
     const reads = new ConfirmedReads()
     reads.began(1)
-    reads.heard(answer('b'))
+    reads.heard(respond('b'))
     expect(() => reads.served('a', 1, voters)).toThrow('only [a] of')
     reads.began(2)
-    const message = answer('b')
+    const message = respond('b')
     reads.made(message)
     reads.heard(message)
     reads.started('a')
@@ -190,7 +190,7 @@ describe('lost databases', () => {
       'a has lost data of its database s1, and sends requestVoteResponse to b in term 3',
     )
     databases.sending('s1', vote(false))
-    databases.sending('s1', answer('a', 'b'))
+    databases.sending('s1', respond('a', 'b'))
     databases.sending('s2', vote(true))
   })
 })

@@ -5,11 +5,11 @@
  */
 import type { Entry, Index, Message, NodeId, PersistOp, RaftMembership, Ready, Role, Term } from '@pinset/raft'
 
+import { CheckCosts } from '../check-costs.ts'
 import type { SimulatedLog } from '../simulated-log.ts'
 import { CommittedImmutable } from './committed-immutable.ts'
-import { CheckCosts } from '../check-costs.ts'
-import { ConfirmedReads } from './confirmed-reads.ts'
 import { checkCommittedOnQuorum, checkStillOnQuorum } from './committed-on-quorum.ts'
+import { ConfirmedReads } from './confirmed-reads.ts'
 import { checkApplied, checkPromise, checkToldCommit, type DurableView } from './durable-promises.ts'
 import { ElectionSafety } from './election-safety.ts'
 import { ExactlyOnce } from './exactly-once.ts'

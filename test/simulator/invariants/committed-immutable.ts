@@ -3,10 +3,9 @@
  *
  * Only a leader may commit new entries, and only up to an entry of its own term (§5.4.2).
  */
-import type { Index, NodeId, Term } from '@pinset/raft'
+import type { Entry, Index, NodeId, Term } from '@pinset/raft'
 
 import { sameEntry, type LogView } from '../simulated-log.ts'
-import type { Entry } from '@pinset/raft'
 import { Violation } from './violation.ts'
 
 const rule = 'committed immutable'

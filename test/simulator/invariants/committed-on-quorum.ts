@@ -22,11 +22,11 @@ export function checkCommittedOnQuorum(
   memberships: readonly (readonly NodeId[])[],
   disk: Disks,
 ): void {
-  if (!memberships.some((voters) => holdersOf(index, term, voters, disk).length * 2 > voters.length)) {
+  if (!memberships.some((voters) => allocatedPeersOf(index, term, voters, disk).length * 2 > voters.length)) {
     const [voters = []] = memberships
     throw new Violation(
       rule,
-      `${leader} commits ${term}/${index}, durable on [${holdersOf(index, term, voters, disk).join(' ')}] of [${voters.join(' ')}]`,
+      `${leader} commits ${term}/${index}, durable on [${allocatedPeersOf(index, term, voters, disk).join(' ')}] of [${voters.join(' ')}]`,
     )
   }
 }
@@ -42,17 +42,17 @@ export function checkStillOnQuorum(
     const [voters = []] = memberships
     throw new Violation(
       rule,
-      `${term}/${index} was committed, and is durable on no more than [${holdersOf(index, term, voters, disk).join(' ')}] of [${voters.join(' ')}]`,
+      `${term}/${index} was committed, and is durable on no more than [${allocatedPeersOf(index, term, voters, disk).join(' ')}] of [${voters.join(' ')}]`,
     )
   }
 }
 
 /** True if every majority contains a node with the entry. */
 function isStillOnQuorum(index: Index, term: Term, memberships: readonly (readonly NodeId[])[], disk: Disks): boolean {
-  return memberships.some((voters) => holdersOf(index, term, voters, disk).length * 2 >= voters.length)
+  return memberships.some((voters) => allocatedPeersOf(index, term, voters, disk).length * 2 >= voters.length)
 }
 
-function holdersOf(index: Index, term: Term, voters: readonly NodeId[], disk: Disks): NodeId[] {
+function allocatedPeersOf(index: Index, term: Term, voters: readonly NodeId[], disk: Disks): NodeId[] {
   return voters.filter((voter) => {
     const { log, isLost } = disk(voter)
     return isLost || log.base.index > index || log.termAt(index) === term

@@ -25,7 +25,7 @@ export class ConfirmedReads {
 
   /** Call this when a node has created a message. */
   made(message: Message): void {
-    if (isAnswer(message)) {
+    if (isResponse(message)) {
       this.#madeAt.set(message, ++this.#time)
     }
   }
@@ -99,6 +99,6 @@ export function votersOfReads(
   return membership === null ? [voters] : [voters, membership.membership.voters]
 }
 
-function isAnswer({ kind }: Message): boolean {
+function isResponse({ kind }: Message): boolean {
   return kind === 'heartbeatResponse' || kind === 'appendEntriesResponse'
 }

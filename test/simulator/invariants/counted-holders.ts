@@ -1,16 +1,23 @@
-/** A view of the pinset knows all holders, and how many pins each of them has to hold. */
+/** A view of the pinset knows all allocated peers, and how many pins each of them has to hold. */
 import type { PeerId, Pin, PinsetView } from '@pinset/interface'
 
 import { Violation } from './violation.ts'
 
 /** @param pins - all pins of the view. */
-export function checkCounts({ holders, held }: Pick<PinsetView, 'holders' | 'held'>, pins: readonly Pin[]): void {
+export function checkCounts(
+  { allocatedPeers, held }: Pick<PinsetView, 'allocatedPeers' | 'held'>,
+  pins: readonly Pin[],
+): void {
   const expected = new Map<PeerId, number>()
   for (const peer of pins.flatMap(({ allocations }) => allocations)) expected.set(peer, (expected.get(peer) ?? 0) + 1)
   const everywhere = pins.filter(({ allocations }) => allocations.length === 0).length
-  for (const peer of new Set([...expected.keys(), ...holders])) {
+  for (const peer of new Set([...expected.keys(), ...allocatedPeers])) {
     const count = held(peer)
-    if (count.allocated !== (expected.get(peer) ?? 0) || count.everywhere !== everywhere || !holders.includes(peer)) {
+    if (
+      count.allocated !== (expected.get(peer) ?? 0) ||
+      count.everywhere !== everywhere ||
+      !allocatedPeers.includes(peer)
+    ) {
       throw new Violation(
         'counted holders',
         `${peer} has ${expected.get(peer) ?? 0} pins and ${everywhere} of all peers, the view says ${count.allocated} and ${count.everywhere}`,

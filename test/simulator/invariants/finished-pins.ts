@@ -1,5 +1,6 @@
-/** Once the faults have ended: every pin has enough holders that are members, if there are enough members, and no pin is left whose time has long passed. */
-import { mayBeAway, type Member, type Pin } from '@pinset/interface'
+/** Once the faults have ended: every pin has enough allocated peers that are members, if there are enough members, and no pin is left whose time has long passed. */
+import { type Member, type Pin } from '@pinset/interface'
+import { mayBeAway } from '@pinset/model'
 
 /** @returns what is missing, or null. */
 export function unfinishedPin(
@@ -11,11 +12,11 @@ export function unfinishedPin(
     if (expireAtMs !== null && expireAtMs < passedMs) {
       return `${cid.toString()} expired at ${expireAtMs}, and is still there at ${passedMs}`
     }
-    const holders = allocations.filter((holder) => members.some(({ peerId }) => peerId === holder))
+    const allocatedPeers = allocations.filter((allocatedPeer) => members.some(({ peerId }) => peerId === allocatedPeer))
     // Peers without a vote get no new pins.
-    const able = members.filter((member) => holders.includes(member.peerId) || !mayBeAway(member))
-    if (holders.length < min && able.length >= min) {
-      return `${cid.toString()} needs ${min} holders, and only [${holders.join(' ')}] are members`
+    const able = members.filter((member) => allocatedPeers.includes(member.peerId) || !mayBeAway(member))
+    if (allocatedPeers.length < min && able.length >= min) {
+      return `${cid.toString()} needs ${min} holders, and only [${allocatedPeers.join(' ')}] are members`
     }
   }
   return null

@@ -1,29 +1,29 @@
 /**
- * A write of a duty of the leader, such as expiry, is in the log only with the term in which the duty ran. So only the leader of the present term
+ * A write of a leader task of the leader, such as expiry, is in the log only with the term in which the leader task ran. So only the leader of the present term
  * acts. Each of these writes has a condition. So it has no effect if somebody has changed the pin in the meantime.
  */
 import type { NodeId, Term } from '@pinset/raft'
 
 import { Violation } from './violation.ts'
 
-export interface DutyOperation {
+export interface LeaderTaskOperation {
   readonly node: NodeId
   readonly kind: string
   readonly cid: string
   readonly ifModifiedIndex: number | null
 }
 
-/** When a duty has made a write. */
+/** When a leader task has made a write. */
 export interface Asked {
   readonly terms: Set<Term>
   /** The latest time that the clocks of a majority had passed by then. */
   passedMs: number
 }
 
-export class LeaderDuties {
+export class LeaderTasks {
   readonly #asked = new Map<string, Asked>()
 
-  asked(operation: DutyOperation, term: Term, passedMs: number): void {
+  asked(operation: LeaderTaskOperation, term: Term, passedMs: number): void {
     if (operation.ifModifiedIndex === null) {
       const { node, kind, cid } = operation
       throw new Violation('leader duties', `the ${kind} of ${cid} by a duty of ${node} has no condition`)
@@ -38,8 +38,8 @@ export class LeaderDuties {
     }
   }
 
-  /** @returns null when no duty has made this write. */
-  committed(operation: DutyOperation, term: Term): Asked | null {
+  /** @returns null when no leader task has made this write. */
+  committed(operation: LeaderTaskOperation, term: Term): Asked | null {
     const known = this.#asked.get(keyOf(operation)) ?? null
     if (known !== null && !known.terms.has(term)) {
       const { node, kind, cid } = operation
@@ -52,6 +52,6 @@ export class LeaderDuties {
   }
 }
 
-function keyOf({ node, kind, cid, ifModifiedIndex }: DutyOperation): string {
+function keyOf({ node, kind, cid, ifModifiedIndex }: LeaderTaskOperation): string {
   return `${node} ${kind} ${cid} ${ifModifiedIndex}`
 }

@@ -2,15 +2,15 @@
 import type { AppendEntries, Entry } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { emptyBase, SimulatedLog } from '../simulated-log.ts'
 import { applyEntry, emptyState } from '../raft/state-machine.ts'
+import { emptyBase, SimulatedLog } from '../simulated-log.ts'
 import { CommittedImmutable } from './committed-immutable.ts'
 import { checkCommittedOnQuorum, checkStillOnQuorum } from './committed-on-quorum.ts'
 import { ElectionSafety } from './election-safety.ts'
 import { LeaderCompleteness } from './leader-completeness.ts'
 import { LogMatching } from './log-matching.ts'
-import { StateMachineSafety } from './state-machine-safety.ts'
 import { entry, log } from './samples.ts'
+import { StateMachineSafety } from './state-machine-safety.ts'
 
 const history = (...terms: number[]): CommittedImmutable => {
   const committed = new CommittedImmutable()

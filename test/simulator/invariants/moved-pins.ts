@@ -1,4 +1,4 @@
-/** Repinning changes only the holders of a pin. So it never undoes what a user has changed in the meantime. */
+/** Repinning changes only the allocated peers of a pin. So it never undoes what a user has changed in the meantime. */
 import type { Pin } from '@pinset/interface'
 
 import { Violation } from './violation.ts'

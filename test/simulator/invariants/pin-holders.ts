@@ -1,5 +1,5 @@
 /**
- * A pin that only some peers hold has at least its minimum and at most its maximum of different holders. All of them are members when the leader
+ * A pin that only some peers hold has at least its minimum and at most its maximum of different allocated peers. All of them are members when the leader
  * chooses them. So neither a new allocation nor repinning leaves a pin with too few copies.
  */
 import type { PeerId, Pin } from '@pinset/interface'
@@ -8,8 +8,8 @@ import { Violation } from './violation.ts'
 
 const rule = 'pin holders'
 
-/** @param members - when the leader has chosen the holders. */
-export function checkHolders(
+/** @param members - when the leader has chosen the allocated peers. */
+export function checkAllocations(
   {
     replicationFactorMin: min,
     replicationFactorMax: max,
@@ -22,7 +22,7 @@ export function checkHolders(
   if (count !== allocations.length || count < least || count > most) {
     throw new Violation(rule, `a pin for ${least} to ${most} holders has [${allocations.join(' ')}]`)
   }
-  const stranger = allocations.find((holder) => !members.includes(holder))
+  const stranger = allocations.find((allocatedPeer) => !members.includes(allocatedPeer))
   if (stranger !== undefined) {
     throw new Violation(rule, `${stranger} was chosen, but the members are [${members.join(' ')}]`)
   }

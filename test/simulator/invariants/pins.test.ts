@@ -1,4 +1,4 @@
-/** Tests the invariants about holders, expiry and repinning of pins. Each must accept correct behaviour and find its violation. */
+/** Tests the invariants about allocated peers, expiry and repinning of pins. Each must accept correct behaviour and find its violation. */
 import {
   DEFAULT_PIN_OPTIONS,
   EMPTY_STATE_META,
@@ -15,15 +15,15 @@ import { checkIndexes } from './complete-indexes.ts'
 import { checkCounts } from './counted-holders.ts'
 import { checkExpired } from './expired-pins.ts'
 import { unfinishedPin } from './finished-pins.ts'
-import { LeaderDuties } from './leader-duties.ts'
+import { LeaderTasks } from './leader-duties.ts'
 import { checkMoved } from './moved-pins.ts'
-import { checkHolders } from './pin-holders.ts'
+import { checkAllocations } from './pin-holders.ts'
 
 const cid = CID.parse('bafkqaaa')
 const pin: Pin = { ...DEFAULT_PIN_OPTIONS, cid, allocations: [], timestampMs: 1 }
 const [a, b, c] = ['a', 'b', 'c'] as PeerId[] as [PeerId, PeerId, PeerId]
 
-describe('pin holders', () => {
+describe('pin allocated peers', () => {
   const factors = { replicationFactorMin: 2, replicationFactorMax: 3 }
 
   it.each([
@@ -31,16 +31,16 @@ describe('pin holders', () => {
     ['too many', [a, b, c, 'd' as PeerId]],
     ['one of them twice', [a, b, b]],
   ])('checkHolders() finds %s', (_, allocations) => {
-    expect(() => checkHolders({ ...factors, allocations })).toThrow('pin holders: a pin for 2 to 3 holders has')
+    expect(() => checkAllocations({ ...factors, allocations })).toThrow('pin holders: a pin for 2 to 3 holders has')
   })
 
-  it('checkHolders() finds a holder that is no member, and holders of a pin of all peers', () => {
-    checkHolders({ ...factors, allocations: [a, b] }, [a, b, c])
-    checkHolders({ ...factors, allocations: [a, b, c] }, [a, b, c])
-    expect(() => checkHolders({ ...factors, allocations: [a, b] }, [a, c])).toThrow('b was chosen')
+  it('checkHolders() finds an allocated peer that is no member, and allocated peers of a pin of all peers', () => {
+    checkAllocations({ ...factors, allocations: [a, b] }, [a, b, c])
+    checkAllocations({ ...factors, allocations: [a, b, c] }, [a, b, c])
+    expect(() => checkAllocations({ ...factors, allocations: [a, b] }, [a, c])).toThrow('b was chosen')
     const everywhere = { replicationFactorMin: -1, replicationFactorMax: -1 }
-    checkHolders({ ...everywhere, allocations: [] }, [a])
-    expect(() => checkHolders({ ...everywhere, allocations: [a] })).toThrow('for 0 to 0 holders')
+    checkAllocations({ ...everywhere, allocations: [] }, [a])
+    expect(() => checkAllocations({ ...everywhere, allocations: [a] })).toThrow('for 0 to 0 holders')
   })
 })
 
@@ -66,22 +66,22 @@ describe('leader duties', () => {
   const expiry = { node: 'a', kind: 'unpin', cid: 'x', ifModifiedIndex: 7 }
 
   it('committed() finds a write of a duty in another term, and knows the writes of users', () => {
-    const duties = new LeaderDuties()
-    duties.asked(expiry, 3, 100)
-    duties.asked(expiry, 5, 50)
-    expect(duties.committed(expiry, 3)?.passedMs).toBe(100)
-    duties.committed(expiry, 5)
-    expect(duties.committed({ ...expiry, ifModifiedIndex: null }, 4)).toBeNull()
-    expect(() => duties.committed(expiry, 4)).toThrow('in term 4; the duty of a that made it ran in 3, 5')
+    const leaderTasks = new LeaderTasks()
+    leaderTasks.asked(expiry, 3, 100)
+    leaderTasks.asked(expiry, 5, 50)
+    expect(leaderTasks.committed(expiry, 3)?.passedMs).toBe(100)
+    leaderTasks.committed(expiry, 5)
+    expect(leaderTasks.committed({ ...expiry, ifModifiedIndex: null }, 4)).toBeNull()
+    expect(() => leaderTasks.committed(expiry, 4)).toThrow('in term 4; the duty of a that made it ran in 3, 5')
   })
 
   it('asked() finds a write that would undo the changes of users', () => {
-    expect(() => new LeaderDuties().asked({ ...expiry, ifModifiedIndex: null }, 3, 100)).toThrow('has no condition')
+    expect(() => new LeaderTasks().asked({ ...expiry, ifModifiedIndex: null }, 3, 100)).toThrow('has no condition')
   })
 })
 
 describe('finished pins', () => {
-  it('unfinishedPin() finds an expired pin, and one that has too few members as holders', () => {
+  it('unfinishedPin() finds an expired pin, and one that has too few members as allocated peers', () => {
     const placed = { ...pin, replicationFactorMin: 2, replicationFactorMax: 2, allocations: [a, b], expireAtMs: 100 }
     const [first, second, third] = [
       { peerId: a, wanted: 'voter' },
@@ -97,14 +97,14 @@ describe('finished pins', () => {
   })
 })
 
-describe('counted holders', () => {
-  it('checkCounts() finds a wrong count, and a holder that the view does not know', () => {
+describe('counted allocated peers', () => {
+  it('checkCounts() finds a wrong count, and an allocated peer that the view does not know', () => {
     const pins = [pin, { ...pin, allocations: [a, b] }]
     const held = () => ({ allocated: 1, everywhere: 1 })
-    checkCounts({ holders: [a, b], held }, pins)
-    expect(() => checkCounts({ holders: [a], held }, pins)).toThrow('counted holders')
-    expect(() => checkCounts({ holders: [a, b, c], held }, pins)).toThrow('c has 0 pins')
-    expect(() => checkCounts({ holders: [a, b], held }, [...pins, pin])).toThrow('2 of all peers')
+    checkCounts({ allocatedPeers: [a, b], held }, pins)
+    expect(() => checkCounts({ allocatedPeers: [a], held }, pins)).toThrow('counted holders')
+    expect(() => checkCounts({ allocatedPeers: [a, b, c], held }, pins)).toThrow('c has 0 pins')
+    expect(() => checkCounts({ allocatedPeers: [a, b], held }, [...pins, pin])).toThrow('2 of all peers')
   })
 })
 

@@ -2,8 +2,8 @@
 import type { Heartbeat, Message, RaftMembership, Ready } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { emptyBase, SimulatedLog } from '../simulated-log.ts'
 import { encodeMembership, membershipOf } from '../raft/membership-data.ts'
+import { emptyBase, SimulatedLog } from '../simulated-log.ts'
 import { checkApplied, checkPromise, checkToldCommit } from './durable-promises.ts'
 import { ExactlyOnce } from './exactly-once.ts'
 import { FreshReads } from './fresh-reads.ts'
@@ -11,9 +11,9 @@ import { checkHalted } from './halted-silence.ts'
 import { checkFollowed, checkMembershipOfHalted, checkMembershipOfLog, type Followed } from './membership-of-log.ts'
 import { Monotonic } from './monotonic.ts'
 import { ProposalFate } from './proposal-fate.ts'
-import { checkCreatedMembership, checkUncommittedMemberships, type CreatedMembership } from './single-membership.ts'
 import { QuorumContact } from './quorum-contact.ts'
 import { entry, log } from './samples.ts'
+import { checkCreatedMembership, checkUncommittedMemberships, type CreatedMembership } from './single-membership.ts'
 
 describe('monotonic', () => {
   const started = (): Monotonic => {
@@ -135,7 +135,7 @@ describe('durable promises', () => {
 })
 
 describe('quorum contact', () => {
-  const answer = (from: string): Message => ({ kind: 'heartbeatResponse', from, to: 'a', term: 2, readRound: 0 })
+  const respond = (from: string): Message => ({ kind: 'heartbeatResponse', from, to: 'a', term: 2, readRound: 0 })
 
   it('ticked() finds a leader that goes on without a quorum, and no other', () => {
     const contact = new QuorumContact(10)
@@ -146,7 +146,7 @@ describe('quorum contact', () => {
     }
     for (let i = 0; i < 10; i++) {
       lead(9)
-      contact.heard(answer('c'))
+      contact.heard(respond('c'))
     }
     lead(40)
     expect(() => lead(20)).toThrow('a still leads term 2 after 41 ticks with no more than [a] of [a b c]')
@@ -239,7 +239,7 @@ describe('proposal fate', () => {
     expect(() => fate.created(1, { term: 1, index: 2 })).toThrow('proposal 1 is at 1/2 and at 1/2')
   })
 
-  it('unanswered() finds a proposal without an answer', () => {
+  it('unanswered() finds a proposal without a response', () => {
     expect(() => begun().unanswered('a', 1)).toThrow('has not answered proposal 1')
   })
 })

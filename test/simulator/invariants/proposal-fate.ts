@@ -1,4 +1,4 @@
-/** Each proposal gets one answer. `dropped` means that it certainly has no effect. `accepted` names its exact position in the log. */
+/** Each proposal gets one response. `dropped` means that it certainly has no effect. `accepted` names its exact position in the log. */
 import type { EntryId, NodeId } from '@pinset/raft'
 
 import { Violation } from './violation.ts'
@@ -8,13 +8,13 @@ const rule = 'proposal fate'
 /** The id of a proposal in a run. */
 export type Proposal = number | string
 
-type Fate = { answer: 'waiting' | 'dropped' | 'accepted'; place: EntryId | null }
+type Fate = { response: 'waiting' | 'dropped' | 'accepted'; place: EntryId | null }
 
 export class ProposalFate {
   readonly #fates = new Map<Proposal, Fate>()
 
   proposed(context: Proposal): void {
-    this.#fates.set(context, { answer: 'waiting', place: null })
+    this.#fates.set(context, { response: 'waiting', place: null })
   }
 
   /** Call this when an entry with this proposal was created. */
@@ -26,7 +26,7 @@ export class ProposalFate {
         `proposal ${context} is at ${fate.place.term}/${fate.place.index} and at ${place.term}/${place.index}`,
       )
     }
-    if (fate.answer === 'dropped') {
+    if (fate.response === 'dropped') {
       throw new Violation(rule, `proposal ${context} was dropped, and is at ${place.term}/${place.index}`)
     }
     fate.place = place
@@ -34,7 +34,7 @@ export class ProposalFate {
 
   /** @param gone - the entry was already removed, or is never written, and no other node has seen it. */
   accepted(node: NodeId, context: Proposal, id: EntryId, gone: boolean): void {
-    const fate = this.#answer(node, context, 'accepted')
+    const fate = this.#respond(node, context, 'accepted')
     if (gone) {
       fate.place ??= id
     }
@@ -47,25 +47,25 @@ export class ProposalFate {
   }
 
   dropped(node: NodeId, context: Proposal): void {
-    const fate = this.#answer(node, context, 'dropped')
+    const fate = this.#respond(node, context, 'dropped')
     if (fate.place !== null) {
       throw new Violation(rule, `${node} drops proposal ${context}, it is at ${fate.place.term}/${fate.place.index}`)
     }
   }
 
-  /** Reports a proposal without an answer. A node that stops does not have to answer. */
+  /** Reports a proposal without a response. A node that stops does not have to answer. */
   unanswered(node: NodeId, context: Proposal): void {
-    if (this.#of(context).answer === 'waiting') {
+    if (this.#of(context).response === 'waiting') {
       throw new Violation(rule, `${node} has not answered proposal ${context}`)
     }
   }
 
-  #answer(node: NodeId, context: Proposal, answer: 'dropped' | 'accepted'): Fate {
+  #respond(node: NodeId, context: Proposal, response: 'dropped' | 'accepted'): Fate {
     const fate = this.#of(context)
-    if (fate.answer !== 'waiting') {
-      throw new Violation(rule, `${node} answers proposal ${context} again: ${fate.answer}, then ${answer}`)
+    if (fate.response !== 'waiting') {
+      throw new Violation(rule, `${node} answers proposal ${context} again: ${fate.response}, then ${response}`)
     }
-    fate.answer = answer
+    fate.response = response
     return fate
   }
 

@@ -7,14 +7,14 @@ import type { Consensus, PinOptions, PinRecord, PinRequest, WriteOptions } from 
 import type { CID } from 'multiformats/cid'
 
 import { REFUSALS } from '../../../packages/consensus/src/machine/rows.ts'
-import type { Answer, Call } from '../../linearizability/history.ts'
+import type { Reply, Call } from '../../linearizability/history.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
 
 /** What clients use of a peer. */
-export type Surface = Pick<Consensus, 'logPin' | 'logUnpin' | 'find'>
+export type ApiDefinition = Pick<Consensus, 'logPin' | 'logUnpin' | 'find'>
 
-export type Distort = (surface: Surface) => Surface
+export type Distort = (definition: ApiDefinition) => ApiDefinition
 
 export interface Write {
   readonly cid: CID
@@ -24,7 +24,7 @@ export interface Write {
 }
 
 export type Attempt =
-  | { readonly kind: 'answered'; readonly answer: Answer & { readonly revision: number }; readonly timeMs: number }
+  | { readonly kind: 'answered'; readonly response: Reply & { readonly revision: number }; readonly timeMs: number }
   | { readonly kind: 'unknown'; readonly detail: string }
   | { readonly kind: 'nothing'; readonly detail: string }
 
@@ -83,8 +83,8 @@ export async function attemptWrite(
   }
   const all = { ...options, ...(patience !== null && { signal: impatient.signal }) }
   const said = await peer.ask(async (consensus) => {
-    const surface = distort(consensus)
-    return request === null ? await surface.logUnpin(cid, all) : await surface.logPin(request, all)
+    const definition = distort(consensus)
+    return request === null ? await definition.logUnpin(cid, all) : await definition.logPin(request, all)
   })
   switch (said.kind) {
     case 'down':
@@ -101,7 +101,7 @@ export async function attemptWrite(
 export async function attemptRead(
   peer: SimulatedPeer,
   cid: CID,
-  options: Parameters<Surface['find']>[1],
+  options: Parameters<ApiDefinition['find']>[1],
   distort: Distort,
 ): Promise<Look | string> {
   const said = await peer.show(async (consensus): Promise<Look> => {
@@ -113,10 +113,10 @@ export async function attemptRead(
 
 function judge(
   request: PinRequest | null,
-  { outcome, revision }: Awaited<ReturnType<Surface['logPin' | 'logUnpin']>>,
+  { outcome, revision }: Awaited<ReturnType<ApiDefinition['logPin' | 'logUnpin']>>,
 ): Attempt {
-  const answered = (answer: Answer & { readonly revision: number }, timeMs = 0): Attempt => {
-    return { kind: 'answered', answer, timeMs }
+  const responded = (response: Reply & { readonly revision: number }, timeMs = 0): Attempt => {
+    return { kind: 'answered', response, timeMs }
   }
   switch (outcome.kind) {
     case 'pinned': {
@@ -124,20 +124,20 @@ function judge(
       if (request !== null && contentOf(pin) !== contentOf(request)) {
         throw new Violation('own answer', `asked to pin ${contentOf(request)}, pinned is ${contentOf(pin)}`)
       }
-      return answered({ kind: 'pinned', changed, modifiedIndex, revision }, pin.timestampMs)
+      return responded({ kind: 'pinned', changed, modifiedIndex, revision }, pin.timestampMs)
     }
     case 'unpinned':
-      return answered({ kind: 'unpinned', content: contentOf(outcome.pin), revision }, outcome.pin.timestampMs)
+      return responded({ kind: 'unpinned', content: contentOf(outcome.pin), revision }, outcome.pin.timestampMs)
     case 'not-pinned':
-      return answered({ kind: 'not-pinned', revision })
+      return responded({ kind: 'not-pinned', revision })
     case 'conflict':
-      return answered({ kind: 'conflict', modifiedIndex: outcome.modifiedIndex, revision })
+      return responded({ kind: 'conflict', modifiedIndex: outcome.modifiedIndex, revision })
     case 'expired':
       return { kind: 'nothing', detail: 'expired' }
     case 'refused': {
       const { reason } = outcome
       if (reason === REFUSALS.recursiveToDirect) {
-        return answered({ kind: 'refused', revision })
+        return responded({ kind: 'refused', revision })
       }
       if (!withoutEffect.has(reason)) {
         throw new Violation('own answer', `refused at ${revision}: ${reason}`)

@@ -1,5 +1,5 @@
 /**
- * Calls between peers, in virtual time. A call ends with an answer, at its time limit, when its signal is aborted, or when the connection ends. In
+ * Calls between peers, in virtual time. A call ends with a response, at its time limit, when its signal is aborted, or when the connection ends. In
  * the last three cases, nobody knows whether the other peer has handled the call.
  *
  * - Requests and answers are encoded and decoded, as on a real network.
@@ -65,11 +65,11 @@ export class Calls implements Rpc {
     if (isSelf && own === undefined) {
       throw new RemoteError(`${method.name} is not served`, 'ERR_UNKNOWN_METHOD')
     }
-    const answer =
+    const respond =
       own === undefined
         ? await this.#callOther(peer, method, body, signal)
         : await own.run(body, peer, signal ?? new AbortController().signal)
-    return method.response.decode(answer)
+    return method.response.decode(respond)
   }
 
   async callAddress<Request, Response>(
@@ -132,10 +132,10 @@ export class Calls implements Rpc {
       }
       this.#calls.set(id, {
         to,
-        resolve: (answer) => {
+        resolve: (respond) => {
           end()
           this.#trace(() => `${method.name} is answered by ${to}`)
-          resolve(answer)
+          resolve(respond)
         },
         reject: (err) => {
           end()
@@ -155,7 +155,7 @@ export class Calls implements Rpc {
         this.#calls.get(id)?.reject(new PeerUnreachableError(`${to} could not be called`, to))
       }, to)
     const askedAtStep = this.#processes.ask()
-    let answering: ProcessIdentity | null = null
+    let responding: ProcessIdentity | null = null
     let hasArrived = false
     world.network.send({
       from: peer.id,
@@ -170,20 +170,20 @@ export class Calls implements Rpc {
           world.schedule(world.network.delay(), lost)
           return
         }
-        answering = { storageId: other.identity.storageId, processId: `${other.process.run}` }
+        responding = { storageId: other.identity.storageId, processId: `${other.process.run}` }
         const serve = (): void =>
-          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, answered)
+          other.calls.#serve(`${peer.id} ${process.run} ${id}`, peer.id, identity, method, body, responded)
         other.process.when(serve, peer.id, lost)
       },
       lost: () => world.schedule(world.network.delay(), lost),
     })
-    const answered = (settle: (call: Call) => void): void => {
+    const responded = (settle: (call: Call) => void): void => {
       world.network.send({
         from: to,
         to: peer.id,
         arrive: () =>
           process.when(() => {
-            this.#checkProcess(to, answering, askedAtStep)
+            this.#checkProcess(to, responding, askedAtStep)
             const call = this.#calls.get(id)
             if (call !== undefined) {
               settle(call)
@@ -194,10 +194,10 @@ export class Calls implements Rpc {
     }
   }
 
-  #checkProcess(peer: PeerId, answering: ProcessIdentity | null, askedAtStep: number): void {
-    if (answering !== null) {
-      this.#processes.answered(peer, answering, askedAtStep)
-      const refusal = this.#processes.refusal(peer, answering)
+  #checkProcess(peer: PeerId, responding: ProcessIdentity | null, askedAtStep: number): void {
+    if (responding !== null) {
+      this.#processes.responded(peer, responding, askedAtStep)
+      const refusal = this.#processes.refusal(peer, responding)
       if (refusal !== null) {
         this.#transport.world.report(new Violation('one process', refusal))
       }
@@ -221,31 +221,31 @@ export class Calls implements Rpc {
     theirs: SimulatedTransport['identity'],
     name: string,
     body: Uint8Array,
-    answer: (settle: (call: Call) => void) => void,
+    respond: (settle: (call: Call) => void) => void,
   ): void {
     const { peer, isOpen } = this.#transport
     const served = this.#served.get(name)
     if (!isOpen || served === undefined) {
-      answer(({ reject }) => reject(new RemoteError(`${name} is not served`, 'ERR_UNKNOWN_METHOD')))
+      respond(({ reject }) => reject(new RemoteError(`${name} is not served`, 'ERR_UNKNOWN_METHOD')))
       return
     }
     const own = this.#transport.identity
     if (served.policy === 'member') {
       const isCluster = own.clusterId === theirs.clusterId && own.epoch === theirs.epoch
       if (!isCluster || peer.consensus?.admission.isMember(from) !== true) {
-        answer(({ reject }) => reject(new NotAdmittedError(`${name} is for members`)))
+        respond(({ reject }) => reject(new NotAdmittedError(`${name} is for members`)))
         return
       }
     }
     const controller = new AbortController()
     this.#serving.set(key, controller)
-    void this.#run(served, { key, body, from, signal: controller.signal }, answer)
+    void this.#run(served, { key, body, from, signal: controller.signal }, respond)
   }
 
   async #run(
     served: Served,
     { key, body, from, signal }: { key: string; body: Uint8Array; from: PeerId; signal: AbortSignal },
-    answer: (settle: (call: Call) => void) => void,
+    respond: (settle: (call: Call) => void) => void,
   ): Promise<void> {
     let settle: (call: Call) => void
     try {
@@ -256,7 +256,7 @@ export class Calls implements Rpc {
     }
     this.#serving.delete(key)
     if (this.#transport.process.alive && this.#transport.isOpen) {
-      answer(settle)
+      respond(settle)
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Without faults there is one election, no restart, and an answer to every call. */
+/** Without faults there is one election, no restart, and a response to every call. */
 import { describe, expect, it } from 'vitest'
 
 import { Random } from '../random.ts'

@@ -20,9 +20,9 @@ export interface ClientSwarm {
   readonly unique: number
   readonly conditional: number
   readonly keyed: number
-  /** The chance that a client does not wait for the answer. */
+  /** The chance that a client does not wait for the response. */
   readonly impatient: number
-  /** Limit of attempts for a write with a key, while it has no answer. */
+  /** Limit of attempts for a write with a key, while it has no response. */
   readonly attempts: number
   /** The chance that an answered write with a key is sent again. */
   readonly again: number

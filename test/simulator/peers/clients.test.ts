@@ -2,7 +2,7 @@
 import { CommitOutcomeUnknownError, NoLeaderError, type PinRequest, type WriteOptions } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import type { Distort, Surface } from './attempts.ts'
+import type { Distort, ApiDefinition } from './attempts.ts'
 import type { ClientSwarm } from './client-swarm.ts'
 import type { ClientsInit } from './clients.ts'
 import { simulatePeers } from './simulate.ts'
@@ -27,12 +27,12 @@ async function finding(clients: ClientsInit, seeds: number): Promise<string | nu
 }
 
 /** A peer with some of its methods replaced. */
-function replaced(replace: (surface: Surface) => Partial<Surface>): Distort {
-  return (surface) => ({
-    logPin: (request, options) => surface.logPin(request, options),
-    logUnpin: (cid, options) => surface.logUnpin(cid, options),
-    find: (cids, options) => surface.find(cids, options),
-    ...replace(surface),
+function replaced(replace: (definition: ApiDefinition) => Partial<ApiDefinition>): Distort {
+  return (definition) => ({
+    logPin: (request, options) => definition.logPin(request, options),
+    logUnpin: (cid, options) => definition.logUnpin(cid, options),
+    find: (cids, options) => definition.find(cids, options),
+    ...replace(definition),
   })
 }
 
@@ -45,16 +45,16 @@ const busy = (swarm: ClientSwarm): ClientSwarm => ({ ...swarm, mean: 4000, clien
 
 describe('clients of a broken cluster', () => {
   it('stale-reads: linearizable reads are answered from what the peer has', async () => {
-    const distort = replaced((surface) => ({
-      find: (cids, options) => surface.find(cids, { ...options, consistency: 'local' }),
+    const distort = replaced((definition) => ({
+      find: (cids, options) => definition.find(cids, { ...options, consistency: 'local' }),
     }))
     expect(await finding({ distort, judge: 'histories', adjust: busy }, 30)).toBe('linearizability')
   })
 
   it('no-dedup: a repeated request is another one', async () => {
-    const distort = replaced((surface) => ({
-      logPin: (request, options) => surface.logPin(request, without('idempotencyKey', options)),
-      logUnpin: (cid, options) => surface.logUnpin(cid, without('idempotencyKey', options)),
+    const distort = replaced((definition) => ({
+      logPin: (request, options) => definition.logPin(request, without('idempotencyKey', options)),
+      logUnpin: (cid, options) => definition.logUnpin(cid, without('idempotencyKey', options)),
     }))
     const adjust = (swarm: ClientSwarm): ClientSwarm => ({
       ...busy(swarm),
@@ -67,10 +67,10 @@ describe('clients of a broken cluster', () => {
     expect(await finding({ distort, judge: 'log', adjust }, 30)).toBe('acknowledged')
   })
 
-  it('no-dedup, after the answer: a request that was answered is carried out again', async () => {
-    const distort = replaced((surface) => ({
-      logPin: (request, options) => surface.logPin(request, without('idempotencyKey', options)),
-      logUnpin: (cid, options) => surface.logUnpin(cid, without('idempotencyKey', options)),
+  it('no-dedup, after the response: a request that was answered is carried out again', async () => {
+    const distort = replaced((definition) => ({
+      logPin: (request, options) => definition.logPin(request, without('idempotencyKey', options)),
+      logUnpin: (cid, options) => definition.logUnpin(cid, without('idempotencyKey', options)),
     }))
     const adjust = (swarm: ClientSwarm): ClientSwarm => ({ ...busy(swarm), keyed: 1, again: 1 })
     expect(await finding({ distort, judge: 'log', adjust }, 10)).toBe('same answer')
@@ -78,12 +78,12 @@ describe('clients of a broken cluster', () => {
 
   it('lost-writes: every fourth pin is acknowledged and forgotten', async () => {
     let pins = 0
-    const distort = replaced((surface) => ({
+    const distort = replaced((definition) => ({
       logPin: async (request: PinRequest, options?: WriteOptions) => {
         if (++pins % 4 !== 0) {
-          return await surface.logPin(request, options)
+          return await definition.logPin(request, options)
         }
-        const revision = (await surface.find([])).revision + 1
+        const revision = (await definition.find([])).revision + 1
         const pin = { ...request, allocations: [], timestampMs: 0 }
         return {
           outcome: { kind: 'pinned', pin, modifiedIndex: revision, changed: true },
@@ -98,9 +98,9 @@ describe('clients of a broken cluster', () => {
     const hushed = (err: unknown): never => {
       throw err instanceof CommitOutcomeUnknownError ? new NoLeaderError(err.message) : err
     }
-    const distort = replaced((surface) => ({
-      logPin: (request, options) => surface.logPin(request, options).catch(hushed),
-      logUnpin: (cid, options) => surface.logUnpin(cid, options).catch(hushed),
+    const distort = replaced((definition) => ({
+      logPin: (request, options) => definition.logPin(request, options).catch(hushed),
+      logUnpin: (cid, options) => definition.logUnpin(cid, options).catch(hushed),
     }))
     const adjust = (swarm: ClientSwarm): ClientSwarm => ({ ...busy(swarm), keyed: 0.2, unique: 0.9, unpin: 0.1 })
     expect(await finding({ distort, judge: 'histories', adjust }, 30)).toBe('linearizability')
@@ -108,16 +108,16 @@ describe('clients of a broken cluster', () => {
   })
 
   it('deaf-conditions: a write takes effect whatever the pin has become', async () => {
-    const distort = replaced((surface) => ({
-      logPin: (request, options) => surface.logPin(request, without('ifModifiedIndex', options)),
-      logUnpin: (cid, options) => surface.logUnpin(cid, without('ifModifiedIndex', options)),
+    const distort = replaced((definition) => ({
+      logPin: (request, options) => definition.logPin(request, without('ifModifiedIndex', options)),
+      logUnpin: (cid, options) => definition.logUnpin(cid, without('ifModifiedIndex', options)),
     }))
     expect(await finding({ distort, judge: 'histories', adjust: busy }, 30)).toBe('linearizability')
   })
 
   it('old-views: a local read does not wait for the revision that was asked for', async () => {
-    const distort = replaced((surface) => ({
-      find: (cids, options) => surface.find(cids, without('minRevision', options)),
+    const distort = replaced((definition) => ({
+      find: (cids, options) => definition.find(cids, without('minRevision', options)),
     }))
     const adjust = (swarm: ClientSwarm): ClientSwarm => ({ ...busy(swarm), localRead: 0.5 })
     expect(await finding({ distort, judge: 'log', adjust }, 30)).toBe('monotonic reads')

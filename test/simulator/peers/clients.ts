@@ -2,14 +2,14 @@
  * Clients that read and write the same few CIDs through all running peers, and record what they see.
  *
  * - A client does one thing at a time. The seed alone decides what it does and when.
- * - A write with an idempotency key is repeated, through any peer, until it has an answer, and sometimes long afterwards. A write without a key is
+ * - A write with an idempotency key is repeated, through any peer, until it has a response, and sometimes long afterwards. A write without a key is
  *   sent once.
  * - Before the history of a CID becomes too long to check, the clients use a new CID instead.
  * - After the faults have ended, every client finishes its work, and every CID is read through every member.
  */
 import type { CID } from 'multiformats/cid'
 
-import { Recorder, type Answer, type OpenOperation } from '../../linearizability/history.ts'
+import { Recorder, type Reply, type OpenOperation } from '../../linearizability/history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { Random } from '../random.ts'
 import {
@@ -26,8 +26,8 @@ import { drawRequest, keyText, swarmOfClients, type ClientSwarm } from './client
 import { isMember, membershipOf } from './memberships.ts'
 import { checkAgain, checkFates, checkHistories, checkLook, type Written } from './oracles.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { millisecond, second } from './swarm.ts'
 import { cidOf } from './pin-options.ts'
+import { millisecond, second } from './swarm.ts'
 import { epochMs } from './wall-clock.ts'
 import { anyPeer } from './workload.ts'
 import type { World } from './world.ts'
@@ -84,7 +84,7 @@ export class Clients {
     const swarm = swarmOfClients(new Random(world.seed, stream))
     this.#world = world
     this.#swarm = adjust === undefined ? swarm : adjust(swarm)
-    this.#distort = distort ?? ((surface) => surface)
+    this.#distort = distort ?? ((definition) => definition)
     this.#judge = judge
     this.#clients = Array.from({ length: this.#swarm.clients }, (_, n) => newClient(`c${n + 1}`))
     this.#slots = Array.from({ length: this.#swarm.slots }, () => this.#freshSlot())
@@ -179,7 +179,7 @@ export class Clients {
     }
   }
 
-  /** @returns whether there was an answer. */
+  /** @returns whether there was a response. */
   async #readLinearizable(client: Client, cid: CID, peer: SimulatedPeer): Promise<boolean> {
     const key = cid.toString()
     const operation = this.recorder.begin(client.name, key, { kind: 'read' }, `through ${peer.name}`)
@@ -191,7 +191,7 @@ export class Clients {
     }
     const { revision, record } = look
     const modifiedIndex = record?.modifiedIndex ?? 0
-    operation.answered(
+    operation.responded(
       record === null
         ? { kind: 'absent', revision }
         : { kind: 'present', content: contentOf(record.pin), modifiedIndex, revision },
@@ -235,7 +235,7 @@ export class Clients {
       this.#written.push({ client: client.name, write, isUnique: isUnique && request !== null, fate })
       this.#learn(client, key, attempt)
       if (attempt.kind === 'answered' && options.idempotencyKey !== undefined && random.chance(this.#swarm.again)) {
-        await this.#askAgain(client, write, attempt.answer, random)
+        await this.#askAgain(client, write, attempt.response, random)
       }
     }
     return { done: ended(), text }
@@ -257,7 +257,7 @@ export class Clients {
         peer === null
           ? { kind: 'nothing', detail: 'nobody runs' }
           : await attemptWrite(peer, write, this.#distort, patience)
-      const how = attempt.kind === 'answered' ? attempt.answer.kind : attempt.detail
+      const how = attempt.kind === 'answered' ? attempt.response.kind : attempt.detail
       notes.push(`${peer?.name ?? 'nobody'}: ${how}`)
       this.#tell(client, write.request === null ? 'unpin' : 'pin', how)
       if (attempt.kind === 'answered') {
@@ -274,24 +274,24 @@ export class Clients {
     }
   }
 
-  async #askAgain(client: Client, write: Write, first: Answer, random: Random): Promise<void> {
+  async #askAgain(client: Client, write: Write, first: Reply, random: Random): Promise<void> {
     await this.#pause(random.exponential(second / 2) + 1)
     const peer = anyPeer(this.#world, random)
     const attempt = peer === null ? null : await attemptWrite(peer, write, this.#distort, null)
     this.#tell(client, 'again', attempt?.kind ?? 'nobody runs')
     if (attempt?.kind === 'answered' && this.#judge !== 'histories') {
-      checkAgain(`${client.name} through ${peer?.name}`, first, attempt.answer)
+      checkAgain(`${client.name} through ${peer?.name}`, first, attempt.response)
     }
   }
 
   #learn(client: Client, key: string, attempt: Attempt): void {
     if (attempt.kind === 'answered') {
-      const { answer } = attempt
-      this.#world.trace.mix(answer.revision)
-      client.seen = Math.max(client.seen, answer.revision)
+      const { response } = attempt
+      this.#world.trace.mix(response.revision)
+      client.seen = Math.max(client.seen, response.revision)
       client.timeMs = attempt.timeMs === 0 ? client.timeMs : attempt.timeMs
-      const isAbsent = answer.kind === 'unpinned' || answer.kind === 'not-pinned'
-      const index = 'modifiedIndex' in answer ? answer.modifiedIndex : isAbsent ? 0 : null
+      const isAbsent = response.kind === 'unpinned' || response.kind === 'not-pinned'
+      const index = 'modifiedIndex' in response ? response.modifiedIndex : isAbsent ? 0 : null
       if (index !== null) {
         client.known.set(key, index)
       }
@@ -324,8 +324,8 @@ function newClient(name: string): Client {
 function end(operation: OpenOperation, attempt: Attempt, note: string): Written['fate'] {
   switch (attempt.kind) {
     case 'answered':
-      operation.answered(attempt.answer, note)
-      return { kind: 'answered', returnedAt: 0, answer: attempt.answer }
+      operation.responded(attempt.response, note)
+      return { kind: 'answered', returnedAt: 0, response: attempt.response }
     case 'unknown':
       operation.unknown(note)
       return { kind: 'unknown' }

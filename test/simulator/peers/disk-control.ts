@@ -5,7 +5,7 @@
  * - After a failed write, the peer writes nothing more until it restarts. Then the disk works again.
  * - A failed read fails only once, and loses no data.
  */
-import { diskError, MemoryDisk, readError, type DiskEvent, type DiskRead } from '@pinset/storage'
+import { diskError, MemoryDisk, readError, type DiskEvent, type DiskRead } from '@pinset/storage/testing'
 
 import type { Process } from './process.ts'
 import type { World } from './world.ts'
@@ -90,7 +90,7 @@ export class DiskControl {
         throw diskError(code)
       }
       const waited = this.#wait(process, event)
-      return waited === undefined ? this.#needRoom(event) : waited.then(() => this.#needRoom(event))
+      return waited === undefined ? this.#needSpace(event) : waited.then(() => this.#needSpace(event))
     }
   }
 
@@ -121,7 +121,7 @@ export class DiskControl {
     this.disk.capacityBytes = this.#usedBytes() + bytes
   }
 
-  makeRoom(): void {
+  freeUpSpace(): void {
     this.disk.capacityBytes = Infinity
   }
 
@@ -189,7 +189,7 @@ export class DiskControl {
   }
 
   /** @throws {Error} ENOSPC, as the disk itself would. */
-  #needRoom(event: DiskEvent): void {
+  #needSpace(event: DiskEvent): void {
     if (event.phase === 'write' && this.isFull && this.#usedBytes() + event.bytes > this.disk.capacityBytes) {
       this.#world.count(`no room, ${databaseOf(event)}`)
       this.hasFailed = true

@@ -1,8 +1,8 @@
 /** The faults of disks. The other peers must always be able to replace the lost data (see `operator.ts`). */
+import type { DiskRead } from '@pinset/storage/testing'
+
 import { BASE_KEY, decodeBase, entryKey } from '../../../packages/storage/src/log/log-records.ts'
 import { payloadOf } from '../../../packages/storage/src/record/record.ts'
-import type { DiskRead } from '@pinset/storage'
-
 import type { Random } from '../random.ts'
 import type { Operator } from './operator.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -57,7 +57,7 @@ export function fillDisk(world: World, peer: SimulatedPeer, random: Random): str
     control.fill(left)
     world.schedule(random.exponential(world.swarm.faults.downMean) + 1, () => {
       if (control.disk === disk) {
-        control.makeRoom()
+        control.freeUpSpace()
       }
     })
   }

@@ -24,7 +24,7 @@ const checkpoint = microtaskCheckpoint()
 export function repeatDrained(turn: () => boolean, stackDepth: number): Promise<void> {
   return new Promise((resolve, reject) => {
     setImmediate(() => {
-      // Stacks of errors that are answers cost more than the answers.
+      // Stacks of errors that are answers cost more than the responses.
       const { stackTraceLimit } = Error
       Error.stackTraceLimit = stackDepth
       try {

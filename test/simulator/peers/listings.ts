@@ -10,8 +10,8 @@ import type { Pin, PinsetView } from '@pinset/interface'
 import { checkCounts } from '../invariants/counted-holders.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { Random } from '../random.ts'
-import type { Answer } from './answers.ts'
 import type { SimulatedPeer } from './peer.ts'
+import type { Reply } from './responses.ts'
 import { millisecond } from './swarm.ts'
 import { anyPeer, type Calls } from './workload.ts'
 import type { World } from './world.ts'
@@ -30,7 +30,7 @@ export async function listingOf(world: World, view: PinsetView): Promise<Listing
     listing.set(Buffer.from(pin.cid.bytes).toString('latin1'), modifiedIndex)
     pins.push(pin)
   }
-  world.guard(() => checkCounts({ holders: view.holders, held: (peer) => view.held(peer) }, pins))
+  world.guard(() => checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins))
   return listing
 }
 
@@ -55,7 +55,7 @@ function list(world: World, calls: Calls, random: Random): string | null {
 }
 
 /** @param pause - in µs, before it is listed again; null: it is not. */
-function listAt(world: World, peer: SimulatedPeer, pause: number | null): Promise<Answer<void>> {
+function listAt(world: World, peer: SimulatedPeer, pause: number | null): Promise<Reply<void>> {
   const { process } = peer
   return peer.show(async (consensus: PinsetConsensus) => {
     const view = await consensus.state()

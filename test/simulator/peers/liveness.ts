@@ -4,7 +4,7 @@
  * - There is one leader. All members have the same membership, log, commit index, state, digest and rows.
  * - Every member answers new writes and linearizable reads, also many at a time (`rush.ts`).
  * - Every call from before has ended.
- * - Every pin has enough holders, and no pin is left whose time has passed (`finished-pins.ts`).
+ * - Every pin has enough allocated peers, and no pin is left whose time has passed (`finished-pins.ts`).
  * - A peer that is no member knows this, or has never been a member, or knows no member.
  * - Committed time agrees with the clocks of the voters, although some of these clocks are wrong.
  */
@@ -16,14 +16,14 @@ import { decodePinRecord } from '../../../packages/consensus/src/machine/rows.ts
 import { checkIndexes } from '../invariants/complete-indexes.ts'
 import { unfinishedPin } from '../invariants/finished-pins.ts'
 import { Violation } from '../invariants/violation.ts'
-import type { Answer } from './answers.ts'
 import { checkListing, listingOf, type Listing } from './listings.ts'
 import { isMember as isIn, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { rushFollowers } from './rush.ts'
-import { millisecond, second } from './swarm.ts'
 import { cidOf, requestOf } from './pin-options.ts'
 import { passedByMajority } from './pin-rules.ts'
+import type { Reply } from './responses.ts'
+import { rushFollowers } from './rush.ts'
+import { millisecond, second } from './swarm.ts'
 import { read, type Calls } from './workload.ts'
 import type { World } from './world.ts'
 
@@ -62,7 +62,7 @@ function heal(world: World): void {
     peer.control.fault = null
     peer.control.readFault = null
     peer.control.readFaultAtStart = null
-    peer.control.makeRoom()
+    peer.control.freeUpSpace()
     peer.process?.resume()
     if (peer.role === 'halted') {
       peer.crash((_, unsynced) => unsynced)
@@ -179,26 +179,27 @@ async function serve(world: World): Promise<void> {
   const served = new Set<SimulatedPeer>()
   const cid = (peer: SimulatedPeer): ReturnType<typeof cidOf> => cidOf(1_000_000 + peer.ordinal)
   let problem = ''
-  const describe = (answer: Answer<unknown>): string => (answer.kind === 'failed' ? answer.error.message : answer.kind)
+  const describe = (response: Reply<unknown>): string =>
+    response.kind === 'failed' ? response.error.message : response.kind
   const attempt = async (peer: SimulatedPeer): Promise<void> => {
-    const answer = await peer.ask((consensus) => consensus.logPin(requestOf(cid(peer), `fresh ${world.now}`)))
-    if (answer.kind !== 'answered' || answer.value.outcome.kind !== 'pinned') {
-      problem = describe(answer)
+    const response = await peer.ask((consensus) => consensus.logPin(requestOf(cid(peer), `fresh ${world.now}`)))
+    if (response.kind !== 'answered' || response.value.outcome.kind !== 'pinned') {
+      problem = describe(response)
       world.schedule(second / 2, () => go(attempt(peer)))
       return
     }
-    fresh.set(peer, answer.value.outcome.modifiedIndex)
+    fresh.set(peer, response.value.outcome.modifiedIndex)
     await look(peer, members[(members.indexOf(peer) + 1) % members.length] as SimulatedPeer)
   }
   const look = async (peer: SimulatedPeer, other: SimulatedPeer): Promise<void> => {
-    const answer = await read(other, cid(peer), 'linearizable')
-    if (answer.kind !== 'answered') {
-      problem = describe(answer)
+    const response = await read(other, cid(peer), 'linearizable')
+    if (response.kind !== 'answered') {
+      problem = describe(response)
       world.schedule(second / 2, () => go(look(peer, other)))
-    } else if (answer.value === fresh.get(peer)) {
+    } else if (response.value === fresh.get(peer)) {
       served.add(peer)
     } else {
-      throw new Violation('fresh reads', `${other.name} reads ${answer.value} of a pin of ${fresh.get(peer)}`)
+      throw new Violation('fresh reads', `${other.name} reads ${response.value} of a pin of ${fresh.get(peer)}`)
     }
   }
   const go = (work: Promise<void>): void => void work.catch((err: unknown) => world.report(err))
@@ -235,14 +236,14 @@ function present(world: World): SimulatedPeer[] {
 /** The pins that can be read are those that the log gives, and the indexes belong to them. */
 async function compareRows(world: World): Promise<void> {
   for (const peer of present(world)) {
-    const answers: Answer<{ readonly revision: number; readonly pins: Listing }>[] = []
-    void peer.ask((consensus) => pinsOf(world, consensus)).then((answer) => answers.push(answer))
-    await until(world, () => (answers.length === 0 ? `the pins of ${peer.name} cannot be read` : null))
-    const [answer] = answers
-    if (answer?.kind !== 'answered') {
-      throw new Violation('pinset', `the pins of ${peer.name} cannot be read: ${answer?.kind}`)
+    const responses: Reply<{ readonly revision: number; readonly pins: Listing }>[] = []
+    void peer.ask((consensus) => pinsOf(world, consensus)).then((response) => responses.push(response))
+    await until(world, () => (responses.length === 0 ? `the pins of ${peer.name} cannot be read` : null))
+    const [response] = responses
+    if (response?.kind !== 'answered') {
+      throw new Violation('pinset', `the pins of ${peer.name} cannot be read: ${response?.kind}`)
     }
-    const { revision, pins } = answer.value
+    const { revision, pins } = response.value
     checkListing(world, peer, revision, pins)
     const indexes = { areChecked: false }
     peer

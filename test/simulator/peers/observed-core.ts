@@ -215,7 +215,7 @@ export class ObservedCore implements Raft {
     this.#checkMembership(ready, status)
     peer.promises.ready(ready)
     checker.applying(peer, ready)
-    this.#noteAnswers(ready, votersOfReads(peer.log, ready, status, { term, single }, membershipOf))
+    this.#noteResponses(ready, votersOfReads(peer.log, ready, status, { term, single }, membershipOf))
   }
 
   /** Runs that ask for other effects differ, also where nothing comes of it. */
@@ -304,18 +304,18 @@ export class ObservedCore implements Raft {
     checkFollowed(this.#peer, status, ready.membership, this.#followed, membershipOf)
   }
 
-  #noteAnswers(ready: Ready, inForce: readonly (readonly NodeId[])[]): void {
+  #noteResponses(ready: Ready, inForce: readonly (readonly NodeId[])[]): void {
     const { checker, coverage } = this.#world
     const { id, log } = this.#peer
     for (const { context, id: place } of ready.accepted) {
-      const asked = this.#answered(context)
+      const asked = this.#responded(context)
       coverage.count(`accepted ${asked.kind}`)
       if (asked.kind === 'operations') {
         checker.proposals.accepted(id, asked.number, place, log.termAt(place.index) !== place.term)
       }
     }
     for (const { context, reason } of ready.dropped) {
-      const asked = this.#answered(context)
+      const asked = this.#responded(context)
       coverage.count(`dropped ${reason}`)
       if (asked.kind === 'operations') {
         checker.proposals.dropped(id, asked.number)
@@ -326,17 +326,17 @@ export class ObservedCore implements Raft {
     }
     for (const { context, index } of ready.reads) {
       coverage.count('read index served')
-      const { number } = this.#answered(context)
+      const { number } = this.#responded(context)
       checker.reads.served(id, number, index)
       checker.confirmed.served(id, number, ...inForce)
     }
     for (const { context, leader } of ready.transferred) {
       coverage.count(leader === null || leader === id ? 'transfer in vain' : 'transferred')
-      this.#answered(context)
+      this.#responded(context)
     }
   }
 
-  #answered(context: number): Asked {
+  #responded(context: number): Asked {
     const asked = this.#asked.get(context)
     if (asked === undefined) {
       throw new Violation('proposal fate', `${this.#peer.id} answers context ${context}, which is not waiting`)

@@ -1,5 +1,5 @@
 /**
- * Checks the answers to clients against the committed log and against the recorded histories.
+ * Checks the responses to clients against the committed log and against the recorded histories.
  *
  * - A view shows exactly the pins of its revision, which is at least the revision that the client asked for.
  * - The log contains every acknowledged write once, at the reported revision, and no write that was reported as not done.
@@ -12,8 +12,8 @@ import { encodePinContent, encodePinRequest } from '../../../packages/consensus/
 import { checkKey } from '../../linearizability/checker.ts'
 import { explain } from '../../linearizability/explain.ts'
 import {
-  type Answer,
-  describeAnswer,
+  type Reply,
+  describeResponse,
   type Fate,
   type Operation,
   partitionByKey,
@@ -54,7 +54,7 @@ export function checkFates(pinset: PinsetModel, writes: readonly Written[]): voi
     if (wrong !== null) {
       const { client, write, fate } = written
       const what = write.request === null ? 'unpin' : `pin ${contentOf(write.request)}`
-      const told = fate.kind === 'answered' ? describeAnswer(fate.answer) : fate.kind
+      const told = fate.kind === 'answered' ? describeResponse(fate.response) : fate.kind
       throw new Violation('acknowledged', `${client}, ${what} of ${write.cid.toString()}: told ${told}, but ${wrong}`)
     }
   }
@@ -68,9 +68,9 @@ function misplaced(pinset: PinsetModel, { write, isUnique, fate }: Written): str
       : Buffer.compare(content, version.content) === 0
   })
   const { kind } = fate
-  const answer = kind === 'answered' ? fate.answer : null
-  const hasEffect = answer?.kind === 'unpinned' || (answer?.kind === 'pinned' && answer.changed === true)
-  if (hasEffect && !places.some(({ at }) => at === answer.revision)) {
+  const response = kind === 'answered' ? fate.response : null
+  const hasEffect = response?.kind === 'unpinned' || (response?.kind === 'pinned' && response.changed === true)
+  if (hasEffect && !places.some(({ at }) => at === response.revision)) {
     return 'the log has no such change there'
   }
   if (isUnique && places.length > (hasEffect || kind === 'unknown' ? 1 : 0)) {
@@ -79,8 +79,8 @@ function misplaced(pinset: PinsetModel, { write, isUnique, fate }: Written): str
   return null
 }
 
-export function checkAgain(who: string, first: Answer, again: Answer): void {
-  const [one, other] = [describeAnswer(first), describeAnswer(again)]
+export function checkAgain(who: string, first: Reply, again: Reply): void {
+  const [one, other] = [describeResponse(first), describeResponse(again)]
   if (one !== other) {
     throw new Violation('same answer', `${who} was told ${one}, and for the same request again ${other}`)
   }

@@ -15,18 +15,18 @@ import { createStorage, openStorage, type Storage } from '@pinset/storage'
 import type { Observed, StateAt } from '../invariants/checker.ts'
 import { Violation } from '../invariants/violation.ts'
 import { emptyBase, SimulatedLog, writtenCommitIndex } from '../simulated-log.ts'
-import { asked, type Answer } from './answers.ts'
 import { checkComplaint, checkRefusal, checkShown } from './complaints.ts'
 import { DiskControl } from './disk-control.ts'
+import type { firstEntry } from './memberships.ts'
 import { ObservedCore } from './observed-core.ts'
 import { Process } from './process.ts'
 import { Promises } from './promises.ts'
+import { asked, type Reply } from './responses.ts'
 import { createStack } from './stack.ts'
 import { States } from './states.ts'
 import type { SimulatedTransport } from './transport.ts'
 import { WallClock } from './wall-clock.ts'
 import type { World } from './world.ts'
-import type { firstEntry } from './memberships.ts'
 
 export type Founding = ReturnType<typeof firstEntry>
 
@@ -227,12 +227,12 @@ export class SimulatedPeer implements Observed {
   }
 
   /** Ask this peer's consensus; what a crash leaves open is answered as unknown. */
-  ask<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Answer<Value>> {
+  ask<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Reply<Value>> {
     return asked(this.process, this.consensus, call)
   }
 
   /** Ask it to show its pins. */
-  show<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Answer<Value>> {
+  show<Value>(call: (consensus: PinsetConsensus) => Promise<Value>): Promise<Reply<Value>> {
     const { process } = this
     return asked(process, this.consensus, async (consensus) => {
       try {

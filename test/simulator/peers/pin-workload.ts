@@ -1,5 +1,5 @@
-/** Requests that change the settings of the cluster or the holders of many pins. */
-import { REBALANCE } from '../../../packages/peer/src/peer-rpc.ts'
+/** Requests that change the settings of the cluster or the allocated peers of many pins. */
+import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import type { Random } from '../random.ts'
 import { FACTORS } from './pin-options.ts'
 import { anyPeer, type Calls } from './workload.ts'

@@ -40,7 +40,7 @@ export class PinsetModel {
   readonly #changedAt = new Map<Index, readonly string[]>()
   readonly #lowWater = new Map<string, number>()
   /** Requests that were answered. */
-  readonly #answered = new Set<string>()
+  readonly #responded = new Set<string>()
   readonly #usedKeys = new Set<string>()
   #members = new Set<string>()
   #committedTimeMs = 0
@@ -151,10 +151,10 @@ export class PinsetModel {
     const lowWater = Math.max(this.#lowWater.get(origin) ?? 0, requestId.lowWater)
     this.#lowWater.set(origin, lowWater)
     const request = `${origin} ${requestId.serial}`
-    if (requestId.serial <= lowWater || this.#answered.has(request)) {
+    if (requestId.serial <= lowWater || this.#responded.has(request)) {
       return []
     }
-    this.#answered.add(request)
+    this.#responded.add(request)
     if (idempotencyKey !== null && !this.#useKey(idempotencyKey)) {
       return []
     }
@@ -242,7 +242,7 @@ export class PinsetModel {
   }
 }
 
-/** The pins differ at most in their holders and times. `pinUpdate` says only where other options came from. */
+/** The pins differ at most in their allocated peers and times. `pinUpdate` says only where other options came from. */
 export function haveSameOptions(a: Pin, b: Pin): boolean {
   const [one, other] = [a, b].map((pin) => encodePinRequest({ ...pin, pinUpdate: null })) as [Uint8Array, Uint8Array]
   return Buffer.compare(one, other) === 0

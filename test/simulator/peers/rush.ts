@@ -6,8 +6,8 @@
  */
 import { Violation } from '../invariants/violation.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { millisecond } from './swarm.ts'
 import { cidOf, requestOf } from './pin-options.ts'
+import { millisecond } from './swarm.ts'
 import type { World } from './world.ts'
 
 /** A follower has four calls on their way at most. */
@@ -40,9 +40,9 @@ async function rush(world: World, peer: SimulatedPeer): Promise<void> {
   let pinned = 0
   const pin = async (number: number): Promise<void> => {
     const request = requestOf(cidOf(firstCid + writes * peer.ordinal + number), `rush ${number}`)
-    const answer = await peer.ask((consensus) => consensus.logPin(request))
-    if (answer.kind !== 'answered' || answer.value.outcome.kind !== 'pinned') {
-      const why = answer.kind === 'failed' ? answer.error.message : answer.kind
+    const response = await peer.ask((consensus) => consensus.logPin(request))
+    if (response.kind !== 'answered' || response.value.outcome.kind !== 'pinned') {
+      const why = response.kind === 'failed' ? response.error.message : response.kind
       throw new Violation('rush', `write ${number} of many through ${peer.name}: ${why}`)
     }
     pinned++

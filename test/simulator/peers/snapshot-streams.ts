@@ -4,7 +4,7 @@
  * The next chunk is sent after the receiver has taken the last one. When a transfer ends, the two peers learn of it at different times.
  */
 import { PeerUnreachableError, type PeerId } from '@pinset/interface'
-import type { InstallSnapshot, SnapshotAnswer, SnapshotSendResult, SnapshotSink } from '@pinset/raft'
+import type { InstallSnapshot, SnapshotResponse, SnapshotSendResult, SnapshotSink } from '@pinset/raft'
 
 import type { SimulatedTransport } from './transport.ts'
 
@@ -51,15 +51,15 @@ export class SnapshotStreams {
     this.#outgoing.add(outgoing)
     let sink: SnapshotSink | null = null
     try {
-      const answer = await Promise.race([this.#offer(message), broken.promise])
-      if (answer.kind === 'refused') {
+      const response = await Promise.race([this.#offer(message), broken.promise])
+      if (response.kind === 'refused') {
         world.count('snapshot refused')
-        return answer
+        return response
       }
-      ;({ sink } = answer)
-      world.count(answer.resumeAfter.length > 0 ? 'snapshot resumed' : 'snapshot begun')
+      ;({ sink } = response)
+      world.count(response.resumeAfter.length > 0 ? 'snapshot resumed' : 'snapshot begun')
       const receiving = sink
-      for await (const chunk of open(answer.resumeAfter)) {
+      for await (const chunk of open(response.resumeAfter)) {
         const copy = chunk.slice()
         await Promise.race([this.#atReceiver(to, () => receiving.write(copy)), broken.promise])
       }
@@ -79,7 +79,7 @@ export class SnapshotStreams {
     }
   }
 
-  async #offer(message: InstallSnapshot): Promise<SnapshotAnswer> {
+  async #offer(message: InstallSnapshot): Promise<SnapshotResponse> {
     const { peer, identity } = this.#transport
     const copy: InstallSnapshot = { ...message, snapshot: { ...message.snapshot } }
     return await this.#atReceiver(message.to as PeerId, async (receiver) => {

@@ -3,9 +3,9 @@ import type { Clock } from '@pinset/consensus'
 import { type Logger, type Rpc, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
 
-import { Allocator } from '../../../packages/peer/src/allocation/allocator.ts'
-import { INFO, LEAVE, type PeerAnswer, REBALANCE } from '../../../packages/peer/src/peer-rpc.ts'
-import { checkHolders } from '../invariants/pin-holders.ts'
+import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
+import { INFO, LEAVE, type PeerResponse, REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
+import { checkAllocations } from '../invariants/pin-holders.ts'
 import { TICKET } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import type { Process } from './process.ts'
@@ -49,7 +49,7 @@ export function createStack(
         const allocations = allocator.allocate(request)
         const { min: replicationFactorMin, max: replicationFactorMax } = request
         const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
-        peer.guard(() => checkHolders({ replicationFactorMin, replicationFactorMax, allocations }, members))
+        peer.guard(() => checkAllocations({ replicationFactorMin, replicationFactorMax, allocations }, members))
         return allocations
       },
     },
@@ -77,7 +77,7 @@ function createAllocator(consensus: WatchedConsensus, rpc: Rpc, clock: Clock, re
   return new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs })
 }
 
-/** As `answerMembers` does it. */
+/** As `handleMemberRequests` does it. */
 function startAllocation(
   world: World,
   peer: SimulatedPeer,
@@ -90,10 +90,10 @@ function startAllocation(
   rpc.handle(INFO, async () => infoOf(world, peer))
   rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId))
   rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal))
-  consensus.whileLeading(allocator.duty)
+  consensus.whileLeading(allocator.leaderTask)
 }
 
-function infoOf(world: World, { id, name, ordinal, control, consensus, ipfsDownUntil }: SimulatedPeer): PeerAnswer {
+function infoOf(world: World, { id, name, ordinal, control, consensus, ipfsDownUntil }: SimulatedPeer): PeerResponse {
   return {
     name,
     addresses: [],

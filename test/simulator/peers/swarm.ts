@@ -115,10 +115,10 @@ export const quickReads: ReadOptions = { slow: 0, mean: 0, atOnce: Infinity }
 
 /**
  * @param ofReads - separate random numbers for reads, so that the other settings do not change.
- * @param ofStrangers - separate random numbers for strangers.
+ * @param ofNonMembers - separate random numbers for strangers.
  * @param ofPins - separate random numbers for the options of pins.
  */
-export function swarmFrom(random: Random, ofReads: Random, ofStrangers: Random, ofPins: Random): Swarm {
+export function swarmFrom(random: Random, ofReads: Random, ofNonMembers: Random, ofPins: Random): Swarm {
   /** Returns the value with this probability, otherwise 0. */
   const maybe = (chance: number, value: () => number): number => (random.chance(chance) ? value() : 0)
   const within = (low: number, high: number): number => low + random.float() * (high - low)
@@ -184,10 +184,10 @@ export function swarmFrom(random: Random, ofReads: Random, ofStrangers: Random, 
       ipfsDown: ofPins.chance(0.5) ? (0.5 + ofPins.float() * 5) * second : 0,
       ipfsDownMean: (1 + ofPins.float() * 9) * second,
       snapshotBreak: maybe(0.5, () => within(0.05, 1) * second),
-      stranger: ofStrangers.chance(0.5) ? (0.1 + ofStrangers.float() * 2) * second : 0,
+      stranger: ofNonMembers.chance(0.5) ? (0.1 + ofNonMembers.float() * 2) * second : 0,
     },
     workload: {
-      // In addition to the clients that wait for their answers (`client-swarm.ts`).
+      // In addition to the clients that wait for their responses (`client-swarm.ts`).
       operation: random.pick([60, 200, 600]) * millisecond,
       burst: random.pick([1, 2, 8, 32]),
       read: random.pick([0, 0.1, 0.3, 0.6]),

@@ -1,28 +1,28 @@
-/** Reports the writes of the leader's duties, such as expiry and repinning. These writes use the signal of the leadership, and no others do. */
+/** Reports the writes of the leader's leader tasks, such as expiry and repinning. These writes use the signal of the leadership, and no others do. */
 import { PinsetConsensus } from '@pinset/consensus'
 import type { Committed, PinOutcome, PinRequest, UnpinOutcome, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
-export interface DutyWrite {
+export interface LeaderTaskWrite {
   readonly kind: 'pin' | 'unpin'
   readonly cid: CID
   readonly ifModifiedIndex: number | null
-  /** The term in which the duty runs. */
+  /** The term in which the leader task runs. */
   readonly term: Term
 }
 
 export class WatchedConsensus extends PinsetConsensus {
-  readonly #onDutyWrite: (write: DutyWrite) => void
+  readonly #onLeaderTaskWrite: (write: LeaderTaskWrite) => void
   readonly #leaderships = new WeakMap<AbortSignal, Term>()
 
   constructor(
     components: ConstructorParameters<typeof PinsetConsensus>[0],
     init: ConstructorParameters<typeof PinsetConsensus>[1],
-    onDutyWrite: (write: DutyWrite) => void,
+    onLeaderTaskWrite: (write: LeaderTaskWrite) => void,
   ) {
     super(components, init)
-    this.#onDutyWrite = onDutyWrite
+    this.#onLeaderTaskWrite = onLeaderTaskWrite
     this.whileLeading(async ({ term, signal }) => {
       this.#leaderships.set(signal, term)
     })
@@ -38,8 +38,8 @@ export class WatchedConsensus extends PinsetConsensus {
     return super.logUnpin(cid, options)
   }
 
-  #note(kind: DutyWrite['kind'], cid: CID, { signal, ifModifiedIndex }: WriteOptions): void {
+  #note(kind: LeaderTaskWrite['kind'], cid: CID, { signal, ifModifiedIndex }: WriteOptions): void {
     const term = signal && this.#leaderships.get(signal)
-    if (term !== undefined) this.#onDutyWrite({ kind, cid, ifModifiedIndex: ifModifiedIndex ?? null, term })
+    if (term !== undefined) this.#onLeaderTaskWrite({ kind, cid, ifModifiedIndex: ifModifiedIndex ?? null, term })
   }
 }

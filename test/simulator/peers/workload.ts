@@ -2,14 +2,14 @@
 import type { PeerId } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { LEAVE } from '../../../packages/peer/src/peer-rpc.ts'
+import { LEAVE } from '../../../packages/cluster/src/rpc/methods.ts'
 import type { Random } from '../random.ts'
 import type { Strike } from '../rhythm.ts'
-import type { Answer } from './answers.ts'
 import { harmless } from './attempts.ts'
 import { isMember, membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import { cidOf, drawOptions } from './pin-options.ts'
+import type { Reply } from './responses.ts'
 import { second } from './swarm.ts'
 import type { World } from './world.ts'
 
@@ -37,17 +37,17 @@ export class Calls {
   }
 
   /** Waits for the call and records its result. */
-  watch<Value>(what: string, call: Promise<Answer<Value>>): void {
+  watch<Value>(what: string, call: Promise<Reply<Value>>): void {
     const number = this.#world.newNumber()
     this.#open.set(number, what)
     void this.#note(what, number, call)
   }
 
-  async #note<Value>(what: string, number: number, call: Promise<Answer<Value>>): Promise<void> {
+  async #note<Value>(what: string, number: number, call: Promise<Reply<Value>>): Promise<void> {
     try {
-      const answer = await call
+      const response = await call
       this.#open.delete(number)
-      const end = answer.kind === 'failed' ? answer.error.name : answer.kind
+      const end = response.kind === 'failed' ? response.error.name : response.kind
       if (removal.test(what) && end !== 'answered' && end !== 'down' && !harmless.has(end)) {
         this.#removalUntil = this.#world.now + heldLongest
       }
@@ -116,7 +116,7 @@ function operate(world: World, calls: Calls, random: Random): string | null {
   return `${count} writes, ${peer.name}`
 }
 
-export function read(peer: SimulatedPeer, cid: CID, consistency: 'linearizable' | 'local'): Promise<Answer<number>> {
+export function read(peer: SimulatedPeer, cid: CID, consistency: 'linearizable' | 'local'): Promise<Reply<number>> {
   return peer.show(async (consensus) => {
     const { records } = await consensus.find([cid], { consistency })
     return records[0]?.modifiedIndex ?? 0

@@ -20,12 +20,12 @@ import { Timeline } from '../timeline.ts'
 import type { CrashPlan, CrashPoint } from './disk-control.ts'
 import { repeatDrained } from './drain.ts'
 import { firstEntry, membershipOf, membersOf } from './memberships.ts'
+import { healedClock, healedDisk, healedSlowness, noise } from './noise.ts'
 import { SimulatedPeer } from './peer.ts'
 import { PinRules } from './pin-rules.ts'
 import { PinsetModel } from './pinset-model.ts'
 import type { Process, ProcessHost } from './process.ts'
 import { hex } from './states.ts'
-import { healedClock, healedDisk, healedSlowness, noise } from './noise.ts'
 import {
   quickReads,
   swarmFrom,
@@ -54,7 +54,7 @@ export interface WorldInit extends RunOptions {
 
 /** The chances of what a seed means for reads, strangers and the options of pins. */
 const ofReads = 0x72656164
-const ofStrangers = 0x73747261
+const ofNonMembers = 0x73747261
 const ofPins = 0x70696e73
 
 export type DistortStorage = (storage: ConsensusStorage) => ConsensusStorage
@@ -90,7 +90,7 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
     const swarm = swarmFrom(
       this.random,
       new Random(seed, ofReads),
-      new Random(seed, ofStrangers),
+      new Random(seed, ofNonMembers),
       new Random(seed, ofPins),
     )
     this.swarm = noise.quieten(adjust(swarm), without ?? new Set())

@@ -1,4 +1,4 @@
-/** Checks the answers of the core to proposals, reads and transfers. */
+/** Checks the responses of the core to proposals, reads and transfers. */
 import type { NodeId, Ready } from '@pinset/raft'
 
 import { Violation } from '../invariants/violation.ts'
@@ -6,7 +6,7 @@ import type { SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
 
 /** @param inForce - the sets of voters that may have been in use. Empty if they are not known. */
-export function noteAnswers(
+export function noteResponses(
   world: World,
   node: SimulatedNode,
   ready: Ready,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 
-import { productionCore } from './production-core.ts'
 import type { SimulatedNode } from './node.ts'
+import { productionCore } from './production-core.ts'
 import { calm, tickInterval } from './swarm.ts'
 import { World } from './world.ts'
 

@@ -1,9 +1,9 @@
 /** Lets faults happen. Each kind of fault has its own random times. */
-import { isMember, membershipOf } from './membership-data.ts'
 import type { PartitionMode } from '../network.ts'
-import type { SimulatedNode } from './node.ts'
 import type { Random } from '../random.ts'
 import type { Strike } from '../rhythm.ts'
+import { isMember, membershipOf } from './membership-data.ts'
+import type { SimulatedNode } from './node.ts'
 import { tickInterval } from './swarm.ts'
 import type { World } from './world.ts'
 

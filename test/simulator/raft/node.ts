@@ -11,25 +11,25 @@ import {
   type Term,
 } from '@pinset/raft'
 
+import type { Observed } from '../invariants/checker.ts'
+import { votersOfReads } from '../invariants/confirmed-reads.ts'
+import { checkCommitWritten } from '../invariants/durable-promises.ts'
+import { checkHalted } from '../invariants/halted-silence.ts'
+import { Violation } from '../invariants/violation.ts'
+import type { Random } from '../random.ts'
+import { type SimulatedLog, writtenCommitIndex } from '../simulated-log.ts'
+import { inputText } from '../trace.ts'
+import { roleTransition } from '../transitions.ts'
+import { noteResponses } from './answers.ts'
 import { Attention } from './attention.ts'
 import { type Core, type CoreStatus } from './core.ts'
 import { Disk } from './disk.ts'
 import { crossing, frozen } from './frozen.ts'
-import type { Observed } from '../invariants/checker.ts'
-import { checkCommitWritten } from '../invariants/durable-promises.ts'
-import { checkHalted } from '../invariants/halted-silence.ts'
-import { Violation } from '../invariants/violation.ts'
-import { votersOfReads } from '../invariants/confirmed-reads.ts'
-import { noteAnswers } from './answers.ts'
 import { MachineDriver } from './machine-driver.ts'
 import { decodeMembership, membershipOf } from './membership-data.ts'
 import { NodeClock } from './node-clock.ts'
 import { Outgoing } from './outgoing.ts'
-import type { Random } from '../random.ts'
-import { type SimulatedLog, writtenCommitIndex } from '../simulated-log.ts'
 import type { MachineState } from './state-machine.ts'
-import { inputText } from '../trace.ts'
-import { roleTransition } from '../transitions.ts'
 import { Witness } from './witness.ts'
 import type { World } from './world.ts'
 
@@ -268,7 +268,7 @@ export class SimulatedNode implements Observed {
     this.#outgoing.carryOut(ready)
     checker.applying(this, ready)
     this.machine.carryOut(ready)
-    noteAnswers(world, this, ready, votersOfReads(this.log, ready, status, { term, single }, membershipOf))
+    noteResponses(world, this, ready, votersOfReads(this.log, ready, status, { term, single }, membershipOf))
     for (const { to } of ready.snapshotsNeeded) {
       world.snapshots.open(this, to)
     }

@@ -6,8 +6,8 @@
  */
 import type { AppendEntries, Entry, Message, NodeId } from '@pinset/raft'
 
-import type { SimulatedNode } from './node.ts'
 import type { Random } from '../random.ts'
+import type { SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
 
 const remembered = 64
@@ -60,7 +60,7 @@ export class Nonsense {
       case 1:
         return this.#deliver('malformed', malformed(random.pick([null, ...this.#past]), random))
       case 2:
-        return this.#deliver('stranger', fromStranger(to, random))
+        return this.#deliver('stranger', fromNonMember(to, random))
       default:
         return this.#deliver('member', fromMember(random.pick(nodes), to, random))
     }
@@ -149,7 +149,7 @@ function termNear(node: SimulatedNode, random: Random): number {
 }
 
 /** From a node that was never a member. It cannot send messages of a leader, because the transport refuses them. */
-function fromStranger(node: SimulatedNode, random: Random): Message {
+function fromNonMember(node: SimulatedNode, random: Random): Message {
   const term = termNear(node, random)
   const base = { from: stranger, to: node.id, term }
   const index = random.int(node.log.lastIndex + 3)

@@ -5,9 +5,9 @@
  */
 import type { Message, PersistOp, Ready } from '@pinset/raft'
 
+import { Violation } from '../invariants/violation.ts'
 import type { DiskEvents } from './disk.ts'
 import { restartWhenHalted } from './faults.ts'
-import { Violation } from '../invariants/violation.ts'
 import type { SimulatedNode } from './node.ts'
 import type { World } from './world.ts'
 

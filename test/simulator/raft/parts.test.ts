@@ -2,12 +2,12 @@
 import type { Entry, Message, PersistOp } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
+import { Random } from '../random.ts'
+import { emptyBase } from '../simulated-log.ts'
 import { Disk } from './disk.ts'
 import { copyMessage, deepFreeze } from './frozen.ts'
 import { decodeMembership, encodeMembership } from './membership-data.ts'
 import { proposalData, proposalOf } from './proposal-data.ts'
-import { Random } from '../random.ts'
-import { emptyBase } from '../simulated-log.ts'
 import { applyEntry, emptyState } from './state-machine.ts'
 
 const entry = (term: number, index: number, kind: Entry['kind'] = 'operations'): Entry => ({

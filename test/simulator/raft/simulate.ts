@@ -1,10 +1,10 @@
 /** Runs the Raft simulator with one seed. */
+import { Violation } from '../invariants/violation.ts'
+import type { Run, RunOptions } from '../run.ts'
 import type { CreateCore } from './core.ts'
 import { startFaults } from './faults.ts'
 import { healAndServe } from './liveness.ts'
-import { Violation } from '../invariants/violation.ts'
 import { productionCore } from './production-core.ts'
-import type { Run, RunOptions } from '../run.ts'
 import { type Swarm, noise } from './swarm.ts'
 import { startWorkload } from './workload.ts'
 import { World } from './world.ts'

@@ -5,10 +5,10 @@
 import type { RaftInit } from '@pinset/raft'
 
 import { millisecond, second } from '../event-heap.ts'
-import type { Sharing } from './frozen.ts'
 import type { NetworkOptions } from '../network.ts'
 import { Noise } from '../noise.ts'
 import type { Random } from '../random.ts'
+import type { Sharing } from './frozen.ts'
 
 export { millisecond } from '../event-heap.ts'
 

@@ -1,14 +1,14 @@
 /** Remembers what a node has heard and reported, for the invariants. It changes nothing on the node. */
 import type { Input, Message, Ready, RequestVote, SoftState } from '@pinset/raft'
 
-import type { Core, CoreStatus } from './core.ts'
 import { type Allegiance, LeaderLoyalty } from '../invariants/leader-loyalty.ts'
 import { checkFollowed, type Followed } from '../invariants/membership-of-log.ts'
 import { QuorumContact } from '../invariants/quorum-contact.ts'
 import { Violation } from '../invariants/violation.ts'
+import { placeTransition } from '../transitions.ts'
+import type { Core, CoreStatus } from './core.ts'
 import { membershipOf } from './membership-data.ts'
 import type { SimulatedNode } from './node.ts'
-import { placeTransition } from '../transitions.ts'
 import type { World } from './world.ts'
 
 export class Witness {

@@ -1,11 +1,11 @@
 /** What clients and operators do: proposals, reads, transfers, elections and membership changes. */
 import type { NodeId, RaftMembership } from '@pinset/raft'
 
+import type { Random } from '../random.ts'
+import type { Strike } from '../rhythm.ts'
 import { encodeMembership, isMember, membershipOf } from './membership-data.ts'
 import type { SimulatedNode } from './node.ts'
 import { proposalData } from './proposal-data.ts'
-import type { Random } from '../random.ts'
-import type { Strike } from '../rhythm.ts'
 import type { World } from './world.ts'
 
 const maxVoters = 7

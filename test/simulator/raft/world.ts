@@ -5,20 +5,20 @@
  */
 import type { Entry, Index, Message, NodeId } from '@pinset/raft'
 
-import type { CreateCore } from './core.ts'
 import { Checker } from '../invariants/checker.ts'
-import { encodeMembership, isMember, membershipOf } from './membership-data.ts'
 import { Network } from '../network.ts'
-import { SimulatedNode } from './node.ts'
-import { Nonsense } from './nonsense.ts'
-import { proposalOf } from './proposal-data.ts'
 import { Random } from '../random.ts'
 import { Rhythms } from '../rhythm.ts'
 import type { RunOptions } from '../run.ts'
 import { emptyBase, SimulatedLog } from '../simulated-log.ts'
+import { Timeline } from '../timeline.ts'
+import type { CreateCore } from './core.ts'
+import { encodeMembership, isMember, membershipOf } from './membership-data.ts'
+import { SimulatedNode } from './node.ts'
+import { Nonsense } from './nonsense.ts'
+import { proposalOf } from './proposal-data.ts'
 import { Snapshots } from './snapshots.ts'
 import { applyEntry, emptyState } from './state-machine.ts'
-import { Timeline } from '../timeline.ts'
 import { swarmFrom, type DiskOptions, type Swarm, noise } from './swarm.ts'
 
 const healedDisk: DiskOptions = { latencyMin: 100, latencyMean: 1000, stall: 0, stallMean: 0 }

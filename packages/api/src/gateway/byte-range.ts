@@ -6,7 +6,7 @@ export interface ByteRange {
 }
 
 /**
- * @returns undefined for the whole file. This is also the answer to several ranges and to a malformed header.
+ * @returns undefined for the whole file. This is also the response to several ranges and to a malformed header.
  * @param header - the request header `Range`.
  */
 export function byteRangeOf(header: string | undefined, size: number): ByteRange | 'unsatisfiable' | undefined {

@@ -2,7 +2,7 @@ import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { decodedPart } from '../find-endpoint.ts'
+import { decodedPart } from '../server/find-endpoint.ts'
 
 export interface ContentPath {
   /** The path as written in the URL. */

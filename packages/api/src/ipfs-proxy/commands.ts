@@ -6,7 +6,7 @@ import {
   bytes,
   CHUNKER,
   CID_VERSION,
-  type Declaration,
+  type RouteDefinition,
   FLAG,
   HASH,
   json,
@@ -27,7 +27,7 @@ const KUBO_JSON: Json<unknown> = { schema: {}, write: (value) => value, read: (v
  * `arg` may come several times, so the handlers read it from the URL. The first argument may be in the URL and the others in the body, if they come
  * from the standard input of `ipfs`.
  */
-const PATHS = { body: 'upload', answer: json(KUBO_JSON) } as const
+const PATHS = { body: 'upload', response: json(KUBO_JSON) } as const
 
 export const PIN_COMMANDS = {
   pinAdd: post({
@@ -59,11 +59,11 @@ export const PIN_COMMANDS = {
     deadline: 'none',
     stream: 'list',
     query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
-    answer: lines(KUBO_JSON),
+    response: lines(KUBO_JSON),
   }),
 }
 
-const UPLOAD = { scope: 'pin', deadline: 'none', stream: 'upload', body: 'upload', answer: lines(KUBO_JSON) } as const
+const UPLOAD = { scope: 'pin', deadline: 'none', stream: 'upload', body: 'upload', response: lines(KUBO_JSON) } as const
 
 /** Options of `add` that the cluster refuses, with the reason. */
 export const REFUSED_ADD_OPTIONS: Readonly<Record<string, string>> = {
@@ -122,7 +122,7 @@ export const REPO_COMMANDS = {
     path: '/api/v0/repo/stat',
     summary: 'The storage of all IPFS nodes together',
     scope: 'read',
-    answer: json(KUBO_JSON),
+    response: json(KUBO_JSON),
   }),
   repoGc: post({
     path: '/api/v0/repo/gc',
@@ -130,7 +130,7 @@ export const REPO_COMMANDS = {
     scope: 'admin',
     deadline: 'none',
     query: { quiet: FLAG, silent: FLAG },
-    answer: lines(KUBO_JSON),
+    response: lines(KUBO_JSON),
   }),
 }
 
@@ -158,27 +158,27 @@ const ASK = [
 ] as const
 const ASK_MORE = ['repo/ls', 'repo/version', 'routing/*', 'stats/*'] as const
 
-export const NODE_COMMANDS: readonly Declaration[] = [
+export const NODE_COMMANDS: readonly RouteDefinition[] = [
   ...[...READ, ...READ_MORE].map((name) => nodeCommand(name, 'read')),
   ...[...CHANGE, ...ASK, ...ASK_MORE].map((name) => nodeCommand(name, 'admin')),
 ]
 
-function nodeCommand(name: string, scope: Scope): Declaration {
-  const declaration = {
+function nodeCommand(name: string, scope: Scope): RouteDefinition {
+  const route = {
     path: `${API_PATH}${name}`,
     summary: 'Passed on to the IPFS node of this peer',
     scope,
     deadline: 'none',
     body: 'upload',
-    answer: bytes('*/*'),
+    response: bytes('*/*'),
   } as const
-  return post(declaration)
+  return post(route)
 }
 
 /** Every other command. */
-export const REFUSED: Declaration = post({
+export const REFUSED: RouteDefinition = post({
   path: `${API_PATH}*`,
   summary: 'Refused',
   scope: 'read',
-  answer: json(KUBO_JSON),
+  response: json(KUBO_JSON),
 })

@@ -7,12 +7,12 @@ import { InvalidRequestError, type IpfsRpc } from '@pinset/interface'
 import type { IncomingMessage } from 'node:http'
 
 import type { ApiInit } from '../api-init.ts'
-import { type Call, type Endpoint, type EndpointContext, endpointsOf, type Surface } from '../endpoint.ts'
+import { type Call, type Endpoint, type EndpointContext, endpointsOf, type ApiDefinition } from '../endpoint.ts'
 import { type Failure, ForbiddenError } from '../failure.ts'
-import { decodedPart } from '../find-endpoint.ts'
-import { type Api, type ApiComponents, HttpListener } from '../http-listener.ts'
+import { decodedPart } from '../server/find-endpoint.ts'
+import { type Api, type ApiComponents, HttpListener } from '../server/http-listener.ts'
 import { API_PATH, NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
-import { answerOf, askNode } from './pass-on.ts'
+import { toResponse, askNode } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
 import { REPO_HANDLERS } from './repo.ts'
 import { uploadHandlers } from './uploads.ts'
@@ -23,20 +23,20 @@ export function createIpfsProxy(components: ApiComponents & { readonly ipfs: Ipf
     ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
     ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
-    ...NODE_COMMANDS.map((declaration) => ({
-      declaration,
-      handle: async (call: Call, context: EndpointContext) => answerOf(await askNode(ipfs, call, context)),
+    ...NODE_COMMANDS.map((route) => ({
+      route,
+      handle: async (call: Call, context: EndpointContext) => toResponse(await askNode(ipfs, call, context)),
     })),
-    { declaration: REFUSED, handle: ({ params }) => refuse(String(params['*' as never])) },
+    { route: REFUSED, handle: ({ params }) => refuse(String(params['*' as never])) },
   ]
-  const surface: Surface = {
+  const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',
     endpoints,
     ignoresUnknownOptions: true,
     urlOf: commandUrl(endpoints),
     failure: kuboError,
   }
-  return new HttpListener(surface, components, init)
+  return new HttpListener(definition, components, init)
 }
 
 function refuse(command: string): never {
@@ -47,7 +47,7 @@ function refuse(command: string): never {
 
 /** Kubo also takes the last part of the path as an argument: `pin/add/CID`. This function moves it to the query. */
 function commandUrl(endpoints: readonly Endpoint[]): (request: IncomingMessage) => string {
-  const commands = new Set(endpoints.map(({ declaration }) => declaration.path))
+  const commands = new Set(endpoints.map(({ route }) => route.path))
   return ({ url = '' }) => {
     const [path = '', ...rest] = url.split('?')
     const query = withoutCredentials(rest.join('?'))
@@ -72,7 +72,7 @@ function withoutCredentials(query: string): string {
 /** Codes of errors in Kubo. */
 const CODES: Readonly<Record<number, number>> = { 400: 1, 403: 4 }
 
-function kuboError({ status, message }: Failure): ReturnType<Surface['failure']> {
+function kuboError({ status, message }: Failure): ReturnType<ApiDefinition['failure']> {
   // For 404, the command line of Kubo prints "Command not found" instead of the message.
   return {
     status: status === 404 ? 500 : status,

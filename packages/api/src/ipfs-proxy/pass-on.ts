@@ -1,7 +1,7 @@
 /** Passes commands on to the IPFS node of the peer, as streams in both directions. */
-import type { IpfsAnswer, IpfsRpc } from '@pinset/interface'
+import type { IpfsResponse, IpfsRpc } from '@pinset/interface'
 
-import type { Answer, Call, EndpointContext } from '../endpoint.ts'
+import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { API_PATH } from './commands.ts'
 
@@ -23,7 +23,7 @@ export async function askNode(
   { raw, headers, signal }: Pick<Call, 'raw' | 'headers' | 'signal'>,
   { limits }: EndpointContext,
   command = (raw.url ?? '').slice(API_PATH.length),
-): Promise<IpfsAnswer> {
+): Promise<IpfsResponse> {
   const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
   return await ipfs.call({
     command,
@@ -35,8 +35,13 @@ export async function askNode(
   })
 }
 
-/** The answer of the node, for the client. */
-export function answerOf({ status, headers, bytes, trailers }: IpfsAnswer): Answer & { readonly kind: 'bytes' } {
+/** The response of the node, for the client. */
+export function toResponse({
+  status,
+  headers,
+  bytes,
+  trailers,
+}: IpfsResponse): ApiResponse & { readonly kind: 'bytes' } {
   const kept = Object.entries(headers).filter(([name]) => !DROPPED_HEADERS.has(name))
   return { kind: 'bytes', status, headers: Object.fromEntries(kept), chunks: bytes, trailers }
 }

@@ -1,24 +1,22 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
 import {
-  boundaryOf,
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
-  multipartParts,
   NotFoundError,
-  ownMetadata,
   type Pin,
   type PinOptions,
   type PinRecord,
   type PinsetView,
   RefusedError,
-  requestsIn,
 } from '@pinset/interface'
+import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
+import { ownMetadata, requestsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { type Asking, changePin } from '../change-pin.ts'
-import type { Answer, Call, EndpointContext, Handlers } from '../endpoint.ts'
-import { cidAtPath, pinnedOrThrow, unpinnedOrThrow } from '../endpoints/pins.ts'
+import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { type Asking, changePin } from '../rest/change-pin.ts'
+import { cidAtPath, pinnedOrThrow, unpinnedOrThrow } from '../rest/pins.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import type { PIN_COMMANDS } from './commands.ts'
 
@@ -83,7 +81,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
   },
 }
 
-const changed = (cids: readonly CID[]): Answer => ({ kind: 'json', value: { Pins: cids.map(String) } })
+const changed = (cids: readonly CID[]): ApiResponse => ({ kind: 'json', value: { Pins: cids.map(String) } })
 
 function required(cids: readonly CID[]): readonly CID[] {
   if (cids.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')

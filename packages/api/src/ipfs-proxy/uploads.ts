@@ -4,25 +4,25 @@ import {
   type AddOptions,
   InvalidRequestError,
   IpfsError,
-  type IpfsAnswer,
+  type IpfsResponse,
   type IpfsRpc,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 
-import type { Answer, Call, EndpointContext, Handlers } from '../endpoint.ts'
-import { addedFrom } from '../endpoints/content.ts'
-import { checkCanPinFiles } from '../readiness.ts'
+import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { addedFrom } from '../rest/content.ts'
+import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { API_PATH, REFUSED_ADD_OPTIONS, type UPLOAD_COMMANDS } from './commands.ts'
-import { answerOf, askNode } from './pass-on.ts'
+import { toResponse, askNode } from './pass-on.ts'
 import { keepPin } from './pins.ts'
 import { withProgress } from './progress.ts'
 
 type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
 
-/** The path of a file from the standard input of `ipfs`. Its name in the answer is its CID. */
+/** The path of a file from the standard input of `ipfs`. Its name in the response is its CID. */
 const UNNAMED = '(standard input)'
 const STREAM = { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat: true } as const
 
@@ -35,7 +35,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
           throw new InvalidRequestError(`option ${name} is not supported in a cluster: ${reason}`)
       }
       if (call.query['only-hash'] === true)
-        return answerOf(await askNode(ipfs, call, context, commandWith(call, { 'only-hash': 'true' })))
+        return toResponse(await askNode(ipfs, call, context, commandWith(call, { 'only-hash': 'true' })))
       if (call.query.pin !== false) checkCanPinFiles(context.cluster)
       const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
       return { ...STREAM, items: call.query.progress === true ? withProgress(add) : add() }
@@ -45,7 +45,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
     dagPut: (call, context) => put(ipfs, call, context),
 
     async dagImport(call, context) {
-      if (call.query['pin-roots'] === false) return answerOf(await askNode(ipfs, call, context))
+      if (call.query['pin-roots'] === false) return toResponse(await askNode(ipfs, call, context))
       checkCanPinFiles(context.cluster)
       const roots = async function* (): AsyncGenerator {
         for await (const { cid } of addedFrom(call, context, { format: 'car', signal: call.signal }, nameUnnamed)) {
@@ -96,13 +96,13 @@ async function put(
   ipfs: IpfsRpc,
   call: Call<string, (typeof UPLOAD_COMMANDS)['blockPut']['query']>,
   context: EndpointContext,
-): Promise<Answer> {
-  if (call.query.pin !== true) return answerOf(await askNode(ipfs, call, context))
-  const answer = await askNode(ipfs, call, context, commandWith(call, { pin: 'false' }))
-  if (answer.status !== 200) return answerOf(answer)
+): Promise<ApiResponse> {
+  if (call.query.pin !== true) return toResponse(await askNode(ipfs, call, context))
+  const response = await askNode(ipfs, call, context, commandWith(call, { pin: 'false' }))
+  if (response.status !== 200) return toResponse(response)
   const { signal } = call
   const stored = async function* (): AsyncGenerator {
-    for await (const value of valuesOf(answer)) {
+    for await (const value of valuesOf(response)) {
       const cid = CID.parse(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
       await ipfs.keep(cid, { signal })
       await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
@@ -119,7 +119,7 @@ interface Stored {
   readonly Cid?: { readonly '/': string }
 }
 
-async function* valuesOf({ bytes, trailers }: IpfsAnswer): AsyncGenerator<Stored> {
+async function* valuesOf({ bytes, trailers }: IpfsResponse): AsyncGenerator<Stored> {
   for await (const line of createInterface({ input: Readable.from(bytes, { objectMode: false }) }))
     if (line !== '') yield JSON.parse(line) as Stored
   const error = trailers()['x-stream-error']

@@ -2,13 +2,13 @@
 import { PINNING_SERVICE } from '@pinset/endpoints'
 
 import type { ApiInit } from '../api-init.ts'
-import { endpointsOf, type Surface } from '../endpoint.ts'
-import { type Api, type ApiComponents, HttpListener } from '../http-listener.ts'
+import { endpointsOf, type ApiDefinition } from '../endpoint.ts'
+import { type Api, type ApiComponents, HttpListener } from '../server/http-listener.ts'
 import { pinningServiceHandlers } from './handlers.ts'
 import { RequestLister } from './list-requests.ts'
 
 export function createPinningService(components: ApiComponents, init?: ApiInit): Api {
-  const surface: Surface = {
+  const definition: ApiDefinition = {
     endpoints: endpointsOf(PINNING_SERVICE, pinningServiceHandlers(new RequestLister())),
     setting: 'api.pinningService',
     failure: ({ status, code, message }) => ({
@@ -16,5 +16,5 @@ export function createPinningService(components: ApiComponents, init?: ApiInit):
       json: { error: { reason: code.replace('ERR_', ''), details: message } },
     }),
   }
-  return new HttpListener(surface, components, init)
+  return new HttpListener(definition, components, init)
 }

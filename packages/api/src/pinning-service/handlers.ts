@@ -6,16 +6,15 @@ import {
   type GlobalPinInfo,
   type IndexedRequest,
   InvalidRequestError,
-  metadataOf,
   NotFoundError,
   PIN_LIMITS,
-  requestsIn,
   type ServiceRequest,
 } from '@pinset/interface'
+import { metadataOf, requestsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Call, Handlers } from '../endpoint.ts'
-import { pinnedOrThrow, unpinnedOrThrow } from '../endpoints/pins.ts'
+import { pinnedOrThrow, unpinnedOrThrow } from '../rest/pins.ts'
 import type { RequestLister } from './list-requests.ts'
 import { createdAt, newRequestId } from './request-id.ts'
 import { delegatesOf, detailsOf, pinsOf, statusOf } from './request-status.ts'
@@ -64,7 +63,7 @@ function noRequest(id: string): NotFoundError {
   return new NotFoundError(`there is no request ${id.slice(0, 80)}; it was deleted, or belongs to another user`)
 }
 
-/** @param replaced - the CID whose options the new pin gets, and whose holders have the common blocks. */
+/** @param replaced - the CID whose options the new pin gets, and whose allocated peers have the common blocks. */
 async function add(
   cluster: Cluster,
   { cid, name, origins: given, meta }: WantedPin,

@@ -1,6 +1,7 @@
-/** Lists and counts requests. It reads an index, and only the pins of the answer. */
+/** Lists and counts requests. It reads an index, and only the pins of the response. */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import { type Cluster, type IndexedRequest, requestsIn } from '@pinset/interface'
+import { type Cluster, type IndexedRequest } from '@pinset/interface'
+import { requestsIn } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 import { idsAt, timeOf } from './request-id.ts'

@@ -13,7 +13,7 @@ const MAX_UNFINISHED = 1000
 const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 
 /** The peers that have to hold the pin. */
-function holdersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
+function allocatedPeersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
   return peers.filter(({ status }) => status !== 'remote' && status !== 'unpinned')
 }
 
@@ -26,15 +26,17 @@ export function statusOf({ peers }: GlobalPinInfo): RequestStatus {
 
 /** A sentence for people. */
 export function detailsOf(info: GlobalPinInfo): string {
-  const holders = holdersOf(info)
-  const pinned = holders.filter(({ status }) => status === 'pinned').length
-  const problems = holders.filter(({ error }) => error !== '').map(({ peerName, error }) => `; ${peerName}: ${error}`)
-  return `pinned on ${pinned} of ${holders.length} peers${problems.join('')}`
+  const allocatedPeers = allocatedPeersOf(info)
+  const pinned = allocatedPeers.filter(({ status }) => status === 'pinned').length
+  const problems = allocatedPeers
+    .filter(({ error }) => error !== '')
+    .map(({ peerName, error }) => `; ${peerName}: ${error}`)
+  return `pinned on ${pinned} of ${allocatedPeers.length} peers${problems.join('')}`
 }
 
 /** Addresses of the IPFS nodes that will hold the pin. Only a client on the same machine can use the loopback addresses, so they come last. */
 export function delegatesOf(info: GlobalPinInfo): readonly string[] {
-  const addresses = holdersOf(info).flatMap(({ ipfsAddresses }) =>
+  const addresses = allocatedPeersOf(info).flatMap(({ ipfsAddresses }) =>
     ipfsAddresses.toSorted((a, b) => Number(isLoopback(a)) - Number(isLoopback(b))).slice(0, DELEGATES_PER_PEER),
   )
   return [...new Set(addresses)].slice(0, MAX_DELEGATES)

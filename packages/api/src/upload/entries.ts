@@ -4,7 +4,8 @@
  * - Paths that could leave their directory are refused.
  * - Each directory comes once and before its files, even if the client does not send the directory.
  */
-import { type AddEntry, InvalidRequestError, type Part, parsePartHead } from '@pinset/interface'
+import { type AddEntry, InvalidRequestError } from '@pinset/interface'
+import { type Part, parsePartHead } from '@pinset/kubo-rpc'
 
 const MAX_PATH_BYTES = 4096
 const MAX_DIRECTORIES = 1_000_000

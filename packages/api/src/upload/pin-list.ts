@@ -1,5 +1,5 @@
 /**
- * Pins a list with one pin per line: a CID, or JSON as in the answer of `GET /allocations` and in an export of IPFS Cluster.
+ * Pins a list with one pin per line: a CID, or JSON as in the response of `GET /allocations` and in an export of IPFS Cluster.
  *
  * A wrong line is refused with its line number, and the list continues. After too many wrong lines the list ends, because the file is probably
  * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
@@ -15,8 +15,8 @@ import {
   type PinListProgress,
   type PinOptions,
   type PinRequest,
-  RESERVED_METADATA,
 } from '@pinset/interface'
+import { RESERVED_METADATA } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 const MAX_LINE_CHARACTERS = 262_144

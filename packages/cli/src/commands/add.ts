@@ -1,18 +1,19 @@
 /** `pinset add`. */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
-import { HASH_NAMES, type HashName, messageOf, type PinOptions, bytesText } from '@pinset/interface'
+import { HASH_NAMES, type HashName, messageOf, type PinOptions } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
-import type { PinFlags } from '../arguments.ts'
-import { duration, example, pinOptionsOf, withPinFlags } from '../arguments.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { entriesOf, findFiles, type FoundFile } from '../files.ts'
-import { addedText, argumentsText } from '../format.ts'
-import { transferReporter } from '../progress.ts'
-import { pinnedOn } from '../status-list.ts'
+import { entriesOf, findFiles, type FoundFile } from '../files/read-files.ts'
+import type { PinFlags } from '../options/arguments.ts'
+import { duration, example, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
+import { addedText, argumentsText } from '../output/format.ts'
+import { transferReporter } from '../output/progress.ts'
+import { pinnedOn } from '../output/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 import { limitOf, noteVainAllocations } from './pin.ts'
 
@@ -136,7 +137,7 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
       if (left === 0) continue
       throw error
     }
-    // Some proxies end an answer as if it was complete when they lose the peer.
+    // Some proxies end a response as if it was complete when they lose the peer.
     if (roots.length === rootsBefore)
       throw new CommandError('the answer of the peer ended early; run the command again', { exitCode: EXIT.timedOut })
     if (upload.missing > 0 && flags.pin) incomplete.add(pinNameOf(upload))

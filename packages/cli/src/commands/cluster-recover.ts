@@ -1,13 +1,13 @@
 /** `pinset cluster recover`. */
-import { countText } from '@pinset/interface'
+import { countText } from '@pinset/model'
 import type { RecoveryPlan } from '@pinset/peer'
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
-import { confirm } from '../confirm.ts'
 import type { Context } from '../context.ts'
-import { dateText, quoted } from '../format.ts'
+import { example } from '../options/arguments.ts'
+import { confirm } from '../output/confirm.ts'
+import { dateText, quoted } from '../output/format.ts'
 
 const LIST = new Intl.ListFormat('en')
 
@@ -57,7 +57,7 @@ async function recover(context: Context, yes: boolean): Promise<void> {
 }
 
 function planSentences(plan: RecoveryPlan): string[] {
-  const { name, pins, pinsElsewhere, lastChangeMs, lost, answering, newer, isDamaged } = plan
+  const { name, pins, pinsElsewhere, lastChangeMs, lost, responding, newer, isDamaged } = plan
   const others = LIST.format(lost)
   return [
     `${name} has ${countText(pins, 'pin')}. The last change was at ${dateText(lastChangeMs)} UTC.`,
@@ -68,12 +68,12 @@ function planSentences(plan: RecoveryPlan): string[] {
           `The content of ${countText(pinsElsewhere, 'pin')} was kept on other peers only. The pins stay, and ${name} looks for the content.`,
         ]),
     ...(isDamaged ? [`Warning: the log of ${name} is damaged, so its last changes may be missing.`] : []),
-    ...(answering.length === 0
+    ...(responding.length === 0
       ? [
           `Do not go on if only the connection to ${others} is broken: there would be two clusters, and this one has to be given up again.`,
         ]
       : [
-          `Warning: ${LIST.format(answering)} still ${answering.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
+          `Warning: ${LIST.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
         ]),
     ...(newer.length === 0
       ? []

@@ -1,15 +1,16 @@
 /** `pinset cluster`. */
-import { absenceText, type ClusterStatus, type ReplicationFactors, nameOf } from '@pinset/interface'
 import { CLUSTER_STATUS } from '@pinset/endpoints'
+import { type ClusterStatus, type ReplicationFactors } from '@pinset/interface'
+import { absenceText, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
 
-import { example, replicationFactors } from '../arguments.ts'
+import { NOT_JOINED } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { byName, clusterText, dateText, quorumText, replicationText, visible, voteText } from '../format.ts'
-import { findPeer } from '../names.ts'
-import type { Column } from '../table.ts'
-import { NOT_JOINED } from '../target.ts'
+import { example, replicationFactors } from '../options/arguments.ts'
+import { findPeer } from '../options/names.ts'
+import { byName, clusterText, dateText, quorumText, replicationText, visible, voteText } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
 import { recoverClusterCommand } from './cluster-recover.ts'
 
 const SECRET_WAIT_MS = 5_000

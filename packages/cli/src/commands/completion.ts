@@ -2,13 +2,13 @@
  * `pinset completion SHELL` prints a script for the shell. At each press of the Tab key, this script calls the hidden command `complete` with the
  * words before the cursor. The suggestions come from the definitions of the commands, and the names of pins and peers from the running peer.
  */
-import { nameOf } from '@pinset/interface'
 import { ALL_SETTINGS } from '@pinset/config'
+import { nameOf } from '@pinset/model'
 import { Argument, Command, type Option } from 'commander'
 
-import { example } from '../arguments.ts'
 import type { Context, GlobalOptions } from '../context.ts'
-import { visible } from '../format.ts'
+import { example } from '../options/arguments.ts'
+import { visible } from '../output/format.ts'
 
 /** A person waits for the suggestions. A peer usually answers within 50 ms, but the machine may be busy. */
 const MAX_WAIT_MS = 1000

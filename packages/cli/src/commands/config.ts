@@ -19,12 +19,12 @@ import { messageOf } from '@pinset/interface'
 import { Command } from 'commander'
 import { join } from 'node:path'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
+import { findRunningPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { quoted, visible } from '../format.ts'
-import type { Column } from '../table.ts'
-import { findRunningPeer } from '../target.ts'
+import { example } from '../options/arguments.ts'
+import { quoted, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'SETTING', least: 24 },

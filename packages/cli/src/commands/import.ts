@@ -1,14 +1,15 @@
 /** `pinset state import`. */
 import type { PinListOptions } from '@pinset/client'
-import { countText, type Pin, type PinListProgress } from '@pinset/interface'
+import { type Pin, type PinListProgress } from '@pinset/interface'
+import { countText } from '@pinset/model'
 import { Command } from 'commander'
 
-import { example, modeOption, type PinFlags, pinOptionsOf, withPinFlags } from '../arguments.ts'
 import { CommandError, EXIT } from '../command-error.ts'
-import { confirm } from '../confirm.ts'
 import type { Context } from '../context.ts'
-import { visible, visibleJson } from '../format.ts'
-import { ListFile } from '../list-file.ts'
+import { ListFile } from '../files/list-file.ts'
+import { example, modeOption, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
+import { confirm } from '../output/confirm.ts'
+import { visible, visibleJson } from '../output/format.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20
@@ -73,7 +74,7 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   await confirm(context, `make the pinset equal to ${path}: ${differences} (${explained})`, { yes })
   const written = await record(context, list, send({ replace, unchangedSince: revision }))
   context.note(differences + hint)
-  // For example, the leader has given new holders to a pin.
+  // For example, the leader has given newly allocated peers to a pin.
   const left = added + removed + changed - written.changed
   if (left > 0)
     context.note(

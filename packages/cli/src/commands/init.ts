@@ -2,11 +2,11 @@
 import { Command } from 'commander'
 import { readFile } from 'node:fs/promises'
 
-import { collected, example, keysAndValues, listenAddresses } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { quoted } from '../format.ts'
 import type { Io, PeerModule } from '../io.ts'
+import { collected, example, keysAndValues, listenAddresses } from '../options/arguments.ts'
+import { quoted } from '../output/format.ts'
 import { aborted, errorWithDataOption, withDataOption } from './start.ts'
 
 interface InitFlags {

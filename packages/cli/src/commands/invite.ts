@@ -3,11 +3,11 @@ import { INVITATION } from '@pinset/endpoints'
 import { Command, Option } from 'commander'
 import { fchmodSync, fstatSync } from 'node:fs'
 
-import { example, lifetime } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { dateText, visible } from '../format.ts'
-import type { Column } from '../table.ts'
+import { example, lifetime } from '../options/arguments.ts'
+import { dateText, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
 
 const DAY_MS = 86_400_000
 

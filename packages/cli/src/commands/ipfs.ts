@@ -1,12 +1,13 @@
 /** `pinset ipfs`. */
-import { type PeerGarbage, bytesText, countText, nameOf } from '@pinset/interface'
 import { GARBAGE } from '@pinset/endpoints'
+import { type PeerGarbage } from '@pinset/interface'
+import { bytesText, countText, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { byName, visible } from '../format.ts'
+import { example } from '../options/arguments.ts'
+import { byName, visible } from '../output/format.ts'
 
 export function ipfsCommand(context: Context): Command {
   const gc = new Command('gc')

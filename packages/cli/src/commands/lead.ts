@@ -3,10 +3,10 @@ import { follow, type PinsetClient } from '@pinset/client'
 import { messageOf } from '@pinset/interface'
 import { Command, Option } from 'commander'
 
-import { duration, example } from '../arguments.ts'
+import { runProgram, type RunningProgram } from '../child-program.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { runProgram, type RunningProgram } from '../child-program.ts'
+import { duration, example } from '../options/arguments.ts'
 
 const KILL_AFTER_MS = 10_000
 

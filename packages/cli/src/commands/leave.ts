@@ -3,10 +3,10 @@ import { Command } from 'commander'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
+import { findRunningPeer, isAlive } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { findRunningPeer, isAlive } from '../target.ts'
+import { example } from '../options/arguments.ts'
 import { removeWithReport } from './peers.ts'
 
 const LOOK_EVERY_MS = 50

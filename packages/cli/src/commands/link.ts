@@ -5,10 +5,10 @@ import type { AbortOptions, IpfsLink } from '@pinset/interface'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
 
-import { example, expireInOption } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { dateText } from '../format.ts'
+import { example, expireInOption } from '../options/arguments.ts'
+import { dateText } from '../output/format.ts'
 import { findRead } from './read.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000

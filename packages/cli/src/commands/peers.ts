@@ -1,16 +1,17 @@
 /** `pinset id` and `pinset peers`. */
 import type { PinsetClient } from '@pinset/client'
 import { PEER, PEER_IDENTITY } from '@pinset/endpoints'
-import { type PeerId, type PeerIdentity, type PeerInfo, countText, bytesText } from '@pinset/interface'
+import { type PeerId, type PeerIdentity, type PeerInfo } from '@pinset/interface'
+import { countText, bytesText } from '@pinset/model'
 import { Argument, Command } from 'commander'
 
-import { example, peerAddress } from '../arguments.ts'
+import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { byName, peerText, pinCountsText, quorumText, tagsText, visible, voteText } from '../format.ts'
-import { findPeer } from '../names.ts'
-import { lineReporter } from '../progress.ts'
-import type { Column } from '../table.ts'
-import { checkMember } from '../target.ts'
+import { example, peerAddress } from '../options/arguments.ts'
+import { findPeer } from '../options/names.ts'
+import { byName, peerText, pinCountsText, quorumText, tagsText, visible, voteText } from '../output/format.ts'
+import { lineReporter } from '../output/progress.ts'
+import type { Column } from '../output/table.ts'
 
 const PEER_COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },

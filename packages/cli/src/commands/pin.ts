@@ -1,19 +1,14 @@
 /** `pinset pin`. */
-import type { IpfsPath, PinsetClient, UnpinAnswer } from '@pinset/client'
+import type { IpfsPath, PinsetClient, UnpinResult } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
-import {
-  type AbortOptions,
-  countText,
-  NotFoundError,
-  ownMetadata,
-  type PeerId,
-  type Pin,
-  requestsIn,
-} from '@pinset/interface'
+import { type AbortOptions, NotFoundError, type PeerId, type Pin } from '@pinset/interface'
+import { countText, ownMetadata, requestsIn } from '@pinset/model'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
 
-import type { PinFlags } from '../arguments.ts'
+import { CommandError, EXIT } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import type { PinFlags } from '../options/arguments.ts'
 import {
   content,
   duration,
@@ -25,9 +20,8 @@ import {
   pinOptionsOf,
   pinTypes,
   withPinFlags,
-} from '../arguments.ts'
-import { CommandError, EXIT } from '../command-error.ts'
-import type { Context } from '../context.ts'
+} from '../options/arguments.ts'
+import { findCid, findOld, findPath, findRemoved, peerNames } from '../options/names.ts'
 import {
   byName,
   dateText,
@@ -38,10 +32,9 @@ import {
   tagsText,
   untilText,
   visible,
-} from '../format.ts'
-import { findCid, findOld, findPath, findRemoved, peerNames } from '../names.ts'
-import { printStatus } from '../status-list.ts'
-import type { Column } from '../table.ts'
+} from '../output/format.ts'
+import { printStatus } from '../output/status-list.ts'
+import type { Column } from '../output/table.ts'
 import { waitForStatus } from '../wait.ts'
 import { importCommand } from './import.ts'
 
@@ -52,7 +45,7 @@ const LIST_COLUMNS: readonly Column[] = [
   { title: 'ADDED', least: 19 },
 ]
 const EXPIRY_COLUMN: Column = { title: 'EXPIRES', least: 13 }
-/** A pin with more holders shows their number. */
+/** A pin with more allocated peers shows their number. */
 const MOST_NAMES = 3
 
 interface WaitFlags {
@@ -209,7 +202,7 @@ async function removePins(context: Context, wanted: readonly string[], flags: Re
   const found = await findAllRemoved(context, client, wanted, flags.old === true)
   if (found.length > 1 && flags.ifModifiedIndex !== undefined)
     throw new CommandError('--if-modified-index takes only one pin, because each pin has another index')
-  const removed: UnpinAnswer[] = []
+  const removed: UnpinResult[] = []
   for (const each of found) {
     try {
       removed.push(await client.unpin(each, writeOptions(context, flags)))
@@ -349,7 +342,7 @@ async function printPinTable(context: Context, client: PinsetClient): Promise<vo
     .map((pin) => [
       pin.name,
       pin.cid.toString(),
-      holdersText(pin, names),
+      allocationsText(pin, names),
       dateText(pin.timestampMs),
       ...(doExpire ? [pin.expireAtMs === null ? 'never' : untilText(pin.expireAtMs, nowMs)] : []),
     ])
@@ -357,7 +350,7 @@ async function printPinTable(context: Context, client: PinsetClient): Promise<vo
   await context.printTable(columns, cells)
 }
 
-function holdersText({ replicationFactorMax, allocations }: Pin, names: ReadonlyMap<PeerId, string>): string {
+function allocationsText({ replicationFactorMax, allocations }: Pin, names: ReadonlyMap<PeerId, string>): string {
   if (replicationFactorMax === -1) return 'all'
   if (allocations.length > MOST_NAMES) return countText(allocations.length, 'peer')
   return allocations

@@ -1,20 +1,21 @@
 /** `pinset get`, `pinset ls` and `pinset cat`. */
 import type { PinsetClient } from '@pinset/client'
-import { type IpfsLink, bytesText } from '@pinset/interface'
 import { LINK } from '@pinset/endpoints'
+import { type IpfsLink } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
 import { Command, Option } from 'commander'
 import type { CID } from 'multiformats/cid'
 import { mkdir } from 'node:fs/promises'
 import { join, posix } from 'node:path'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { quoted, visible } from '../format.ts'
-import { findNewest, splitPin } from '../names.ts'
-import { transferReporter } from '../progress.ts'
-import type { Column } from '../table.ts'
-import { checkTarget, unpack, writeFileOnce } from '../unpack.ts'
+import { checkTarget, unpack, writeFileOnce } from '../files/unpack.ts'
+import { example } from '../options/arguments.ts'
+import { findNewest, splitPin } from '../options/names.ts'
+import { quoted, visible } from '../output/format.ts'
+import { transferReporter } from '../output/progress.ts'
+import type { Column } from '../output/table.ts'
 import { listPins } from './pin.ts'
 
 const LIST_COLUMNS: readonly Column[] = [

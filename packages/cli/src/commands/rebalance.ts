@@ -1,11 +1,11 @@
 /** `pinset rebalance`. */
-import { bytesText, countText } from '@pinset/interface'
+import { bytesText, countText } from '@pinset/model'
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { visible } from '../format.ts'
-import { peerNames } from '../names.ts'
+import { example } from '../options/arguments.ts'
+import { peerNames } from '../options/names.ts'
+import { visible } from '../output/format.ts'
 
 export function rebalanceCommand(context: Context): Command {
   const command = new Command('rebalance')

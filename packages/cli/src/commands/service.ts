@@ -4,8 +4,8 @@ import { realpathSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import process from 'node:process'
 
-import { example } from '../arguments.ts'
 import type { Context } from '../context.ts'
+import { example } from '../options/arguments.ts'
 
 export function serviceCommand(context: Context): Command {
   const command = new Command('service')

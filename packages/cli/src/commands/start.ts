@@ -5,11 +5,11 @@ import { execFile } from 'node:child_process'
 import process from 'node:process'
 import { promisify } from 'node:util'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { quoted } from '../format.ts'
 import type { PeerModule } from '../io.ts'
+import { example } from '../options/arguments.ts'
+import { quoted } from '../output/format.ts'
 
 export function startCommand(context: Context): Command {
   const command = new Command('start')
@@ -26,7 +26,7 @@ async function start(context: Context): Promise<void> {
   if (context.options.api !== undefined) {
     throw new CommandError(`\`pinset start\` takes no --api; run \`pinset config api.listen HOST:PORT\` first`)
   }
-  const { createLogger } = await import('../logger.ts') // only this command needs the libraries for logs
+  const { createLogger } = await import('../output/logger.ts') // only this command needs the libraries for logs
   const logger = createLogger(context.io)
   const { startPeer } = await context.io.loadPeer()
   let running: Awaited<ReturnType<PeerModule['startPeer']>>

@@ -1,14 +1,15 @@
 /** `pinset state`. */
 import { PIN } from '@pinset/endpoints'
-import { countText, type Pin } from '@pinset/interface'
+import { type Pin } from '@pinset/interface'
+import { countText } from '@pinset/model'
 import { Command } from 'commander'
 import { stat } from 'node:fs/promises'
 
-import { example } from '../arguments.ts'
 import { CommandError } from '../command-error.ts'
+import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { stoppedPeer } from '../target.ts'
-import { writeFileOnce } from '../unpack.ts'
+import { writeFileOnce } from '../files/unpack.ts'
+import { example } from '../options/arguments.ts'
 import { importCommand } from './import.ts'
 
 const CHUNK_CHARACTERS = 65_536

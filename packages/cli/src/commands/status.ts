@@ -1,14 +1,15 @@
 /** `pinset status` and `pinset retry`. */
-import { type GlobalPinInfo, isSpare, nameOf } from '@pinset/interface'
 import { PIN_STATUS, STATUS_FILTER, type StatusWord } from '@pinset/endpoints'
+import { type GlobalPinInfo } from '@pinset/interface'
+import { isSpare, nameOf } from '@pinset/model'
 import { Command, InvalidArgumentError } from 'commander'
 
-import { duration, example } from '../arguments.ts'
+import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { NOTHING_PINNED, statusText } from '../format.ts'
-import { findCid, findCids } from '../names.ts'
-import { printStatus, printStatusList } from '../status-list.ts'
-import { checkMember } from '../target.ts'
+import { duration, example } from '../options/arguments.ts'
+import { findCid, findCids } from '../options/names.ts'
+import { NOTHING_PINNED, statusText } from '../output/format.ts'
+import { printStatus, printStatusList } from '../output/status-list.ts'
 import { waitForAll } from '../wait.ts'
 
 /** For the API, `error` also means `cluster_error`. While one peer is off, this would be every pin. */

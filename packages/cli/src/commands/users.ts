@@ -3,10 +3,10 @@ import { ADDED_USER, USER } from '@pinset/endpoints'
 import { type Scope, SCOPES, type User } from '@pinset/interface'
 import { Command, Option } from 'commander'
 
-import { example, expireInOption } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { dateText, visible } from '../format.ts'
-import type { Column } from '../table.ts'
+import { example, expireInOption } from '../options/arguments.ts'
+import { dateText, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },

@@ -1,13 +1,14 @@
 /** `pinset verify`. */
 import { PINSET_AGREEMENT, VERIFICATION } from '@pinset/endpoints'
-import { countText, type PeerVerification, type PinsetAgreement, nameOf } from '@pinset/interface'
+import { type PeerVerification, type PinsetAgreement } from '@pinset/interface'
+import { countText, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { byName, visible } from '../format.ts'
-import { findNewest } from '../names.ts'
+import { example } from '../options/arguments.ts'
+import { findNewest } from '../options/names.ts'
+import { byName, visible } from '../output/format.ts'
 
 export function verifyCommand(context: Context): Command {
   const command = new Command('verify')

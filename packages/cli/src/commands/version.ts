@@ -1,9 +1,9 @@
 /** `pinset version`. */
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { visible } from '../format.ts'
+import { example } from '../options/arguments.ts'
+import { visible } from '../output/format.ts'
 
 export function versionCommand(context: Context): Command {
   const command = new Command('version').description('Show the version of the peer').action(async () => {

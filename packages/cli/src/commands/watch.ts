@@ -4,10 +4,10 @@ import { EVENT } from '@pinset/endpoints'
 import type { ClusterEvent } from '@pinset/interface'
 import { Command } from 'commander'
 
-import { example } from '../arguments.ts'
 import type { Context } from '../context.ts'
-import { visible, visibleJson } from '../format.ts'
-import { EventTexts } from '../event-text.ts'
+import { example } from '../options/arguments.ts'
+import { EventTexts } from '../output/event-text.ts'
+import { visible, visibleJson } from '../output/format.ts'
 
 export function watchCommand(context: Context): Command {
   const command = new Command('watch')

@@ -4,7 +4,8 @@
  * Every field is checked when it is decoded, because other peers may send damaged or newer data. An operation that is unknown here, or has a
  * newer version, is an `UpgradeRequiredError`. It is never skipped.
  */
-import { CorruptError, field, message, type Pin, type ValueOf } from '@pinset/interface'
+import { CorruptError, type Pin } from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
 import type { Entry } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 

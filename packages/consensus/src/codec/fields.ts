@@ -1,18 +1,15 @@
 /** Field types that several messages of this package share. */
 import {
   CorruptError,
-  field,
-  type FieldType,
   INVITATION_LIMITS,
   InvalidRequestError,
-  message,
   type MultiaddrText,
   type PeerId,
   PIN_LIMITS,
   PIN_MANY_LIMITS,
   USER_LIMITS,
-  type ValueOf,
 } from '@pinset/interface'
+import { field, type FieldType, message, type ValueOf } from '@pinset/protocol'
 
 import { LOG_LIMITS } from './limits.ts'
 

@@ -24,7 +24,7 @@ export const LOG_LIMITS = Object.freeze({
 
 /** For idempotency keys. All times are committed time. */
 export const IDEMPOTENCY_LIMITS = Object.freeze({
-  /** How long a repeated key gets the first answer. */
+  /** How long a repeated key gets the first response. */
   keptMs: 15 * 60_000,
   /** How far the client's clock may be ahead. */
   maxAheadMs: 5 * 60_000,

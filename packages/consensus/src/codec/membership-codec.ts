@@ -7,20 +7,17 @@
 import {
   CorruptError,
   EVERYWHERE,
-  field,
   INVITATION_LIMITS,
   type Member,
   type Membership,
-  type Message,
-  message,
   NO_MEMBERS,
   type Scope,
   type StoredInvitation,
   type StoredUser,
   type Suffrage,
   USER_LIMITS,
-  type ValueOf,
 } from '@pinset/interface'
+import { field, type Message, message, type ValueOf } from '@pinset/protocol'
 import type { RaftMembership } from '@pinset/raft'
 
 import {

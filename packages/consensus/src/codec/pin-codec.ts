@@ -4,13 +4,7 @@
  * Equal pins have equal bytes: metadata is in the order of its keys, and the time of a pin is not part of its content.
  */
 import {
-  choice,
   CorruptError,
-  field,
-  type FieldType,
-  haveSameOptions,
-  type Message,
-  message,
   type PeerId,
   type Pin,
   PIN_LIMITS,
@@ -20,8 +14,9 @@ import {
   type PinOutcome,
   type PinRequest,
   type UnpinOutcome,
-  type ValueOf,
 } from '@pinset/interface'
+import { haveSameOptions } from '@pinset/model'
+import { choice, field, type FieldType, type Message, message, type ValueOf } from '@pinset/protocol'
 
 import { cid, cids, index, origins, peerId, replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
@@ -79,7 +74,7 @@ const listedPins = message(
     /** In the order of the CIDs. No names when all are empty. */
     names: [3, field.list(name, PIN_MANY_LIMITS.maxPins)],
     /** All peers that hold any of the pins. */
-    holders: [4, field.list(peerId, LOG_LIMITS.maxMembers)],
+    allocatedPeers: [4, field.list(peerId, LOG_LIMITS.maxMembers)],
     /** For each CID, a set of bits: bit n is set if `holders[n]` has to hold the pin. Empty when all peers hold all pins. */
     allocations: [5, field.list(field.bytes({ max: LOG_LIMITS.maxMembers / 8 }), PIN_MANY_LIMITS.maxPins)],
     /** How many neighbours have each of the options. */
@@ -105,24 +100,24 @@ const listedPins = message(
   },
 )
 
-function bitsOf(allocations: readonly PeerId[], holders: readonly PeerId[]): Uint8Array {
-  const bits = new Uint8Array(Math.ceil(holders.length / 8))
+function bitsOf(allocations: readonly PeerId[], allocatedPeers: readonly PeerId[]): Uint8Array {
+  const bits = new Uint8Array(Math.ceil(allocatedPeers.length / 8))
   for (const peer of allocations) {
-    const at = holders.indexOf(peer)
+    const at = allocatedPeers.indexOf(peer)
     bits[at >>> 3] = (bits[at >>> 3] ?? 0) | (1 << (at & 7))
   }
   return bits
 }
 
-function withBits(holders: readonly PeerId[], bits: Uint8Array | undefined): readonly PeerId[] {
-  return bits === undefined ? [] : holders.filter((_, at) => (((bits[at >>> 3] ?? 0) >>> (at & 7)) & 1) === 1)
+function withBits(allocatedPeers: readonly PeerId[], bits: Uint8Array | undefined): readonly PeerId[] {
+  return bits === undefined ? [] : allocatedPeers.filter((_, at) => (((bits[at >>> 3] ?? 0) >>> (at & 7)) & 1) === 1)
 }
 
 export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
   write: (pins) => {
     const names = pins.every((pin) => pin.name === '') ? [] : pins.map((pin) => pin.name)
-    const holders = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
-    const allocations = holders.length === 0 ? [] : pins.map((pin) => bitsOf(pin.allocations, holders))
+    const allocatedPeers = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
+    const allocations = allocatedPeers.length === 0 ? [] : pins.map((pin) => bitsOf(pin.allocations, allocatedPeers))
     const options: Options[] = []
     const runs: number[] = []
     for (const [at, pin] of pins.entries()) {
@@ -134,15 +129,15 @@ export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
       }
     }
     const dates = pins.every((pin) => pin.timestampMs === 0) ? [] : pins.map((pin) => pin.timestampMs)
-    return { options, cids: pins.map((pin) => pin.cid), names, holders, allocations, runs, dates }
+    return { options, cids: pins.map((pin) => pin.cid), names, allocatedPeers, allocations, runs, dates }
   },
-  read: ({ options, cids, names, holders, allocations, runs, dates }) => {
+  read: ({ options, cids, names, allocatedPeers, allocations, runs, dates }) => {
     const optionsOf = options.flatMap((each, at) => Array.from({ length: runs[at] ?? 0 }, () => each))
     return cids.map((cid, at) => ({
       ...(optionsOf[at] as Options),
       cid,
       name: names[at] ?? '',
-      allocations: withBits(holders, allocations[at]),
+      allocations: withBits(allocatedPeers, allocations[at]),
       timestampMs: dates[at] ?? 0,
     }))
   },

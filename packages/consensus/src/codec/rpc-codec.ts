@@ -4,22 +4,17 @@
  * Every request and response is checked completely when it is decoded.
  */
 import {
-  choice,
   type Codec,
   CorruptError,
-  field,
   isErrorCode,
-  type Message,
-  message,
   RefusedError,
   type RpcMethod,
-  single,
   TICKET_BYTES,
   tryErrorOfCode,
-  type ValueOf,
 } from '@pinset/interface'
+import { choice, field, type Message, message, single, type ValueOf } from '@pinset/protocol'
 
-import type { MembershipChange, Newcomer } from '../membership/next-membership.ts'
+import type { MembershipChange, Newcomer } from '../membership/membership-change.ts'
 import {
   actor,
   addresses,
@@ -48,7 +43,7 @@ import {
   user,
 } from './membership-codec.ts'
 import { pinsetRequest } from './pin-codec.ts'
-import type { LeaderAnswer, ProposedOperation } from './rpc-messages.ts'
+import type { LeaderResponse, ProposedOperation } from './rpc-messages.ts'
 
 const nothing: Codec<null> = {
   encode: () => new Uint8Array(0),
@@ -139,7 +134,7 @@ const refusal = field.converted<Error, ValueOf<typeof encodedError>>(encodedErro
   read: ({ code, message }) => tryErrorOfCode(code, message) ?? new RefusedError(message),
 })
 
-const leaderAnswer: Message<LeaderAnswer> = choice('answer', {
+const leaderResponse: Message<LeaderResponse> = choice('response', {
   taken: [1, message('taken', {})],
   unchanged: [2, index, 'revision'],
   'not-now': [3, detail, 'detail'],
@@ -147,7 +142,7 @@ const leaderAnswer: Message<LeaderAnswer> = choice('answer', {
   lost: [5, detail, 'detail'],
 })
 
-const proposeResponse = single('propose', 'answers', field.list(leaderAnswer, LOG_LIMITS.maxBatchOperations))
+const proposeResponse = single('propose', 'responses', field.list(leaderResponse, LOG_LIMITS.maxBatchOperations))
 const readIndexResponse = single('readIndex', 'index', index)
 
 const checkpoint = message('checkpoint', { index: [1, index], head: [2, hash], digest: [3, hash] })
@@ -197,7 +192,7 @@ export const CONSENSUS_METHODS = Object.freeze({
     'changeMembership',
     'member',
     changeMembershipRequest,
-    single('changeMembership', 'answer', leaderAnswer),
+    single('changeMembership', 'response', leaderResponse),
     30_000,
   ),
 })

@@ -1,4 +1,4 @@
-/** Requests to the leader and its answers. */
+/** Requests to the leader and its responses. */
 import {
   InvalidRequestError,
   NoLeaderError,
@@ -13,7 +13,7 @@ import {
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
-import type { MembershipChange } from '../membership/next-membership.ts'
+import type { MembershipChange } from '../membership/membership-change.ts'
 import { bytesKey, parseIdempotencyKey, type RequestId } from './fields.ts'
 import { type PinsetRequest, pinsetRequest } from './pin-codec.ts'
 
@@ -47,7 +47,7 @@ export interface ChangeMembershipRequest {
 }
 
 /** What the leader has done with a request. The outcome of the request comes later, from the log. */
-export type LeaderAnswer =
+export type LeaderResponse =
   /** The leader has appended the request to its log. The request is not committed yet. */
   | { readonly kind: 'taken' }
   /** The membership is already as requested, at this revision. */
@@ -56,11 +56,11 @@ export type LeaderAnswer =
   | { readonly kind: 'not-now'; readonly detail: string }
   /** Nothing was proposed. The same request will be refused again. */
   | { readonly kind: 'refused'; readonly error: Error }
-  /** There was no answer. The request may be in the log. */
+  /** There was no response. The request may be in the log. */
   | { readonly kind: 'lost'; readonly detail: string }
 
-/** Turn an error of the leader, or of the call to the leader, into an answer. */
-export function answerOfError(error: Error): LeaderAnswer {
+/** Turn an error of the leader, or of the call to the leader, into a response. */
+export function errorToResponse(error: Error): LeaderResponse {
   if (error instanceof OverloadedError || error instanceof NotAdmittedError || error instanceof NoLeaderError) {
     return { kind: 'not-now', detail: error.message }
   }

@@ -64,8 +64,8 @@ export class Driver {
   readonly #turnListeners: (() => void)[] = []
   #scheduled = false
   #inTurn = false
-  /** Answers the current offer of a snapshot. Null: there is no offer without an answer. */
-  #answerOffer: ((isAccepted: boolean) => void) | null = null
+  /** Answers the current offer of a snapshot. Null: there is no offer without a response. */
+  #respondToOffer: ((isAccepted: boolean) => void) | null = null
   #loadsInFlight = new Set<Promise<void>>()
   #haltCause: Error | null = null
   #stopped = false
@@ -105,13 +105,13 @@ export class Driver {
     if (!this.#stopped && this.#inbox.add(input)) this.wake()
   }
 
-  /** Another node wants to send a snapshot. `answer` is called once: whether the core accepts it. Wait for the answer before the next offer. */
-  offer(message: InstallSnapshot, answer: (isAccepted: boolean) => void): void {
+  /** Another node wants to send a snapshot. `response` is called once: whether the core accepts it. Wait for the response before the next offer. */
+  offer(message: InstallSnapshot, respond: (isAccepted: boolean) => void): void {
     if (this.#stopped || this.#haltCause !== null || !this.#inbox.add({ kind: 'message', message })) {
-      answer(false)
+      respond(false)
       return
     }
-    this.#answerOffer = answer
+    this.#respondToOffer = respond
     this.wake()
   }
 
@@ -177,7 +177,7 @@ export class Driver {
     await Promise.all(this.#loadsInFlight)
   }
 
-  #ask<Answer>(asker: Asker<Answer>, inputOf: (context: number) => Input): void {
+  #ask<Reply>(asker: Asker<Reply>, inputOf: (context: number) => Input): void {
     if (this.#stopped || this.#haltCause !== null) {
       const detail = this.#haltCause?.message ?? 'this peer has stopped'
       asker.dropped({ reason: 'halted', leader: null, detail })
@@ -233,7 +233,7 @@ export class Driver {
     for (const { seq, message } of ready.sendAfter) this.#persister.sendAfter(seq, message)
     if (ready.receive !== null) this.#endOffer(true)
     // Callers learn the places of their entries before these entries are applied.
-    this.#contexts.answer(ready)
+    this.#contexts.respond(ready)
     if (ready.apply.length > 0) this.#handler.apply(ready.apply)
     if (ready.restore !== null) this.#handler.restore(ready.restore)
     for (const load of ready.loads) this.#load(load)
@@ -241,8 +241,8 @@ export class Driver {
   }
 
   #endOffer(isAccepted: boolean): void {
-    this.#answerOffer?.(isAccepted)
-    this.#answerOffer = null
+    this.#respondToOffer?.(isAccepted)
+    this.#respondToOffer = null
   }
 
   #send(message: Message): void {

@@ -1,4 +1,4 @@
-/** The queue in front of the Raft core, and the questions that the core has not answered yet. */
+/** The queue in front of the Raft core, and the requests that the core has not answered yet. */
 import type { DropReason, Input, Message, NodeId, Ready } from '@pinset/raft'
 
 const MAX_MESSAGES = 16_384
@@ -52,24 +52,24 @@ export interface Dropped {
 }
 
 /** A caller who has asked the core for something. Exactly one of the methods is called, once. */
-export interface Asker<Answer> {
-  done(answer: Answer): void
+export interface Asker<Reply> {
+  done(response: Reply): void
   /** The request certainly has no effect. */
   dropped(dropped: Dropped): void
 }
 
-/** Questions that the core has not answered yet, by the number that the core returns with its answer (`context`). */
+/** Questions that the core has not answered yet, by the number that the core returns with its response (`context`). */
 export class Contexts {
   readonly #askers = new Map<number, Asker<unknown>>()
   #next = 1
 
-  add<Answer>(asker: Asker<Answer>): number {
+  add<Reply>(asker: Asker<Reply>): number {
     this.#askers.set(this.#next, asker)
     return this.#next++
   }
 
   /** Pass on what the core has answered. */
-  answer({ accepted, dropped, reads, transferred }: Ready): void {
+  respond({ accepted, dropped, reads, transferred }: Ready): void {
     for (const { context, id } of accepted) this.#done(context, id)
     for (const { context, reason, leader, detail } of dropped) this.#take(context)?.dropped({ reason, leader, detail })
     for (const { context, index } of reads) this.#done(context, index)
@@ -80,8 +80,8 @@ export class Contexts {
     for (const context of Array.from(this.#askers.keys())) this.#take(context)?.dropped(dropped)
   }
 
-  #done(context: number, answer: unknown): void {
-    this.#take(context)?.done(answer)
+  #done(context: number, response: unknown): void {
+    this.#take(context)?.done(response)
   }
 
   #take(context: number): Asker<unknown> | undefined {

@@ -5,8 +5,6 @@
  * operation itself. The state keeps the outcome: a repeated request gets the same answer and changes nothing.
  */
 import {
-  addRequest,
-  keepRequests,
   type Membership,
   type Pin,
   PIN_LIMITS,
@@ -14,8 +12,8 @@ import {
   type PinOutcome,
   type PinsetChange,
   type RefusedOutcome,
-  removeRequest,
 } from '@pinset/interface'
+import { addRequest, keepRequests, removeRequest } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Envelope, Operation } from '../codec/entry-codec.ts'
@@ -27,7 +25,8 @@ import type { ChangingRows, LoadedRow } from './loaded-rows.ts'
 import type { Admittance, OriginTable } from './origin-table.ts'
 import type { PinChange } from './pin-index.ts'
 import {
-  type AnsweredRequest,
+  type AppliedOperation,
+  type FinishedRequest,
   decodePinRow,
   encodePinRow,
   KEPT_FINGERPRINT_BYTES,
@@ -39,7 +38,7 @@ import {
 } from './rows.ts'
 
 const REASONS: readonly string[] = Object.values(REFUSALS)
-/** A pin must fit into an operation, because the leader writes it again when it chooses other holders. */
+/** A pin must fit into an operation, because the leader writes it again when it chooses other allocated peers. */
 const MAX_CONTENT_BYTES = LOG_LIMITS.maxOperationBytes - 1024
 
 type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }
@@ -59,15 +58,6 @@ export interface MachineRun {
   actor: string
 }
 
-export interface AppliedOperation {
-  readonly operation: Operation
-  readonly outcome: OperationOutcome
-  /** The index of the entry that decided the outcome. For a repeated request this is an earlier entry. */
-  readonly revision: number
-  /** The request was answered before. Nothing was changed. */
-  readonly repeated: boolean
-}
-
 /** @param index - of the entry that contains the operation. */
 export function applyOperation(run: MachineRun, index: number, operation: Operation): AppliedOperation {
   const { actor, requestId, timeMs } = operation.envelope
@@ -84,7 +74,7 @@ export function applyOperation(run: MachineRun, index: number, operation: Operat
 
   const applied = applyNewRequest(run, index, operation)
   const { outcome } = applied
-  run.origins.answer(requestId, answerToKeep(applied), outcome.kind === 'unpinned' ? outcome.pin : null)
+  run.origins.respond(requestId, responseToKeep(applied), outcome.kind === 'unpinned' ? outcome.pin : null)
   return applied
 }
 
@@ -195,7 +185,7 @@ function changePinset(
 function deletePin(run: MachineRun, index: number, { cid, name }: Pin, row: LoadedRow, current: PinRow): void {
   row.value = undefined
   run.pinCount -= 1
-  noteChange(run, row, current, { kind: 'unpin', revision: index, cid, name })
+  auditLog(run, row, current, { kind: 'unpin', revision: index, cid, name })
 }
 
 interface EncodedPin {
@@ -241,7 +231,7 @@ function storePin(
   if (current === null) run.pinCount += 1
   row.value = encodePinRow({ content, timestampMs: pin.timestampMs, modifiedIndex: index })
   const isNew = current === null
-  noteChange(run, row, current, { kind: 'pin', revision: index, pin, isNew, ...(isUpload && { isUpload }) })
+  auditLog(run, row, current, { kind: 'pin', revision: index, pin, isNew, ...(isUpload && { isUpload }) })
 }
 
 function unchanged(current: PinRow): PinOutcome {
@@ -264,7 +254,7 @@ function pinToStore(pin: Pin, current: PinRow | null, mode: StoreMode): Pin | Re
   return fits ? stored : refused(REFUSALS.tooManyRequests)
 }
 
-function noteChange(run: MachineRun, row: LoadedRow, current: PinRow | null, change: Mutable<PinsetChange>): void {
+function auditLog(run: MachineRun, row: LoadedRow, current: PinRow | null, change: Mutable<PinsetChange>): void {
   const earlier = run.changes.get(row)
   const before = earlier === undefined ? current && pinOfRow(current) : earlier.before
   const [cid, after] = change.kind === 'pin' ? [change.pin.cid, change.pin] : [change.cid, null]
@@ -280,7 +270,7 @@ function readPin({ value }: LoadedRow): PinRow | null {
 }
 
 /** What the row of the origin keeps of an outcome. */
-function answerToKeep({ operation, outcome, revision }: AppliedOperation): AnsweredRequest {
+function responseToKeep({ operation, outcome, revision }: AppliedOperation): FinishedRequest {
   const isUnchanged = outcome.kind === 'pinned' && !outcome.changed
   return {
     kind: outcome.kind,
@@ -312,11 +302,11 @@ function repeatRequest(
   return { operation, outcome, revision: request.revision, repeated: true }
 }
 
-/** The outcome that the request had the first time. Null: the answer does not belong to this operation. */
+/** The outcome that the request had the first time. Null: the response does not belong to this operation. */
 function firstOutcome(
   run: MachineRun,
   operation: Operation,
-  request: AnsweredRequest,
+  request: FinishedRequest,
   removed: Uint8Array | undefined,
 ): OperationOutcome | null {
   switch (request.kind) {

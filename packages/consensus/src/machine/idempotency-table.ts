@@ -11,8 +11,8 @@ import type { Envelope } from '../codec/entry-codec.ts'
 import { bytesEqual, idempotencyKeyTimeMs } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
 import type { KeyedOutcome } from '../codec/pin-codec.ts'
-import type { AppliedOperation } from './apply-operation.ts'
 import type { ChangingRows } from './loaded-rows.ts'
+import type { AppliedOperation } from './rows.ts'
 import {
   decodeExpiryQueue,
   decodeExpiryRow,
@@ -33,7 +33,7 @@ import {
 type KeyedRequest = Pick<Envelope, 'idempotencyKey' | 'fingerprint'>
 
 /** With `revision` and `repeated` when the same request was answered before. */
-type KnownAnswer = Pick<AppliedOperation, 'outcome'> & Partial<AppliedOperation>
+type KnownResponse = Pick<AppliedOperation, 'outcome'> & Partial<AppliedOperation>
 
 export class IdempotencyTable {
   readonly #rows: ChangingRows
@@ -64,8 +64,8 @@ export class IdempotencyTable {
     if (skippedMs !== queue.skippedMs) this.#setQueue({ ...queue, skippedMs })
   }
 
-  /** The answer to a request that must not be applied because of its key. Null: the key is new, or there is none. */
-  lookUp({ idempotencyKey: key, fingerprint }: KeyedRequest): KnownAnswer | null {
+  /** The response to a request that must not be applied because of its key. Null: the key is new, or there is none. */
+  lookUp({ idempotencyKey: key, fingerprint }: KeyedRequest): KnownResponse | null {
     if (key === null) return null
     const value = this.#rows.get(idempotencyRowKey(key))
     const row = value === undefined ? null : decodeIdempotencyRow(value)

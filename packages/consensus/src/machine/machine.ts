@@ -11,12 +11,13 @@ import type { CID } from 'multiformats/cid'
 import type { DecodedEntry } from '../codec/entry-codec.ts'
 import { OPERATION_VERSION, UpgradeRequiredError } from '../codec/limits.ts'
 import { type MembershipEntry, membershipOrNone } from '../codec/membership-codec.ts'
-import { type AppliedOperation, applyOperation, type MachineRun } from './apply-operation.ts'
+import { applyOperation, type MachineRun } from './apply-operation.ts'
 import { extendChain } from './digests.ts'
 import { IdempotencyTable } from './idempotency-table.ts'
 import { expirableRows, type LoadedRows, ChangingRows } from './loaded-rows.ts'
 import { OriginTable } from './origin-table.ts'
-import { countHolders, indexChanges } from './pin-index.ts'
+import { countAllocations, indexChanges } from './pin-index.ts'
+import { type AppliedOperation } from './rows.ts'
 
 export interface AppliedEntry {
   readonly term: number
@@ -32,7 +33,7 @@ export interface Applied {
   readonly entries: readonly AppliedEntry[]
   /** The pins that changed, as they are after all entries. */
   readonly pinned: readonly Pin[]
-  /** The pins in `pinned` that had other holders before. */
+  /** The pins in `pinned` that had other allocated peers before. */
   readonly moved: readonly Pin[]
   readonly unpinned: readonly CID[]
   /** All changes of pins in the order of the log. */
@@ -98,7 +99,7 @@ export function applyEntries(meta: StateMeta, entries: readonly DecodedEntry[], 
       puts,
       deletes,
       index: indexChanges(meta, changes),
-      meta: { ...next, ...countHolders(meta, changes), digest, committedTimeMs, pinCount: run.pinCount },
+      meta: { ...next, ...countAllocations(meta, changes), digest, committedTimeMs, pinCount: run.pinCount },
     },
     entries: applied,
     pinned: changes.map(({ after }) => after).filter((pin) => pin !== null),

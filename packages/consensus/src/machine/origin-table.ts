@@ -1,10 +1,10 @@
 /**
  * The answered requests of each origin. An origin is a peer with its database; it received the requests from its clients.
  *
- * A request takes effect at most once. The table keeps its answer until the origin has received it: the low-water mark that comes with later
+ * A request takes effect at most once. The table keeps its response until the origin has received it: the low-water mark that comes with later
  * requests says so. A request at or below the mark takes no effect any more. The mark never goes back.
  *
- * The table also keeps the answers of a former member: the same database may be added again, and then the peer repeats its open requests.
+ * The table also keeps the responses of a former member: the same database may be added again, and then the peer repeats its open requests.
  */
 import type { Pin, RowKey } from '@pinset/interface'
 
@@ -13,7 +13,7 @@ import { LOG_LIMITS } from '../codec/limits.ts'
 import { encodePinContent } from '../codec/pin-codec.ts'
 import type { ChangingRows } from './loaded-rows.ts'
 import {
-  type AnsweredRequest,
+  type FinishedRequest,
   decodeOriginRow,
   encodeOriginRow,
   encodePinRow,
@@ -25,7 +25,7 @@ interface Origin {
   readonly key: RowKey
   lowWater: number
   /** The answers above the low-water mark, by serial. */
-  readonly open: Map<number, AnsweredRequest>
+  readonly open: Map<number, FinishedRequest>
   changed: boolean
 }
 
@@ -34,7 +34,7 @@ export type Admittance =
   /** The request is not above the low-water mark. */
   | { readonly kind: 'forgotten' }
   /** `removed`: the row of the pin that an `unpinned` request removed. */
-  | { readonly kind: 'answered'; readonly request: AnsweredRequest; readonly removed: Uint8Array | undefined }
+  | { readonly kind: 'answered'; readonly request: FinishedRequest; readonly removed: Uint8Array | undefined }
   /** The table keeps as many answers of this origin as it may. */
   | { readonly kind: 'full' }
 
@@ -58,8 +58,8 @@ export class OriginTable {
     return { kind: 'answered', request, removed }
   }
 
-  /** Keep the answer of a new request. @param removed - the pin that an `unpinned` request removed. */
-  answer(requestId: RequestId, request: AnsweredRequest, removed: Pin | null): void {
+  /** Keep the response of a new request. @param removed - the pin that an `unpinned` request removed. */
+  respond(requestId: RequestId, request: FinishedRequest, removed: Pin | null): void {
     const origin = this.#origin(requestId)
     origin.open.set(requestId.serial, request)
     origin.changed = true

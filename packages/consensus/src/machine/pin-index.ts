@@ -2,7 +2,7 @@
  * Indexes of the pinset: by due time, by name, and by the requests of the Pinning Service API. Each peer computes them from the pins, so they are not
  * part of the digest and of snapshots. A peer builds them again when a newer version needs other keys.
  *
- * There is no index by holder. One more key costs 9 µs on each peer, and every pin would need several.
+ * There is no index by allocated peer. One more key costs 9 µs on each peer, and every pin would need several.
  */
 import {
   type IndexedRequest,
@@ -12,11 +12,11 @@ import {
   type Pin,
   type PinSelection,
   type RequestsOptions,
-  requestsIn,
   STATE_INDEXES,
   type StateMeta,
   type StateStore,
 } from '@pinset/interface'
+import { requestsIn } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
 import { bytesKey } from '../codec/fields.ts'
@@ -130,11 +130,11 @@ function textOf({ index, key }: IndexKey): string {
 }
 
 /** How many pins each peer has to hold, not counting pins that all peers hold. */
-export function countHolders(
-  { allocatedPins, holders }: StateMeta,
+export function countAllocations(
+  { allocatedPins, allocatedPeers }: StateMeta,
   changes: readonly PinChange[],
-): Pick<StateMeta, 'allocatedPins' | 'holders'> {
-  const counts = new Map(holders.map(({ peerId, pins }) => [peerId, pins]))
+): Pick<StateMeta, 'allocatedPins' | 'allocatedPeers'> {
+  const counts = new Map(allocatedPeers.map(({ peerId, pins }) => [peerId, pins]))
   let sum = allocatedPins
   const count = (allocations: readonly PeerId[] = [], by: 1 | -1): void => {
     if (allocations.length > 0) sum += by
@@ -144,9 +144,9 @@ export function countHolders(
     count(before?.allocations, -1)
     count(after?.allocations, 1)
   }
-  if (sum === allocatedPins && sum === 0) return { allocatedPins, holders }
+  if (sum === allocatedPins && sum === 0) return { allocatedPins, allocatedPeers }
   const sorted = [...counts].filter(([, pins]) => pins > 0).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  return { allocatedPins: sum, holders: sorted.map(([peerId, pins]) => ({ peerId, pins })) }
+  return { allocatedPins: sum, allocatedPeers: sorted.map(([peerId, pins]) => ({ peerId, pins })) }
 }
 
 /** Build the indexes if they are missing or have another version. Nobody else may write to the state meanwhile. */

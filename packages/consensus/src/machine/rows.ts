@@ -1,17 +1,20 @@
+import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
+import type { CID } from 'multiformats/cid'
+
 /**
  * The rows of the state: their keys and values.
  *
  * - `pin`: CID → content, time and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
  * - `origin`: peer and database → the low-water mark and the answers above it.
- * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the answer `unpinned`.
+ * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
  * - `idempotency`: idempotency key → fingerprint and outcome.
  * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
  */
-import { CorruptError, field, message, type Pin, type PinRecord, type RowKey, type ValueOf } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
-
+import type { Operation } from '../codec/entry-codec.ts'
 import { hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
+import type { OperationOutcome } from '../codec/pin-codec.ts'
 import { decodePinContent, outcome, outcomeKind } from '../codec/pin-codec.ts'
 
 const encoder = new TextEncoder()
@@ -90,8 +93,8 @@ const originRow = message('origin row', {
   open: [3, field.list(openRequest, LOG_LIMITS.maxOpenRequests)],
 })
 
-/** The answer to a request, as the state keeps it. */
-export interface AnsweredRequest extends Omit<ValueOf<typeof openRequest>, 'offset' | 'revisionOffset'> {
+/** The response to a request, as the state keeps it. */
+export interface FinishedRequest extends Omit<ValueOf<typeof openRequest>, 'offset' | 'revisionOffset'> {
   /** The index of the entry that decided the outcome. */
   readonly revision: number
 }
@@ -99,7 +102,7 @@ export interface AnsweredRequest extends Omit<ValueOf<typeof openRequest>, 'offs
 interface OriginRow {
   readonly lowWater: number
   /** The answers above `lowWater`, by serial. */
-  readonly open: Map<number, AnsweredRequest>
+  readonly open: Map<number, FinishedRequest>
 }
 
 export function originRowKey(origin: { readonly peerId: string; readonly storageId: string }): RowKey {
@@ -107,23 +110,23 @@ export function originRowKey(origin: { readonly peerId: string; readonly storage
 }
 
 export function encodeOriginRow({ lowWater, open }: OriginRow): Uint8Array {
-  const answered = [...open].sort(([a], [b]) => a - b)
-  let baseRevision = answered.length === 0 ? 0 : Number.MAX_SAFE_INTEGER
-  for (const [, { revision }] of answered) baseRevision = Math.min(baseRevision, revision)
+  const responded = [...open].sort(([a], [b]) => a - b)
+  let baseRevision = responded.length === 0 ? 0 : Number.MAX_SAFE_INTEGER
+  for (const [, { revision }] of responded) baseRevision = Math.min(baseRevision, revision)
   return originRow.encode({
     lowWater,
     baseRevision,
-    open: answered.map(([serial, answer]) => ({
-      ...answer,
+    open: responded.map(([serial, response]) => ({
+      ...response,
       offset: serial - lowWater,
-      revisionOffset: answer.revision - baseRevision,
+      revisionOffset: response.revision - baseRevision,
     })),
   })
 }
 
 /** @param value - undefined: there is no row. @throws {CorruptError} */
 export function decodeOriginRow(value: Uint8Array | undefined): OriginRow {
-  const open = new Map<number, AnsweredRequest>()
+  const open = new Map<number, FinishedRequest>()
   if (value === undefined) return { lowWater: 0, open }
   const row = originRow.decode(value)
   let last = 0
@@ -225,4 +228,13 @@ export function passTime(clock: CommittedClock, entryMs: number): CommittedClock
   if (passedMs <= 0 && passedMs >= -CLOCK_STEP_MS) return clock
   const agedMs = Math.min(Math.max(passedMs, 0), CLOCK_STEP_MS)
   return { timeMs: entryMs, skippedMs: skippedMs + passedMs - agedMs }
+}
+
+export interface AppliedOperation {
+  readonly operation: Operation
+  readonly outcome: OperationOutcome
+  /** The index of the entry that decided the outcome. For a repeated request this is an earlier entry. */
+  readonly revision: number
+  /** The request was answered before. Nothing was changed. */
+  readonly repeated: boolean
 }

@@ -15,21 +15,16 @@ import {
 
 import type { RequestId } from '../codec/fields.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
-import { answerOfError, type LeaderAnswer } from '../codec/rpc-messages.ts'
+import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
 import type { Replica } from '../replica.ts'
 import { delay, toError, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
-import {
-  encodeChange,
-  type MembershipChange,
-  type MembershipDecision,
-  type Newcomer,
-  nextMembership,
-} from './next-membership.ts'
+import { type MembershipChange, type Newcomer } from './membership-change.ts'
+import { encodeChange, type MembershipDecision, nextMembership } from './next-membership.ts'
 import { agreedVersion, whyNeeded } from './quorum.ts'
 
-const NOT_LEADER: LeaderAnswer = { kind: 'not-now', detail: 'this peer does not lead' }
+const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
 
 export class MembershipChanges {
   readonly #replica: Replica
@@ -48,14 +43,14 @@ export class MembershipChanges {
   }
 
   /** Put a change into the log, unless the membership is already as requested. Never rejects. */
-  async make(change: MembershipChange, requestId: RequestId, signal?: AbortSignal): Promise<LeaderAnswer> {
+  async make(change: MembershipChange, requestId: RequestId, signal?: AbortSignal): Promise<LeaderResponse> {
     this.#waiting += 1
     const replaces = this.#databaseOf(change)
     const turn = this.#last.then(() => this.#make(change, requestId, { replaces, signal }))
     this.#last = turn
-    const answer = await turn
+    const response = await turn
     this.#waiting -= 1
-    return answer
+    return response
   }
 
   /** A peer that comes with another database is replaced in two steps: the old one is removed, and then the new one is added. */
@@ -63,20 +58,20 @@ export class MembershipChanges {
     change: MembershipChange,
     requestId: RequestId,
     options: { readonly replaces: string | undefined; readonly signal: AbortSignal | undefined },
-  ): Promise<LeaderAnswer> {
+  ): Promise<LeaderResponse> {
     const deadlineMs = this.#replica.clock.nowMs() + this.#replica.limits.leaderWaitMs
     let isFirstStepTaken = false
     for (;;) {
-      const answer = await this.#step(change, requestId, { ...options, deadlineMs }).catch((err: unknown) =>
-        answerOfError(toError(err)),
+      const response = await this.#step(change, requestId, { ...options, deadlineMs }).catch((err: unknown) =>
+        errorToResponse(toError(err)),
       )
-      if (answer === 'again') continue
-      if (answer === 'goes on') {
+      if (response === 'again') continue
+      if (response === 'goes on') {
         isFirstStepTaken = true
         continue
       }
-      if (!isFirstStepTaken || answer.kind === 'taken' || answer.kind === 'unchanged') return answer
-      const why = answer.kind === 'refused' ? answer.error.message : answer.detail
+      if (!isFirstStepTaken || response.kind === 'taken' || response.kind === 'unchanged') return response
+      const why = response.kind === 'refused' ? response.error.message : response.detail
       return { kind: 'lost', detail: `the old database was removed, and the new one was not added: ${why}` }
     }
   }
@@ -93,7 +88,7 @@ export class MembershipChanges {
       readonly deadlineMs: number
       readonly signal: AbortSignal | undefined
     },
-  ): Promise<LeaderAnswer | 'goes on' | 'again'> {
+  ): Promise<LeaderResponse | 'goes on' | 'again'> {
     const { clock, conditions, peerId, peerset, retryDelayMs } = this.#replica
     signal?.throwIfAborted()
     if (!this.#replica.isLeader) return NOT_LEADER

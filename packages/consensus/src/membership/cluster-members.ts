@@ -1,10 +1,11 @@
 /**
  * Decides who may connect to this peer, and finds out about new members.
  *
- * A peer that hears no leader asks the members that it knows for the newest committed membership. The answer names new members, or shows that this
+ * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names new members, or shows that this
  * peer was removed. The peer asks and believes only members, because a stranger may know the secret.
  */
-import { type Admission, type Dialer, nameOf, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
+import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { Replica } from '../replica.ts'
@@ -17,7 +18,7 @@ const PATIENCE = 2
 const PAUSE = 5
 /** The same on a removed peer. It still asks, because new members may have added it again. */
 const PAUSE_WHEN_REMOVED = 60
-/** Log a warning after so many rounds without any answer. */
+/** Log a warning after so many rounds without any response. */
 const UNANSWERED = 12
 
 interface Network {
@@ -133,17 +134,17 @@ export class ClusterMembers implements Admission {
     this.#onNews(peerset.newest.index)
   }
 
-  /** Returns the epoch of the cluster if the peer still belongs to it, otherwise 0. Null: no answer. */
+  /** Returns the epoch of the cluster if the peer still belongs to it, otherwise 0. Null: no response. */
   async #askOne(peer: PeerId): Promise<number | null> {
     const { peerset, logger } = this.#replica
     const { signal } = this.#stopping
     try {
-      const answer = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
+      const response = await this.#rpc.call(peer, CONSENSUS_METHODS.membership, null, { signal })
       const { clusterId, epoch } = this.identity()
-      if (signal.aborted || answer.clusterId !== clusterId || answer.index === 0) return 0
-      const isNews = answer.epoch === epoch && peerset.learn(answer)
-      if (isNews) this.#onNews(answer.index)
-      return answer.epoch
+      if (signal.aborted || response.clusterId !== clusterId || response.index === 0) return 0
+      const isNews = response.epoch === epoch && peerset.learn(response)
+      if (isNews) this.#onNews(response.index)
+      return response.epoch
     } catch (err) {
       logger.debug('A member did not tell the membership', { peer, err })
       return null

@@ -57,7 +57,7 @@ export class DivergenceWatch {
     const { peerId: self, peerset, logger, driver } = this.#replica
     const members = peerset.relation === 'member' ? peerset.members : []
     const others = members.filter(({ peerId }) => peerId !== self)
-    const told = (await Promise.all(others.map((member) => this.#ask(member)))).filter((answer) => answer !== null)
+    const told = (await Promise.all(others.map((member) => this.#ask(member)))).filter((response) => response !== null)
     if (this.#stopped.signal.aborted) return
     this.#clocks.check()
     const own = this.#replica.checkpoints
@@ -80,8 +80,8 @@ export class DivergenceWatch {
       const { signal } = this.#stopped
       const { checkpoints, timeMs } = await this.#rpc.call(peerId, CONSENSUS_METHODS.checkpoints, null, { signal })
       this.#clocks.heard(peerId, timeMs)
-      const { memberAnswers, clock } = this.#replica
-      memberAnswers.set(peerId, { appliedIndex: checkpoints.at(-1)?.index ?? null, timeMs: clock.wallMs() })
+      const { memberResponses, clock } = this.#replica
+      memberResponses.set(peerId, { appliedIndex: checkpoints.at(-1)?.index ?? null, timeMs: clock.wallMs() })
       return { peerId, isVoter: suffrage === 'voter', checkpoints }
     } catch (err) {
       this.#replica.logger.debug('The states could not be compared', { peer: peerId, err })

@@ -1,17 +1,16 @@
 /** Decides who may join a cluster with an invitation. */
 import {
   INVITATION_LIMITS,
-  invitationId,
   type Member,
   type Membership,
   type StoredInvitation,
   type Suffrage,
-  nameOf,
 } from '@pinset/interface'
+import { invitationId, nameOf } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 import { bytesEqual } from '../codec/fields.ts'
-import type { AddPeer } from './next-membership.ts'
+import type { AddPeer } from './membership-change.ts'
 
 const ADVICE = 'run `pinset invite` on a member to get a new one'
 

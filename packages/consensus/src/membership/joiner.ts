@@ -14,7 +14,7 @@ import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { Replica } from '../replica.ts'
 import type { JoinInit } from '../settings.ts'
 import { delay, toError } from '../waiting.ts'
-import type { Newcomer } from './next-membership.ts'
+import type { Newcomer } from './membership-change.ts'
 
 /** What the joiner uses of the replica. */
 type Own = Pick<Replica, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>

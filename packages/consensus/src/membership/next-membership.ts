@@ -12,14 +12,11 @@ import {
   InvalidRequestError,
   type Member,
   type Membership,
-  type MultiaddrText,
   type PeerId,
-  type SettingsChange,
   type StoredInvitation,
-  type Suffrage,
-  nameOf,
   NO_MEMBERS,
 } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import { type Entry, invariant } from '@pinset/raft'
 
 import { LOG_LIMITS, OPERATION_VERSION } from '../codec/limits.ts'
@@ -31,38 +28,9 @@ import {
 } from '../codec/membership-codec.ts'
 import { clusterIdOf } from '../machine/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
+import type { AddPeer, MembershipChange, Newcomer } from './membership-change.ts'
 import { nextSettings } from './next-settings.ts'
 import { agreedVersion } from './quorum.ts'
-
-/** What a peer reports about itself. */
-export interface Newcomer {
-  readonly peerId: PeerId
-  readonly storageId: string
-  readonly name: string
-  readonly addresses: readonly MultiaddrText[]
-  readonly supportedVersion: number
-}
-
-export interface AddPeer {
-  readonly kind: 'add-peer'
-  readonly newcomer: Newcomer
-  readonly wanted: Suffrage
-  /** The peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the peer. */
-  readonly ticket: Uint8Array | null
-}
-
-export type MembershipChange =
-  | AddPeer
-  /** `force`: remove the peer even if the remaining voters have no quorum. */
-  | { readonly kind: 'rm-peer'; readonly peerId: PeerId; readonly force: boolean }
-  /** Only the leader asks for this, when the learner has caught up. */
-  | { readonly kind: 'promote-peer'; readonly peerId: PeerId; readonly storageId: string }
-  | { readonly kind: 'demote-peer'; readonly peerId: PeerId }
-  /** This learner becomes a voter once it has caught up. */
-  | { readonly kind: 'give-vote'; readonly peerId: PeerId }
-  /** The name, the addresses or the version of a member has changed. */
-  | { readonly kind: 'update-peer'; readonly newcomer: Newcomer }
-  | SettingsChange
 
 type Refused = {
   readonly kind: 'refused'

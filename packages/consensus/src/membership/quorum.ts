@@ -1,6 +1,6 @@
 /** Counts voters: how many must answer, and whether the others are enough without a certain one. */
-import { nameOf } from '@pinset/interface'
 import type { ClusterStatus, Member, PeerId } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 
 import { OPERATION_VERSION } from '../codec/limits.ts'
 

@@ -5,16 +5,14 @@
  */
 import {
   CorruptError,
-  field,
-  message,
   type Row,
   type RowKey,
   STATE_TABLES,
-  stateMeta,
   type StateMeta,
   type StateSnapshot,
   type StateTable,
 } from '@pinset/interface'
+import { field, message, stateMeta } from '@pinset/protocol'
 import type { SnapshotMeta } from '@pinset/raft'
 import { crc32 } from 'node:zlib'
 

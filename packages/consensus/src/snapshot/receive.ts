@@ -5,7 +5,7 @@
  * `snapshotReceiveFailed` when the stream has failed.
  */
 import { type Logger, type StateReceiver, StoppedError } from '@pinset/interface'
-import type { Input, InstallSnapshot, SnapshotAnswer, SnapshotMeta, SnapshotSink } from '@pinset/raft'
+import type { Input, InstallSnapshot, SnapshotResponse, SnapshotMeta, SnapshotSink } from '@pinset/raft'
 
 import { indexKeysOf, VERSION_KEY } from '../machine/pin-index.ts'
 import { decodePinRecord } from '../machine/rows.ts'
@@ -19,7 +19,7 @@ interface SnapshotReceptionComponents {
   readonly logger: Logger
   readonly input: (input: Input) => void
   /** Ask the core whether it accepts a snapshot. */
-  readonly offer: (message: InstallSnapshot, answer: (isAccepted: boolean) => void) => void
+  readonly offer: (message: InstallSnapshot, response: (isAccepted: boolean) => void) => void
   /** How long a broken transfer can be resumed. */
   readonly holdMs: number
 }
@@ -40,7 +40,7 @@ interface Reception {
 export class SnapshotReception {
   readonly #components: SnapshotReceptionComponents
   #reception: Reception | null = null
-  /** The answer to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at once. */
+  /** The response to the latest offer. The next offer waits for it, so this peer never prepares for two snapshots at once. */
   #last: Promise<unknown> = Promise.resolve()
   #stopped = false
 
@@ -49,10 +49,10 @@ export class SnapshotReception {
   }
 
   /** A peer wants to send a snapshot. Ask the core whether to accept it. */
-  offer(message: InstallSnapshot): Promise<SnapshotAnswer> {
-    const answer = this.#last.then(() => this.#offer(message))
-    this.#last = answer
-    return answer
+  offer(message: InstallSnapshot): Promise<SnapshotResponse> {
+    const response = this.#last.then(() => this.#offer(message))
+    this.#last = response
+    return response
   }
 
   /** The received state is in use now. */
@@ -74,7 +74,7 @@ export class SnapshotReception {
   }
 
   /** Never rejects. */
-  async #offer(message: InstallSnapshot): Promise<SnapshotAnswer> {
+  async #offer(message: InstallSnapshot): Promise<SnapshotResponse> {
     if (this.#stopped) return { kind: 'refused', reason: 'this peer is stopping' }
     const isAccepted = await new Promise<boolean>((resolve) => this.#components.offer(message, resolve))
     if (!isAccepted) return { kind: 'refused', reason: 'this peer needs no snapshot from this sender now' }
@@ -87,7 +87,7 @@ export class SnapshotReception {
     }
   }
 
-  async #begin(snapshot: SnapshotMeta): Promise<SnapshotAnswer> {
+  async #begin(snapshot: SnapshotMeta): Promise<SnapshotResponse> {
     const found = this.#reception
     if (found !== null) {
       // From now on, ignore the older stream. If its failure were reported, the core would forget the snapshot that it has just accepted.

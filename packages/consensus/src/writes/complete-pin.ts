@@ -1,12 +1,12 @@
-/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same holders and the same options. */
+/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocated peers and the same options. */
 import {
   InvalidRequestError,
   NotFoundError,
-  ownMetadata,
   type Pin,
   type PinRequest,
   type ReplicationFactors,
 } from '@pinset/interface'
+import { ownMetadata } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { PinsetConsensusComponents } from '../ports.ts'

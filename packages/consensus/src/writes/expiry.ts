@@ -1,5 +1,5 @@
-/** A duty of the leader: unpins each pin once its time has passed. */
-import type { Consensus, Duty, PinRecord } from '@pinset/interface'
+/** A leader task of the leader: unpins each pin once its time has passed. */
+import type { Consensus, LeaderTask, PinRecord } from '@pinset/interface'
 
 import type { MemberClocks } from '../membership/member-clocks.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
@@ -13,7 +13,7 @@ export function expiry(
   consensus: Pick<Consensus, 'state' | 'logUnpin'>,
   clocks: Pick<MemberClocks, 'passedMs'>,
   { clock, logger }: Pick<PinsetConsensusComponents, 'clock' | 'logger'>,
-): Duty {
+): LeaderTask {
   const duePins = async (signal: AbortSignal): Promise<readonly PinRecord[]> => {
     const due: PinRecord[] = []
     const beforeMs = Math.max(0, clocks.passedMs())

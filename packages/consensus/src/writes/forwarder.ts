@@ -3,7 +3,7 @@ import type { PeerId, Rpc } from '@pinset/interface'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { CONSENSUS_METHODS, encodeProposedOperation } from '../codec/rpc-codec.ts'
-import { answerOfError, type LeaderAnswer } from '../codec/rpc-messages.ts'
+import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { MembershipChanges } from '../membership/changes.ts'
 import type { Scheduler } from '../ports.ts'
 import { toError } from '../waiting.ts'
@@ -15,7 +15,7 @@ const MAX_CALLS = 4
 
 interface Waiting {
   readonly encoded: Uint8Array
-  readonly answer: (answer: LeaderAnswer) => void
+  readonly respond: (respond: LeaderResponse) => void
 }
 
 /** What takes requests when this peer leads. */
@@ -42,25 +42,25 @@ export class Forwarder {
     this.#own = own
   }
 
-  send(leader: PeerId, request: Sent, answer: (answer: LeaderAnswer) => void): void {
+  send(leader: PeerId, request: Sent, respond: (respond: LeaderResponse) => void): void {
     const { peerId, proposer, changes } = this.#own
     if (leader === peerId) {
-      if ('change' in request) void changes.make(request.change, request.requestId).then(answer)
-      else proposer.submit(request, answer)
+      if ('change' in request) void changes.make(request.change, request.requestId).then(respond)
+      else proposer.submit(request, respond)
       return
     }
     if (leader !== this.#leader) this.#turnTo(leader)
     if ('change' in request) {
       const { signal } = this.#ending
-      this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(answer, (err: unknown) => {
-        answer(answerOfError(toError(err)))
+      this.#rpc.call(leader, CONSENSUS_METHODS.changeMembership, request, { signal }).then(respond, (err: unknown) => {
+        respond(errorToResponse(toError(err)))
       })
       return
     }
     try {
-      this.#waiting.push({ encoded: encodeProposedOperation(request), answer })
+      this.#waiting.push({ encoded: encodeProposedOperation(request), respond })
     } catch (err) {
-      answer(answerOfError(toError(err)))
+      respond(errorToResponse(toError(err)))
       return
     }
     this.#wake()
@@ -69,7 +69,7 @@ export class Forwarder {
   /** End the calls to the present leader. Requests that were not sent yet certainly have no effect. */
   close(): void {
     this.#ending.abort()
-    for (const { answer } of this.#waiting.splice(0)) answer({ kind: 'not-now', detail: 'the leader has changed' })
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail: 'the leader has changed' })
   }
 
   /** The callers send their requests again, to the new leader. */
@@ -95,18 +95,18 @@ export class Forwarder {
     const operations = sent.map(({ encoded }) => encoded)
     this.#calls += 1
     try {
-      const answers = await this.#rpc.call(
+      const responses = await this.#rpc.call(
         this.#leader as PeerId,
         CONSENSUS_METHODS.propose,
         { operations },
         { signal },
       )
-      for (const [at, { answer }] of sent.entries()) {
-        answer(answers[at] ?? { kind: 'lost', detail: 'the leader gave no answer for this request' })
+      for (const [at, { respond }] of sent.entries()) {
+        respond(responses[at] ?? { kind: 'lost', detail: 'the leader gave no answer for this request' })
       }
     } catch (err) {
-      const said = answerOfError(toError(err))
-      for (const { answer } of sent) answer(said)
+      const said = errorToResponse(toError(err))
+      for (const { respond } of sent) respond(said)
     }
     if (signal.aborted) return
     this.#calls -= 1

@@ -18,7 +18,7 @@ import {
 } from '../codec/entry-codec.ts'
 import { bytesKey } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
-import { answerOfError, type LeaderAnswer, type ProposedOperation } from '../codec/rpc-messages.ts'
+import { errorToResponse, type LeaderResponse, type ProposedOperation } from '../codec/rpc-messages.ts'
 import { readRows } from '../driver/applier.ts'
 import { turnScheduler } from '../driver/ticker.ts'
 import { decodePinRecord, pinRowKey } from '../machine/rows.ts'
@@ -33,13 +33,13 @@ interface Incomplete {
   readonly asked: ProposedOperation
   /** The present pins that the leader needs to complete the request. */
   readonly cids: readonly CID[]
-  readonly answer: (answer: LeaderAnswer) => void
+  readonly respond: (respond: LeaderResponse) => void
 }
 
 interface Taken {
   readonly operation: Operation
   readonly bytes: Uint8Array
-  readonly answer: (answer: LeaderAnswer) => void
+  readonly respond: (respond: LeaderResponse) => void
 }
 
 const NO_PINS: ReadonlyMap<string, Pin> = new Map()
@@ -73,19 +73,19 @@ export class Proposer {
     replica.driver.onTurnBegins(() => this.#proposeWaiting())
   }
 
-  /** Take a request. `answer` is called once: when it is in the log, or when it certainly is not. */
-  submit(asked: ProposedOperation, answer: (answer: LeaderAnswer) => void): void {
+  /** Take a request. `response` is called once: when it is in the log, or when it certainly is not. */
+  submit(asked: ProposedOperation, respond: (respond: LeaderResponse) => void): void {
     const queued = this.#waiting.length + this.#incomplete.length
     if (queued >= this.#replica.limits.maxQueuedOperations) {
-      answer({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
+      respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
       return
     }
     const cids = this.#pinsToRead(asked)
     if (cids.length === 0) {
-      this.#accept(asked, NO_PINS, answer)
+      this.#accept(asked, NO_PINS, respond)
       return
     }
-    this.#incomplete.push({ asked, cids, answer })
+    this.#incomplete.push({ asked, cids, respond })
     if (this.#isReading) return
     this.#isReading = true
     // Other requests come in the same turn. One entry for all of them costs only one sync.
@@ -95,7 +95,7 @@ export class Proposer {
   /** Nothing more is proposed here. */
   close(detail: string): void {
     this.#closed = detail
-    for (const { answer } of this.#waiting.splice(0)) answer({ kind: 'not-now', detail })
+    for (const { respond } of this.#waiting.splice(0)) respond({ kind: 'not-now', detail })
   }
 
   #pinsToRead({ request }: ProposedOperation): readonly CID[] {
@@ -111,9 +111,9 @@ export class Proposer {
       const requests = this.#incomplete.splice(0, MAX_REQUESTS_PER_READ)
       try {
         const pins = await this.#presentPins(requests)
-        for (const { asked, answer } of requests) this.#accept(asked, pins, answer)
+        for (const { asked, respond } of requests) this.#accept(asked, pins, respond)
       } catch (err) {
-        for (const { answer } of requests) answer({ kind: 'not-now', detail: toError(err).message })
+        for (const { respond } of requests) respond({ kind: 'not-now', detail: toError(err).message })
       }
     }
     this.#isReading = false
@@ -122,7 +122,7 @@ export class Proposer {
   async #presentPins(requests: readonly Incomplete[]): Promise<ReadonlyMap<string, Pin>> {
     const { conditions, clock, limits, storage } = this.#replica
     const cids = requests.flatMap((request) => request.cids)
-    // An updated pin must be found, even if it was recorded a moment ago. To choose holders, older pins are good enough.
+    // An updated pin must be found, even if it was recorded a moment ago. To choose allocated peers, older pins are good enough.
     const isUpdate = requests.some(({ asked: { request } }) => request.kind === 'pin' && request.pin.pinUpdate !== null)
     const commitIndex = isUpdate ? this.#replica.status().commitIndex : 0
     // A new leader knows what is committed once it has applied an entry of its own term.
@@ -139,19 +139,19 @@ export class Proposer {
     )
   }
 
-  #accept(asked: ProposedOperation, pins: ReadonlyMap<string, Pin>, answer: (answer: LeaderAnswer) => void): void {
+  #accept(asked: ProposedOperation, pins: ReadonlyMap<string, Pin>, respond: (respond: LeaderResponse) => void): void {
     const { isLeader, driver } = this.#replica
     if (!isLeader || this.#closed !== '') {
-      answer({ kind: 'not-now', detail: this.#closed || 'this peer does not lead' })
+      respond({ kind: 'not-now', detail: this.#closed || 'this peer does not lead' })
       return
     }
     try {
       const operation = this.#operationOf(asked, pins)
       const bytes = encodeOperation(operation)
-      this.#waiting.push({ operation, bytes, answer })
+      this.#waiting.push({ operation, bytes, respond })
       this.#waitingBytes += bytes.length + OVERHEAD_BYTES
     } catch (err) {
-      answer(answerOfError(toError(err)))
+      respond(errorToResponse(toError(err)))
       return
     }
     driver.wake()
@@ -229,8 +229,8 @@ export class Proposer {
       data,
       taken.map(({ operation }) => operation),
     )
-    const tell = (answer: LeaderAnswer): void => {
-      for (const each of taken) each.answer(answer)
+    const tell = (respond: LeaderResponse): void => {
+      for (const each of taken) each.respond(respond)
     }
     this.#replica.driver.propose(data, {
       done: () => tell({ kind: 'taken' }),
@@ -258,7 +258,7 @@ export function admitProposal(
   return null
 }
 
-/** A request of the Pinning Service leaves the holders of a present pin as they are. So it must not need more peers than this pin has. */
+/** A request of the Pinning Service leaves the allocated peers of a present pin as they are. So it must not need more peers than this pin has. */
 function withPresentFactors(
   { serviceRequest }: Pick<ProposedOperation, 'serviceRequest'>,
   pin: PinRequest,

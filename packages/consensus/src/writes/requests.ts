@@ -1,5 +1,5 @@
 /**
- * The requests of this peer's callers that have no answer yet: pins, unpins and membership changes.
+ * The requests of this peer's callers that have no response yet: pins, unpins and membership changes.
  *
  * Each request has an id and goes to the leader. The leader only confirms that the request is in its log. The result comes from the log of this
  * peer, once it has applied the entry with this id. The peer sends a request again with the same id if the leader changes or does not answer, or if
@@ -20,7 +20,7 @@ import { invariant } from '@pinset/raft'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import type { OperationOutcome } from '../codec/pin-codec.ts'
-import type { ChangeMembershipRequest, LeaderAnswer, ProposedOperation } from '../codec/rpc-messages.ts'
+import type { ChangeMembershipRequest, LeaderResponse, ProposedOperation } from '../codec/rpc-messages.ts'
 import type { AppliedEntry } from '../machine/machine.ts'
 import { REFUSALS } from '../machine/rows.ts'
 import type { ConsensusStorage } from '../ports.ts'
@@ -32,10 +32,10 @@ type Asked = Omit<ProposedOperation, 'requestId'> | Omit<ChangeMembershipRequest
 export type Sent = ProposedOperation | ChangeMembershipRequest
 
 /** @property outcome - null for a change of the membership. */
-export type Answered = Committed<OperationOutcome | null>
+export type Responded = Committed<OperationOutcome | null>
 
-/** Gives a request to the leader. `answer` is called once, at any time. */
-type Send = (leader: PeerId, request: Sent, answer: (answer: LeaderAnswer) => void) => void
+/** Gives a request to the leader. `response` is called once, at any time. */
+type Send = (leader: PeerId, request: Sent, response: (response: LeaderResponse) => void) => void
 
 /** What requests use of the replica. */
 type Own = Pick<
@@ -46,7 +46,7 @@ type Own = Pick<
 interface Open {
   readonly asked: Asked
   readonly deadlineMs: number
-  readonly resolve: (answered: Answered) => void
+  readonly resolve: (responded: Responded) => void
   readonly reject: (error: Error) => void
   readonly signal: AbortSignal | undefined
   readonly onAbort: () => void
@@ -86,12 +86,12 @@ export class Requests {
   }
 
   /**
-   * Resolves once this peer has applied the answer.
+   * Resolves once this peer has applied the response.
    *
    * @throws {NoLeaderError} {OverloadedError} {RefusedError} {InvalidRequestError} nothing has changed.
    * @throws {CommitOutcomeUnknownError} the request may have taken effect.
    */
-  ask(asked: Asked, signal?: AbortSignal): Promise<Answered> {
+  ask(asked: Asked, signal?: AbortSignal): Promise<Responded> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
       if (this.#closed !== null) throw this.#closed
@@ -179,7 +179,7 @@ export class Requests {
     }
   }
 
-  /** The state remembers the answers of a limited number of writes. More of them wait here until the oldest ends. */
+  /** The state remembers the responses of a limited number of writes. More of them wait here until the oldest ends. */
   #begin(): void {
     while (this.#closed === null) {
       const [open] = this.#withoutSerial
@@ -220,25 +220,25 @@ export class Requests {
     open.doubts += 1
     open.retryAtMs = Infinity
     const { attempt } = open
-    this.#sendTo(leader, { ...asked, requestId }, (answer) => this.#answered(open, attempt, answer))
+    this.#sendTo(leader, { ...asked, requestId }, (response) => this.#responded(open, attempt, response))
   }
 
-  #answered(open: Open, attempt: number, answer: LeaderAnswer): void {
+  #responded(open: Open, attempt: number, response: LeaderResponse): void {
     if (this.#open.get(open.serial) !== open) return
-    if (answer.kind === 'not-now' || answer.kind === 'refused') open.doubts -= 1
+    if (response.kind === 'not-now' || response.kind === 'refused') open.doubts -= 1
     if (attempt !== open.attempt) return
-    switch (answer.kind) {
+    switch (response.kind) {
       case 'taken': // The log of this peer will show the result.
         return
       case 'unchanged':
-        this.#done(open, { outcome: null, revision: answer.revision })
+        this.#done(open, { outcome: null, revision: response.revision })
         return
       case 'refused':
-        this.#refused(open, answer.error)
+        this.#refused(open, response.error)
         return
       case 'not-now':
       case 'lost':
-        this.#repeat(open, answer.detail)
+        this.#repeat(open, response.detail)
     }
   }
 
@@ -266,7 +266,7 @@ export class Requests {
       const why = 'the cluster knows requests of this peer that its database does not know'
       this.#replica.driver.halt(new DataLossError(`${why}. Was an old copy of its data directory put back?`))
     } else if (reason === REFUSALS.notMember || reason === REFUSALS.tooManyOpen) {
-      // This attempt has no effect, and the state does not keep its answer. If this peer stays removed, `removed` ends the request.
+      // This attempt has no effect, and the state does not keep its response. If this peer stays removed, `removed` ends the request.
       open.doubts -= 1
       this.#repeat(open, reason)
     } else {
@@ -281,9 +281,9 @@ export class Requests {
     return isOwn ? this.#open.get(serial) : undefined
   }
 
-  #done(open: Open, answered: Answered): void {
+  #done(open: Open, responded: Responded): void {
     this.#forget(open)
-    open.resolve(answered)
+    open.resolve(responded)
     this.#begin()
   }
 

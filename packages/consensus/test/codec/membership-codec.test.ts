@@ -1,5 +1,5 @@
+import { field, message, type ValueOf } from '@pinset/protocol'
 import * as fc from 'fast-check'
-import { field, message, type ValueOf } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'

@@ -1,5 +1,6 @@
+import { CorruptError, InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
 import * as fc from 'fast-check'
-import { CorruptError, field, InvalidRequestError, message, PIN_LIMITS, type ValueOf } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 

@@ -165,16 +165,16 @@ describe('Driver', () => {
 
   it('an offered snapshot is accepted if the core accepts it, and otherwise refused at the end of the turn', () => {
     const { driver, scheduler, ready } = setUp()
-    const answers: boolean[] = []
-    driver.offer(offer, (isAccepted) => answers.push(isAccepted))
+    const responses: boolean[] = []
+    driver.offer(offer, (isAccepted) => responses.push(isAccepted))
     scheduler.runOnce()
-    driver.offer({ ...offer }, (isAccepted) => answers.push(isAccepted))
+    driver.offer({ ...offer }, (isAccepted) => responses.push(isAccepted))
     ready({ receive: { from: 'b', snapshot } })
     scheduler.runOnce()
-    driver.offer({ ...offer }, (isAccepted) => answers.push(isAccepted))
+    driver.offer({ ...offer }, (isAccepted) => responses.push(isAccepted))
     driver.halt(new Error('EIO'))
-    driver.offer({ ...offer }, (isAccepted) => answers.push(isAccepted))
-    expect(answers).toEqual([false, true, false, false])
+    driver.offer({ ...offer }, (isAccepted) => responses.push(isAccepted))
+    expect(responses).toEqual([false, true, false, false])
   })
 
   it('a failed write halts: the core is told once, whoever waits is told, and nothing is written any more', async () => {

@@ -16,7 +16,7 @@ export function committed(
 
 export class MemberRpc implements Pick<Rpc, 'call'> {
   /** What each peer answers; one that is not here cannot be reached, null never answers. */
-  readonly answers = new Map<string, CommittedMembership | null>()
+  readonly responses = new Map<string, CommittedMembership | null>()
   readonly asked: PeerId[] = []
 
   async call<Request, Response>(
@@ -27,14 +27,14 @@ export class MemberRpc implements Pick<Rpc, 'call'> {
   ): Promise<Response> {
     this.asked.push(to)
     method.request.decode(method.request.encode(request))
-    const answer = this.answers.get(to)
-    if (answer === undefined) throw new PeerUnreachableError(`${to} cannot be reached`, to)
-    if (answer === null) {
+    const response = this.responses.get(to)
+    if (response === undefined) throw new PeerUnreachableError(`${to} cannot be reached`, to)
+    if (response === null) {
       return new Promise((_, reject) => {
         options.signal?.addEventListener('abort', () => reject(options.signal?.reason as Error))
       })
     }
-    return method.response.decode(method.response.encode(answer as Response))
+    return method.response.decode(method.response.encode(response as Response))
   }
 }
 

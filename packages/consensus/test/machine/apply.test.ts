@@ -6,8 +6,8 @@ import type { Envelope, Operation } from '../../src/codec/entry-codec.ts'
 import { IDEMPOTENCY_LIMITS, LOG_LIMITS } from '../../src/codec/limits.ts'
 import { checkStateVersion } from '../../src/machine/machine.ts'
 import { highestSerial, originRowKey, REFUSALS } from '../../src/machine/rows.ts'
-import { admitProposal } from '../../src/writes/proposer.ts'
 import { agreedVersion, whyTooOld } from '../../src/membership/quorum.ts'
+import { admitProposal } from '../../src/writes/proposer.ts'
 import { bench, MachineBench, record, tables } from '../fakes/machine-bench.ts'
 import {
   cidOf,
@@ -249,7 +249,7 @@ describe('applyEntries: exactly once', () => {
     for (const { value } of machine.store.ordered()) expect(value.length).toBeLessThan(64 * 1024)
   })
 
-  it('keeps the answers of an origin that leaves, and refuses what still comes from it', () => {
+  it('keeps the responses of an origin that leaves, and refuses what still comes from it', () => {
     const machine = new MachineBench()
     machine.members([member('a'), member('b')])
     machine.run(pinOp(1, envelope(1, { origin: 'b' })), unpinOp(1, envelope(2, { origin: 'b' })), pinOp(2, envelope(1)))

@@ -1,21 +1,21 @@
 /** What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once. */
-import * as fc from 'fast-check'
 import {
   EMPTY_STATE_META,
-  metadataOf,
   type PeerId,
   type Pin,
   type PinRecord,
   type PinsetChange,
   type StateMeta,
 } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import type { Entry } from '@pinset/raft'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import type { Operation } from '../../src/codec/entry-codec.ts'
-import type { AppliedOperation } from '../../src/machine/apply-operation.ts'
 import { extendChain, StateDigest } from '../../src/machine/digests.ts'
 import { indexKeysOf } from '../../src/machine/pin-index.ts'
+import type { AppliedOperation } from '../../src/machine/rows.ts'
 import {
   decodeExpiryQueue,
   decodeExpiryRow,
@@ -50,7 +50,7 @@ interface OperationPlan {
   readonly cid: number
   readonly name: string
   readonly direct: boolean
-  readonly holders: readonly PeerId[]
+  readonly allocatedPeers: readonly PeerId[]
   readonly expireAtMs: number | null
   readonly metadata: Pin['metadata']
   readonly serviceRequest: string
@@ -75,7 +75,7 @@ const operationPlan: fc.Arbitrary<OperationPlan> = fc
     cid: fc.nat(3),
     name: fc.constantFrom('', 'x'),
     direct: fc.boolean(),
-    holders: fc.constantFrom([], ['a'], ['b'], ['a', 'b']) as fc.Arbitrary<readonly PeerId[]>,
+    allocatedPeers: fc.constantFrom([], ['a'], ['b'], ['a', 'b']) as fc.Arbitrary<readonly PeerId[]>,
     expireAtMs: fc.constantFrom(null, null, START_MS, 2 * START_MS, Number.MAX_SAFE_INTEGER),
     metadata: fc.constantFrom(
       {},
@@ -126,7 +126,7 @@ function operationOf(plan: OperationPlan, timeMs: number): Operation {
   const options = {
     name: plan.name,
     mode: plan.direct ? 'direct' : 'recursive',
-    allocations: plan.holders,
+    allocations: plan.allocatedPeers,
     expireAtMs: plan.expireAtMs,
     metadata: plan.metadata,
     timestampMs: timeMs,
@@ -276,9 +276,9 @@ describe('machine: every log', () => {
         expect([...machine.store.index.keys()].sort()).toEqual(indexed.sort())
         const held = (['a', 'b'] as PeerId[]).map((peerId) => ({
           peerId,
-          pins: allocations.filter((holders) => holders.includes(peerId)).length,
+          pins: allocations.filter((allocatedPeers) => allocatedPeers.includes(peerId)).length,
         }))
-        expect(meta.holders).toEqual(held.filter((holder) => holder.pins > 0))
+        expect(meta.allocatedPeers).toEqual(held.filter((allocatedPeer) => allocatedPeer.pins > 0))
         expect(meta.allocatedPins).toBe(allocations.length)
         expect(counts.request).toBe(removedPins)
         expect(queued.sort()).toEqual(keys.sort())

@@ -1,5 +1,5 @@
 /** Operations on many pins that have a condition. */
-import { metadataOf } from '@pinset/interface'
+import { metadataOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { Operation } from '../../src/codec/entry-codec.ts'

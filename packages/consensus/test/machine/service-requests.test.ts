@@ -1,5 +1,6 @@
 /** Requests of the Pinning Service API, which are in the metadata of their pin. */
-import { metadataOf, type Pin, PIN_LIMITS, requestsIn, type ServiceRequest } from '@pinset/interface'
+import { type Pin, PIN_LIMITS, type ServiceRequest } from '@pinset/interface'
+import { metadataOf, requestsIn } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { Operation } from '../../src/codec/entry-codec.ts'

@@ -43,7 +43,7 @@ function setUp() {
     () => (state.news += 1),
   )
   const tell = (by: string, index: number, listed: readonly Member[], epoch = 2): void =>
-    void rpc.answers.set(by, committed(index, listed, { epoch }))
+    void rpc.responses.set(by, committed(index, listed, { epoch }))
   return { cluster, rpc, clock, state, peerset, duplicatedBy, warnings, tell }
 }
 
@@ -95,7 +95,7 @@ describe('ClusterMembers', () => {
   it('answers of another cluster or an earlier epoch are not believed', async () => {
     const { cluster, rpc, clock, tell } = setUp()
     tell('b', 9, [member('d')], 1)
-    rpc.answers.set('c', committed(9, [member('d')], { epoch: 2, clusterId: 'cd'.repeat(32) }))
+    rpc.responses.set('c', committed(9, [member('d')], { epoch: 2, clusterId: 'cd'.repeat(32) }))
     cluster.start()
     await clock.advance(1_000)
     expect(rpc.asked).toEqual(['b', 'c'])
@@ -142,8 +142,8 @@ describe('ClusterMembers', () => {
 
   it('stop() ends a question that is on its way', async () => {
     const { cluster, rpc, clock } = setUp()
-    rpc.answers.set('b', null)
-    rpc.answers.set('c', null)
+    rpc.responses.set('b', null)
+    rpc.responses.set('c', null)
     cluster.start()
     await clock.advance(1_000)
     expect(rpc.asked.length).toBe(2)

@@ -1,13 +1,9 @@
-import type { Membership, StoredInvitation } from '@pinset/interface'
-import { INVITATION_LIMITS, invitationId, NO_MEMBERS } from '@pinset/interface'
+import { INVITATION_LIMITS, type Membership, NO_MEMBERS, type StoredInvitation } from '@pinset/interface'
+import { invitationId } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import {
-  type MembershipChange,
-  type MembershipDecision,
-  type Newcomer,
-  nextMembership,
-} from '../../src/membership/next-membership.ts'
+import { type MembershipChange, type Newcomer } from '../../src/membership/membership-change.ts'
+import { type MembershipDecision, nextMembership } from '../../src/membership/next-membership.ts'
 import { invitationOf, member, peer, START_MS, ticketOf } from '../fakes/samples.ts'
 
 const DAY_MS = 86_400_000

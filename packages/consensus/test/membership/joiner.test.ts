@@ -50,7 +50,7 @@ function setUp() {
   }
   /** `by` contacts the peer, and answers that these are the members. */
   const contact = async (others: readonly Member[], { clusterId = CLUSTER_ID, by = 'a' } = {}): Promise<void> => {
-    members.answers.set(by, committed(7, [member(by), ...others], { clusterId }))
+    members.responses.set(by, committed(7, [member(by), ...others], { clusterId }))
     joiner.contacted(peer(by))
     await microtasks()
   }

@@ -1,15 +1,14 @@
-import * as fc from 'fast-check'
 import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
 import { decodeMembershipEntry, toRaftMembership } from '../../src/codec/membership-codec.ts'
+import { type MembershipChange, type Newcomer } from '../../src/membership/membership-change.ts'
 import {
   encodeChange,
   foundCluster,
-  type MembershipChange,
   type MembershipDecision,
-  type Newcomer,
   nextMembership,
 } from '../../src/membership/next-membership.ts'
 import { invitationOf, member, peer, START_MS, ticketOf, userOf } from '../fakes/samples.ts'

@@ -1,6 +1,6 @@
-import * as fc from 'fast-check'
 import { CorruptError, type Row, type StateMeta } from '@pinset/interface'
 import type { SnapshotMeta } from '@pinset/raft'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { UpgradeRequiredError } from '../../src/codec/limits.ts'

@@ -72,15 +72,15 @@ function setUpReceiver() {
     clock,
     logger: silentLogger,
     input: (input) => inputs.push(input),
-    offer: (_, answer) => answer(core.accepts),
+    offer: (_, response) => response(core.accepts),
     holdMs: 1_000,
   })
   const accepted = async (message: InstallSnapshot): Promise<{ resumeAfter: Uint8Array; sink: SnapshotSink }> => {
-    const answer = await reception.offer(message)
-    if (answer.kind === 'refused') {
-      throw new Error(answer.reason)
+    const response = await reception.offer(message)
+    if (response.kind === 'refused') {
+      throw new Error(response.reason)
     }
-    return answer
+    return response
   }
   const reports = () => inputs.flatMap(({ kind }) => (kind.startsWith('snapshot') ? [kind] : []))
   return { clock, core, receivers, slow, reception, accepted, reports }
@@ -222,13 +222,13 @@ describe('SnapshotReception', () => {
     const { slow, reception, receivers } = setUpReceiver()
     const open = Promise.withResolvers<void>()
     slow.open = open.promise
-    const answer = reception.offer(offer(toSnapshotMeta(new MachineBench().store.meta, 'x')))
+    const response = reception.offer(offer(toSnapshotMeta(new MachineBench().store.meta, 'x')))
     await microtasks()
     const stopped = reception.stop().then(() => receivers.map(({ state }) => state))
     await microtasks()
     open.resolve()
     expect(await stopped).toEqual(['aborted'])
-    expect((await answer).kind).toBe('refused')
+    expect((await response).kind).toBe('refused')
   })
 
   it('what is not resumed in time is deleted', async () => {

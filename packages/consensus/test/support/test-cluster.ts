@@ -2,10 +2,19 @@
  * Peers in one process: the production consensus and storage over disks in memory that crash, and a network that can be cut.
  * Time is real and fast.
  */
-import type { ClusterStatus, Logger, PeerId, PinRequest, PinsetView } from '@pinset/interface'
-import { DEFAULT_PIN_OPTIONS, silentLogger } from '@pinset/interface'
-import { createStorage, MemoryDisk, openStorage } from '@pinset/storage'
-import { type Transport, TransportNetwork } from '@pinset/transport'
+import {
+  type ClusterStatus,
+  DEFAULT_PIN_OPTIONS,
+  type Logger,
+  type PeerId,
+  type PinRequest,
+  type PinsetView,
+  silentLogger,
+} from '@pinset/interface'
+import { createStorage, openStorage } from '@pinset/storage'
+import { MemoryDisk } from '@pinset/storage/testing'
+import { type Transport } from '@pinset/transport'
+import { MemoryTransports } from '@pinset/transport/testing'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -147,7 +156,7 @@ export class TestPeer {
 }
 
 export class TestCluster {
-  readonly network = new TransportNetwork()
+  readonly network = new MemoryTransports()
   readonly peers: TestPeer[] = []
   readonly electionTimeoutMs: number
   readonly logger: Logger

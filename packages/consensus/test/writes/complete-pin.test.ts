@@ -1,5 +1,11 @@
-import type { PeerId, Pin, PinRequest } from '@pinset/interface'
-import { EVERYWHERE, InvalidRequestError, NotFoundError } from '@pinset/interface'
+import {
+  EVERYWHERE,
+  InvalidRequestError,
+  NotFoundError,
+  type PeerId,
+  type Pin,
+  type PinRequest,
+} from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import type { AllocationRequest } from '../../src/ports.ts'
@@ -55,7 +61,7 @@ describe('completePin', () => {
     await expect(factors(2, -1)).rejects.toThrow(InvalidRequestError)
   })
 
-  it('tells the present holders to the allocation', async () => {
+  it('tells the present allocated peers to the allocation', async () => {
     const request = await requestOf('x', { replicationFactorMin: 1, replicationFactorMax: 2, userAllocations: [carol] })
     const present = { ...request, allocations: [alice, bob], timestampMs: 1 }
     const { pin, asked } = complete(request, [present])
@@ -71,7 +77,7 @@ describe('completePin', () => {
     expect(complete(request, [present]).pin.allocations).toEqual([bob])
   })
 
-  it('copies the options and holders of an updated pin, except its expiry and what the request names', async () => {
+  it('copies the options and allocated peers of an updated pin, except its expiry and what the request names', async () => {
     const old = {
       ...(await requestOf('site', {
         replicationFactorMin: 1,

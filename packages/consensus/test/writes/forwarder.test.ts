@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
-import { askedOf, type LeaderAnswer } from '../../src/codec/rpc-messages.ts'
+import { askedOf, type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import { Forwarder } from '../../src/writes/forwarder.ts'
 import { cidOf, envelope, peer } from '../fakes/samples.ts'
 
@@ -11,12 +11,12 @@ describe('Forwarder', () => {
     }
     const own = { peerId: peer('a'), proposer: { submit: nobody }, changes: { make: nobody } }
     const forwarder = new Forwarder({ call: nobody }, { schedule: () => {} }, own)
-    const answers: LeaderAnswer['kind'][] = []
+    const responses: LeaderResponse['kind'][] = []
     const { requestId } = envelope(1)
     const request = { ...askedOf({ kind: 'unpin', cid: cidOf(1) }, {}), requestId }
-    forwarder.send(peer('b'), request, ({ kind }) => answers.push(kind))
-    expect(answers).toEqual([])
+    forwarder.send(peer('b'), request, ({ kind }) => responses.push(kind))
+    expect(responses).toEqual([])
     forwarder.send(peer('c'), request, () => {})
-    expect(answers).toEqual(['not-now'])
+    expect(responses).toEqual(['not-now'])
   })
 })

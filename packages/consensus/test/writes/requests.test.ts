@@ -8,8 +8,8 @@ import {
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
-import { askedOf, type LeaderAnswer } from '../../src/codec/rpc-messages.ts'
 import type { OperationOutcome } from '../../src/codec/pin-codec.ts'
+import { askedOf, type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { AppliedEntry } from '../../src/machine/machine.ts'
 import { REFUSALS, refused } from '../../src/machine/rows.ts'
 import { Requests, type Sent, Serials } from '../../src/writes/requests.ts'
@@ -20,7 +20,7 @@ import { VirtualClock } from '../support/virtual-clock.ts'
 interface Sending {
   readonly leader: string
   readonly request: Sent
-  readonly answer: (answer: LeaderAnswer) => void
+  readonly respond: (response: LeaderResponse) => void
 }
 
 const removal = { change: { kind: 'rm-peer', peerId: peer('c'), force: false } } as const
@@ -57,7 +57,7 @@ describe('Requests', () => {
         describeQuorum: () => '2 of 3 voters reachable',
       }),
       serials,
-      (to, request, answer) => sent.push({ leader: to, request, answer }),
+      (to, request, respond) => sent.push({ leader: to, request, respond }),
     )
   })
 
@@ -83,15 +83,15 @@ describe('Requests', () => {
     const ended = pin(1)
     apply(sent[0], 7)
     expect(await ended).toMatchObject({ revision: 7 })
-    sent.at(-1)?.answer({ kind: 'not-now', detail: 'too late' })
+    sent.at(-1)?.respond({ kind: 'not-now', detail: 'too late' })
     expect(requests.count).toBe(0)
   })
 
-  it('sends a request again with the same id: to another leader at once, without an answer after a pause', () => {
+  it('sends a request again with the same id: to another leader at once, without a response after a pause', () => {
     void pin(1)
     leader = 'c'
     requests.sendAll()
-    sent.at(-1)?.answer({ kind: 'lost', detail: 'the connection broke' })
+    sent.at(-1)?.respond({ kind: 'lost', detail: 'the connection broke' })
     requests.tick()
     expect(sent.length).toBe(2)
     clock.advance(200)
@@ -102,8 +102,8 @@ describe('Requests', () => {
 
   it('says that nothing has changed only when no attempt can be in a log', async () => {
     const [never, maybe] = [pin(1), pin(2)]
-    sent[0]?.answer({ kind: 'not-now', detail: 'busy' })
-    sent[1]?.answer({ kind: 'taken' })
+    sent[0]?.respond({ kind: 'not-now', detail: 'busy' })
+    sent[1]?.respond({ kind: 'taken' })
     leader = null
     clock.advance(1000)
     requests.tick()
@@ -113,10 +113,10 @@ describe('Requests', () => {
 
   it('passes on a refusal, unless an earlier attempt may have taken effect', async () => {
     const [refused, maybe] = [pin(1), pin(2)]
-    sent[0]?.answer({ kind: 'refused', error: new InvalidRequestError('too large') })
+    sent[0]?.respond({ kind: 'refused', error: new InvalidRequestError('too large') })
     await expect(refused).rejects.toThrow(InvalidRequestError)
     requests.sendAll()
-    sent.at(-1)?.answer({ kind: 'refused', error: new RefusedError('no') })
+    sent.at(-1)?.respond({ kind: 'refused', error: new RefusedError('no') })
     await expect(maybe).rejects.toThrow(CommitOutcomeUnknownError)
   })
 

@@ -1,5 +1,6 @@
 /** Turns events of the cluster into sentences for the list "Activity". */
-import { type ClusterEvent, type MemberStatus, type PeerId, type Pin, countText, nameOf } from '@pinset/interface'
+import { type ClusterEvent, type MemberStatus, type PeerId, type Pin } from '@pinset/interface'
+import { countText, nameOf } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
 import { titleOf } from './text.ts'

@@ -1,5 +1,6 @@
 /** The copy of a pin on one machine, in the words of the page. */
-import { type GlobalPinInfo, isHolder, type MemberStatus, type Pin, type PinInfo, bytesText } from '@pinset/interface'
+import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
+import { isAllocatedTo, bytesText } from '@pinset/model'
 
 /** The pictures for the state of something. */
 export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhere' | 'unknown'
@@ -15,7 +16,7 @@ export interface Copy {
 
 export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
   const plain = (mark: Mark, text: string, reason = ''): Copy => ({ mark, share: null, text, reason })
-  if (!isHolder(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
+  if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
   if (!member.reachable) return plain('off', 'This machine does not answer')
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)
   switch (found?.status) {

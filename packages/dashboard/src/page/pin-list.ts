@@ -6,8 +6,7 @@
  */
 import type { PinsetClient } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
-import type { ClusterEvent, GlobalPinInfo, Pin } from '@pinset/interface'
-import { NotFoundError } from '@pinset/interface'
+import { type ClusterEvent, type GlobalPinInfo, NotFoundError, type Pin } from '@pinset/interface'
 import { computed, type ReadonlySignal, signal } from '@preact/signals'
 
 import { ipfsAddressIn } from './address.ts'

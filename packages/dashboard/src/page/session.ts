@@ -1,7 +1,8 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient, type PinsetClient } from '@pinset/client'
 import { signedPath } from '@pinset/endpoints'
-import { includesScope, type Pin } from '@pinset/interface'
+import { type Pin } from '@pinset/interface'
+import { includesScope } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
 import { DAY_MS } from './text.ts'
@@ -73,8 +74,8 @@ export class Session {
     return name === '' ? path : `${path}?filename=${encodeURIComponent(name)}`
   }
 
-  /** Call this with the status of every answer. */
-  answered(status: number): void {
+  /** Call this with the status of every response. */
+  responded(status: number): void {
     if (status === 401) this.#isLocked.value = true
   }
 
@@ -88,7 +89,7 @@ export class Session {
       // A pin is also removed when the person closes the page at once.
       keepalive: init.method === 'DELETE',
     })
-    this.answered(response.status)
+    this.responded(response.status)
     return response
   }
 }

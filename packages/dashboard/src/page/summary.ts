@@ -7,12 +7,8 @@ import {
   type PeerId,
   type PeerInfo,
   type PinCounts,
-  absenceText,
-  bytesText,
-  countText,
-  isSpare,
-  nameOf,
 } from '@pinset/interface'
+import { absenceText, bytesText, countText, isSpare, nameOf } from '@pinset/model'
 
 import { allOf, byName, homeText, oneOf, timeText, sentence } from './text.ts'
 
@@ -192,7 +188,7 @@ function missingMachines(
 ): Summary {
   const names = allOf(off.map(nameOf))
   const isOne = off.length === 1
-  const sinceMs = isOne ? (off[0]?.answeredAtMs ?? null) : null
+  const sinceMs = isOne ? (off[0]?.respondedAtMs ?? null) : null
   const left = members.length - off.length
   const isKnown = count > 0 && machines.length === left
   const isComplete = isKnown && !isSpread && machines.every(({ missing }) => missing === 0)

@@ -1,5 +1,6 @@
 /** Times and names as text. */
-import { type ClusterStatus, countText, messageOf, NoLeaderError, type Pin, nameOf } from '@pinset/interface'
+import { type ClusterStatus, messageOf, NoLeaderError, type Pin } from '@pinset/interface'
+import { countText, nameOf } from '@pinset/model'
 
 const clock = new Intl.DateTimeFormat(undefined, { hour: 'numeric', minute: '2-digit' })
 const weekday = new Intl.DateTimeFormat('en', { weekday: 'long' })

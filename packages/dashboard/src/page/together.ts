@@ -1,4 +1,4 @@
-/** A computer that has slept may wait for an answer that never comes. */
+/** A computer that has slept may wait for a response that never comes. */
 const MAX_TASK_MS = 30_000
 
 /**

@@ -1,6 +1,6 @@
 /** Adds files and folders to the cluster, one after the other. */
 import { createClient } from '@pinset/client'
-import { numberText } from '@pinset/interface'
+import { numberText } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
 import type { Chosen, ChosenFile } from './chosen-files.ts'
@@ -175,7 +175,7 @@ function fetchWithProgress(session: Session, onProgress: (sentBytes: number) => 
       request.addEventListener('error', () => reject(new TypeError('the connection was lost')))
       request.addEventListener('abort', () => reject(new DOMException('the upload was cancelled', 'AbortError')))
       request.addEventListener('load', () => {
-        session.answered(request.status)
+        session.responded(request.status)
         const error = request.getResponseHeader('x-pinset-error')
         resolve(
           new Response(request.status === 204 ? null : request.responseText, {

@@ -7,7 +7,7 @@
  */
 import type { Logger } from '@pinset/interface'
 
-import type { BlockStore } from '../blocks/block-store.ts'
+import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Pins } from './pins.ts'
 
 const LOOK_MS = 60_000
@@ -53,7 +53,7 @@ export class GarbageCollector {
   }
 
   /** Call this when a write does not fit on the disk. @returns true if something was deleted. The write may need more room, so call this again. */
-  async makeRoom(): Promise<boolean> {
+  async freeUpSpace(): Promise<boolean> {
     const isAllowed = this.#running !== undefined || this.#hasRemovedPins || this.#isRested
     if (isAllowed && (await Promise.race([this.#collect(), this.#step.promise]))) return true
     // The collection that was running has missed pins that were removed after its beginning.

@@ -2,7 +2,7 @@
 import type { ClassicLevel } from 'classic-level'
 import { CID } from 'multiformats/cid'
 
-import { WriteGuard } from '../blocks/write-guard.ts'
+import { WriteGuard } from '../blockstore/write-guard.ts'
 
 export interface Pin {
   readonly cid: CID

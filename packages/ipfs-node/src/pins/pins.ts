@@ -9,16 +9,16 @@ import { blockLinks, CidSet } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
-import type { BlockStore } from '../blocks/block-store.ts'
-import { RAW } from '../blocks/codecs.ts'
-import { Places } from '../blocks/places.ts'
-import { walkDag } from '../content/walk-dag.ts'
+import type { Bitswap } from '../bitswap/bitswap.ts'
+import { Session } from '../bitswap/wants.ts'
+import type { BlockStore } from '../blockstore/block-store.ts'
+import { RAW } from '../blockstore/codecs.ts'
+import { Semaphore } from '../blockstore/semaphore.ts'
 import { NodeError } from '../errors.ts'
-import type { Exchange } from '../exchange/exchange.ts'
-import { Session } from '../exchange/wants.ts'
 import type { Pin, PinTable } from './pin-table.ts'
+import { walkDag } from './walk-dag.ts'
 
-/** `Exchange` lets only small blocks reach this limit. */
+/** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
 const READ_CONCURRENCY = 16
 const MAX_NAME_BYTES = 255
@@ -41,23 +41,23 @@ export interface PinOptions {
 export class Pins {
   readonly #table: PinTable
   readonly #store: BlockStore
-  readonly #exchange: Pick<Exchange, 'get'>
+  readonly #bitswap: Pick<Bitswap, 'get'>
   readonly #onPin: (cid: CID) => void
   readonly #onUnpin: () => void
   /** Changes that depend on the content of the table run one at a time. */
-  readonly #changes = new Places(1)
+  readonly #changes = new Semaphore(1)
 
   constructor(
     components: {
       readonly table: PinTable
       readonly store: BlockStore
-      readonly exchange: Pick<Exchange, 'get'>
+      readonly bitswap: Pick<Bitswap, 'get'>
     },
     init: { readonly onPin: (cid: CID) => void; readonly onUnpin: () => void },
   ) {
     this.#table = components.table
     this.#store = components.store
-    this.#exchange = components.exchange
+    this.#bitswap = components.bitswap
     this.#onPin = init.onPin
     this.#onUnpin = init.onUnpin
   }
@@ -129,7 +129,7 @@ export class Pins {
     try {
       const session = new Session()
       if (progress !== undefined) progress.session = session
-      const get = (cid: CID): Promise<Uint8Array> => this.#exchange.get(cid, { transfer, session, signal })
+      const get = (cid: CID): Promise<Uint8Array> => this.#bitswap.get(cid, { transfer, session, signal })
       await walkDag({
         root,
         visited: new CidSet(),
@@ -268,7 +268,7 @@ export class Pins {
     const transfer = this.#store.begin()
     const limited = AbortSignal.any([signal, AbortSignal.timeout(limitMs)])
     try {
-      const bytes = await this.#exchange.get(cid, { transfer, session: new Session(), signal: limited })
+      const bytes = await this.#bitswap.get(cid, { transfer, session: new Session(), signal: limited })
       await transfer.settle()
       return bytes
     } catch (cause) {

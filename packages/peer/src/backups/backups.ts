@@ -3,13 +3,7 @@
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
-import { createWriteStream } from 'node:fs'
-import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
-import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
-import { createGzip } from 'node:zlib'
-
+import { type Background, inBackground } from '@pinset/cluster'
 import { PIN } from '@pinset/endpoints'
 import {
   type BackupStatus,
@@ -19,9 +13,14 @@ import {
   NoSpaceError,
   type PinsetView,
 } from '@pinset/interface'
+import { createWriteStream } from 'node:fs'
+import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
+import { createGzip } from 'node:zlib'
 
-import { type Background, inBackground } from '../background.ts'
-import { syncDirectory } from '../data-directory.ts'
+import { syncDirectory } from '../repo/data-directory.ts'
 
 /** The pause after the start, after a failure, and while there are no pins. People often import a long list right after the first start. */
 const RETRY_MS = 600_000

@@ -1,5 +1,5 @@
 /** Counts and measures what happens in a peer, for `GET /metrics`. All numbers begin at 0 when the peer starts. */
-import type { AnsweredRequest } from '@pinset/api'
+import type { FinishedRequest } from '@pinset/api'
 import {
   CommitOutcomeUnknownError,
   type Committed,
@@ -12,7 +12,7 @@ import {
 } from '@pinset/interface'
 import { Counter, Histogram, Registry } from 'prom-client'
 
-import type { ApiName } from '../ports-file.ts'
+import type { ApiName } from '../repo/ports-file.ts'
 
 const WRITE_RESULTS = ['committed', 'refused', 'conflict', 'no-leader', 'overloaded', 'unknown', 'failed'] as const
 type WriteResult = (typeof WRITE_RESULTS)[number]
@@ -95,7 +95,7 @@ export class Counters {
   }
 
   /** Counts a request to one of the HTTP APIs, which may have the same endpoints. */
-  answered(name: ApiName, { endpoint, status, durationMs }: AnsweredRequest): void {
+  responded(name: ApiName, { endpoint, status, durationMs }: FinishedRequest): void {
     const api = API_LABELS[name]
     this.#requests.inc({ api, endpoint, status })
     if (durationMs !== null) this.#requestSeconds.observe({ api, endpoint }, durationMs / 1000)

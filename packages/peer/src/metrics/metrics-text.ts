@@ -3,9 +3,7 @@
  *
  * Most of them are read when Prometheus asks. If a part of the peer does not answer, only its metrics are missing.
  */
-import { statfs } from 'node:fs/promises'
-
-import { isSpare } from '@pinset/interface'
+import { type Allocator, countPins, type IpfsConnections, type IpfsWatch, type PinTracker } from '@pinset/cluster'
 import type {
   AbortOptions,
   BackupStatus,
@@ -16,14 +14,11 @@ import type {
   PinCounts,
   PinStatus,
 } from '@pinset/interface'
+import { isSpare } from '@pinset/model'
+import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
 
-import type { Allocator } from '../allocation/allocator.ts'
 import type { Backups } from '../backups/backups.ts'
-import { countPins } from '../count-pins.ts'
-import type { IpfsWatch } from '../ipfs-watch.ts'
-import type { IpfsConnections } from '../members/ipfs-connections.ts'
-import type { PinTracker } from '../pin-tracker/pin-tracker.ts'
 import { VERSION } from '../version.ts'
 import type { Counters } from './counters.ts'
 

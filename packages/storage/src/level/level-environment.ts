@@ -3,13 +3,12 @@
  *
  * LevelDB trusts its files: it has lost writes without an error, and it has crashed. So the files are checked before LevelDB opens them.
  */
-import type { FileHandle } from 'node:fs/promises'
-import { access, mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-
 import { CorruptError, LockedError, messageOf } from '@pinset/interface'
 import type { ClassicLevel } from 'classic-level'
 import { LevelDatastore } from 'datastore-level'
+import type { FileHandle } from 'node:fs/promises'
+import { access, mkdir, open, readFile, readdir, rename, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 
 import { DatabaseMissingError, StorageFailedError } from '../errors.ts'
 import { isOutOfSpace } from '../fail-stop.ts'

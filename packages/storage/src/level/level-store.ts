@@ -1,8 +1,7 @@
 /** An open LevelDB database. */
-import { readdir } from 'node:fs/promises'
-
 import { CorruptError, StoppedError } from '@pinset/interface'
 import type { ClassicLevel, Iterator, Snapshot } from 'classic-level'
+import { readdir } from 'node:fs/promises'
 
 import type {
   BatchOperation,

@@ -3,10 +3,9 @@
  *
  * There may be other tables that a crash has left. LevelDB does not use them, so they are not checked.
  */
+import { CorruptError } from '@pinset/interface'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { CorruptError } from '@pinset/interface'
 
 import { Cursor, MalformedError } from './encoding.ts'
 import { findDamageOffset, readLogRecords } from './write-ahead-log.ts'

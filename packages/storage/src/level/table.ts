@@ -4,13 +4,11 @@
  * LevelDB has returned old data and has crashed without this check. A quick check runs before a database is opened. The data blocks take longer, so
  * they are checked while the database is in use.
  */
+import { type AbortOptions, CorruptError, messageOf } from '@pinset/interface'
 import type { FileHandle } from 'node:fs/promises'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-
-import { CorruptError, messageOf } from '@pinset/interface'
-import type { AbortOptions } from '@pinset/interface'
 
 import { storedChecksumOf } from './encoding.ts'
 import { Cursor, MalformedError } from './encoding.ts'

@@ -4,10 +4,9 @@
  * LevelDB skips damaged records without an error, so one changed byte can undo the writes of the last seconds. But a crash is no damage: it leaves
  * a file that ends inside a record, or with zeros.
  */
+import { CorruptError } from '@pinset/interface'
 import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { CorruptError } from '@pinset/interface'
 
 import { storedChecksumOf } from './encoding.ts'
 

@@ -1,6 +1,14 @@
 /** Turns persist operations of Raft into one batch for the log, and refuses operations that would lose or damage data. */
-import type { Entry, HardState, Index, LogBase, PersistOp, SnapshotMeta, Term } from '@pinset/raft'
-import { invariant } from '@pinset/raft'
+import {
+  type Entry,
+  type HardState,
+  type Index,
+  invariant,
+  type LogBase,
+  type PersistOp,
+  type SnapshotMeta,
+  type Term,
+} from '@pinset/raft'
 
 import type { BatchOperation } from '../key-value.ts'
 import { BASE_KEY, encodeBase, encodeEntry, entryKey } from './log-records.ts'

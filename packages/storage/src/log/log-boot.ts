@@ -4,8 +4,7 @@
  * Every write to the log is one atomic batch, so a crash never leaves a part of a write. Anything that is wrong is therefore damage, also at the
  * end of the log (P18). Damage is not repaired.
  */
-import { CorruptError } from '@pinset/interface'
-import type { DatabaseIdentity, StateMeta } from '@pinset/interface'
+import { CorruptError, type DatabaseIdentity, type StateMeta } from '@pinset/interface'
 import type { EntryId, Index, RaftLogStore, Term } from '@pinset/raft'
 
 import type { KeyValueStore } from '../key-value.ts'

@@ -1,7 +1,6 @@
 /** The Raft log on disk. */
 import { CorruptError, StoppedError } from '@pinset/interface'
-import type { Entry, Index, PersistOp, RaftLogStore } from '@pinset/raft'
-import { invariant } from '@pinset/raft'
+import { type Entry, type Index, invariant, type PersistOp, type RaftLogStore } from '@pinset/raft'
 
 import type { FailStop } from '../fail-stop.ts'
 import type { BatchOperation, CheckOptions, KeyValueStore } from '../key-value.ts'

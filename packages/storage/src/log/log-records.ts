@@ -12,7 +12,8 @@
  * Each value begins with its checksum. Each entry also contains the checksum of the entry before it, and the head contains the checksum of the last
  * entry. So a lost batch is found even if no index is missing.
  */
-import { CorruptError, type DatabaseIdentity, field, type Message, message } from '@pinset/interface'
+import { CorruptError, type DatabaseIdentity } from '@pinset/interface'
+import { field, type Message, message } from '@pinset/protocol'
 import type { Entry, EntryKind, HardState, Index, LogBase, Term } from '@pinset/raft'
 
 import { EMPTY, readUint32, readUint64, writeUint32, writeUint64 } from '../record/bytes.ts'

@@ -1,5 +1,6 @@
 /** Every value on disk is a record: a checksum (CRC-32C, 4 bytes) of the key and the payload, and then the payload. */
-import { CorruptError, type Message, messageOf } from '@pinset/interface'
+import { CorruptError, messageOf } from '@pinset/interface'
+import { type Message } from '@pinset/protocol'
 
 import { StorageFormatError } from '../errors.ts'
 import { readUint32, toHex, writeUint32 } from './bytes.ts'

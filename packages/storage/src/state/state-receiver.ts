@@ -3,8 +3,7 @@
  *
  * `finish` writes the metadata at the end. Without metadata, a start never uses the database.
  */
-import { StoppedError } from '@pinset/interface'
-import type { IndexKey, Row, StateMeta, StateReceiver } from '@pinset/interface'
+import { type IndexKey, type Row, type StateMeta, type StateReceiver, StoppedError } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 
 import type { KeyValueStore } from '../key-value.ts'

@@ -10,8 +10,20 @@
  *
  * Each value begins with its checksum.
  */
-import { CorruptError, STATE_INDEXES, STATE_TABLES, stateMeta } from '@pinset/interface'
-import type { IndexKey, IndexRange, Row, RowKey, RowRange, StateMeta, StateTable, StateWrite } from '@pinset/interface'
+import {
+  CorruptError,
+  type IndexKey,
+  type IndexRange,
+  type Row,
+  type RowKey,
+  type RowRange,
+  STATE_INDEXES,
+  STATE_TABLES,
+  type StateMeta,
+  type StateTable,
+  type StateWrite,
+} from '@pinset/interface'
+import { stateMeta } from '@pinset/protocol'
 import { invariant } from '@pinset/raft'
 
 import type { BatchOperation, KeyRange, KeyValue } from '../key-value.ts'

@@ -1,4 +1,4 @@
-import { MemoryDisk } from '../../src/index.ts'
+import { MemoryDisk } from '../../src/testing/index.ts'
 import { keyValueSuite } from './key-value-suite.ts'
 
 keyValueSuite('MemoryDisk', async () => new MemoryDisk().mount())

@@ -1,9 +1,8 @@
 /** LevelDB on a full disk. */
+import { ClassicLevel, type BatchOperation } from 'classic-level'
 import { existsSync } from 'node:fs'
 import { readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { ClassicLevel, type BatchOperation } from 'classic-level'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { LevelEnvironment, StorageFailedError, openStorage } from '../../src/index.ts'

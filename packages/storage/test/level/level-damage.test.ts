@@ -1,8 +1,7 @@
+import { CorruptError, DataLossError } from '@pinset/interface'
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-
-import { CorruptError, DataLossError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { LevelEnvironment, StorageFormatError, openStorage } from '../../src/index.ts'

@@ -1,6 +1,5 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-
 import { describe, expect, it } from 'vitest'
 
 import { LevelEnvironment } from '../../src/index.ts'

@@ -1,7 +1,6 @@
+import { CorruptError } from '@pinset/interface'
 import { readFile, readdir, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-
-import { CorruptError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { LevelEnvironment } from '../../src/index.ts'

@@ -2,9 +2,10 @@ import { CorruptError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { openStorage } from '../../src/index.ts'
-import type { MemoryDisk, Storage } from '../../src/index.ts'
+import type { Storage } from '../../src/index.ts'
 import { BASE_KEY, HEAD_KEY, encodeEntry, entryKey } from '../../src/log/log-records.ts'
 import { META_KEY, metaToPut } from '../../src/state/state-records.ts'
+import type { MemoryDisk } from '../../src/testing/index.ts'
 import { base, bytes, entries, entry, memoryPeer, meta } from '../support/storages.ts'
 
 const LOG = 'consensus/log'

@@ -3,8 +3,8 @@ import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
 import { StorageFailedError, openStorage } from '../../src/index.ts'
-import type { MemoryDisk } from '../../src/index.ts'
 import { entryKey } from '../../src/log/log-records.ts'
+import type { MemoryDisk } from '../../src/testing/index.ts'
 import {
   base,
   entries,

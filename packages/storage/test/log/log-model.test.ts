@@ -1,13 +1,13 @@
 /** Compares the log with a simple array, with random operations, crashes and restarts. */
-import assert from 'node:assert/strict'
-import { isDeepStrictEqual } from 'node:util'
-
 import type { Entry, HardState } from '@pinset/raft'
 import * as fc from 'fast-check'
+import assert from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
-import { MemoryDisk, openStorage } from '../../src/index.ts'
+import { openStorage } from '../../src/index.ts'
 import type { Storage } from '../../src/index.ts'
+import { MemoryDisk } from '../../src/testing/index.ts'
 import { base, entry, meta, openFresh, persister, readAll, snapshotAt } from '../support/storages.ts'
 
 /** A simple log in memory. */

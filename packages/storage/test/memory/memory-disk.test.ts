@@ -1,7 +1,7 @@
 import { StoppedError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { MemoryDisk, diskError, readError } from '../../src/index.ts'
+import { MemoryDisk, diskError, readError } from '../../src/testing/index.ts'
 import { bytes, collect } from '../support/storages.ts'
 
 const put = (key: number, value: number) => [{ kind: 'put', key: bytes(key), value: bytes(value) } as const]

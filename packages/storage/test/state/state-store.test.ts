@@ -1,5 +1,4 @@
-import { DataLossError, StoppedError } from '@pinset/interface'
-import type { Row } from '@pinset/interface'
+import { DataLossError, type Row, StoppedError } from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 

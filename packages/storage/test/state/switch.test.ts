@@ -2,8 +2,9 @@ import { StoppedError } from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { LevelEnvironment, MemoryDisk, openStorage } from '../../src/index.ts'
+import { LevelEnvironment, openStorage } from '../../src/index.ts'
 import type { Storage } from '../../src/index.ts'
+import { MemoryDisk } from '../../src/testing/index.ts'
 import {
   collect,
   entries,

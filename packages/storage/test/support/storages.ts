@@ -1,14 +1,14 @@
 /** Data and storages for the tests of this package. */
+import type { Row, StateMeta, StateTable } from '@pinset/interface'
+import type { Entry, LogBase, PersistOp, SnapshotMeta } from '@pinset/raft'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-
-import type { Row, StateMeta, StateTable } from '@pinset/interface'
-import type { Entry, LogBase, PersistOp, SnapshotMeta } from '@pinset/raft'
 import { onTestFinished } from 'vitest'
 
-import { MemoryDisk, createStorage, openStorage } from '../../src/index.ts'
+import { createStorage, openStorage } from '../../src/index.ts'
 import type { KeyValueEnvironment, Storage } from '../../src/index.ts'
+import { MemoryDisk } from '../../src/testing/index.ts'
 
 export const bytes = (...values: number[]) => Uint8Array.from(values)
 export const text = (value: string) => new TextEncoder().encode(value)
@@ -46,7 +46,7 @@ export const meta = (appliedIndex: number, change: Partial<StateMeta> = {}): Sta
   operationVersion: 1,
   pinCount: 3,
   allocatedPins: 0,
-  holders: [],
+  allocatedPeers: [],
   ...change,
 })
 

@@ -1,5 +1,5 @@
 /** The first frame of every stream, in both directions. */
-import { field, message, type ValueOf } from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
 
 export const helloFrame = message('the first frame', {
   protocolVersion: [1, field.uint({ min: 1 })],
@@ -14,7 +14,7 @@ export const helloFrame = message('the first frame', {
 })
 export type Hello = ValueOf<typeof helloFrame>
 
-export const helloAnswerFrame = message('the answer to the first frame', {
+export const helloResponseFrame = message('the answer to the first frame', {
   hello: [1, helloFrame],
   /** Why the stream is refused; empty when it is accepted. */
   refusal: [2, field.note(2048)],

@@ -1,5 +1,6 @@
 /** The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection is authenticated. */
-import { choice, CorruptError, field, message, type ValueOf } from '@pinset/interface'
+import { CorruptError } from '@pinset/interface'
+import { choice, field, message, type ValueOf } from '@pinset/protocol'
 import type { Entry, EntryKind, InstallSnapshot, Message, NodeId } from '@pinset/raft'
 
 /** Messages of a Raft stream. Snapshots use their own streams. */

@@ -1,5 +1,5 @@
 /** The frames of an RPC stream after the handshake. Each method has its own codec for the body. */
-import { choice, field, message, type ValueOf } from '@pinset/interface'
+import { choice, field, message, type ValueOf } from '@pinset/protocol'
 
 const id = field.uint({ max: 0xffff_ffff })
 

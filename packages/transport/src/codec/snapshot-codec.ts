@@ -1,5 +1,6 @@
 /** The frames of a snapshot stream after the handshake. */
-import { choice, CorruptError, field, message, type ValueOf } from '@pinset/interface'
+import { CorruptError } from '@pinset/interface'
+import { choice, field, message, type ValueOf } from '@pinset/protocol'
 
 import { entryId } from './raft-codec.ts'
 

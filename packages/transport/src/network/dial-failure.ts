@@ -1,13 +1,12 @@
 /** Explains libp2p's errors to people. */
-import { InvalidRequestError, messageOf } from '@pinset/interface'
-import type { MultiaddrText, PeerId } from '@pinset/interface'
+import { InvalidRequestError, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
 
 /** An address at which the peer was not found. */
 export interface FailedAddress {
   readonly address: MultiaddrText
   readonly error: unknown
   /** Whether a TCP connection was made. */
-  readonly answered: boolean
+  readonly responded: boolean
 }
 
 /** Describe the result for each address. Addresses with the same result are listed together. */
@@ -24,15 +23,15 @@ export function dialFailure(peer: PeerId, failed: readonly FailedAddress[]): Err
 }
 
 /** The message for people. The caller replaces `%` with the addresses. */
-function resultOf(peer: PeerId, { error, answered }: FailedAddress): string {
+function resultOf(peer: PeerId, { error, responded }: FailedAddress): string {
   const text = messagesOf(error).join('; ')
   const [, another] = /(\S+) does not match expected remote identity key/i.exec(text) ?? []
   if (another !== undefined) return `the peer at % is ${another}, not ${peer}: check the address`
   const isSilent = /EHOSTUNREACH|ETIMEDOUT|abort|timeout|timed out/i.test(text)
   if (/protocol selection failed/i.test(text))
     return 'the peer at % has another secret: it belongs to another cluster, or the secret was replaced and you need a new invitation'
-  if (answered && isSilent) return '% accepts connections but does not answer: is the peer there too busy?'
-  if (answered) return '% closed the connection at once: does another program use this port?'
+  if (responded && isSilent) return '% accepts connections but does not answer: is the peer there too busy?'
+  if (responded) return '% closed the connection at once: does another program use this port?'
   if (/ECONNREFUSED/.test(text)) return 'nobody listens at %: is Pinset running there?'
   if (isSilent) return 'no answer from %: is that machine on, and does its firewall let this port through?'
   if (/ENETUNREACH/.test(text)) return 'this machine has no network that leads to %'

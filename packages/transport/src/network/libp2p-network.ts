@@ -1,7 +1,7 @@
 /**
  * The network over libp2p: TCP, the secret of the cluster, noise and yamux.
  *
- * libp2p does not dial, close, limit or check connections by itself here. `Links` and Raft do that.
+ * libp2p does not dial, close, limit or check connections by itself here. `ConnectionManager` and Raft do that.
  */
 import type { Connection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
@@ -27,7 +27,7 @@ export interface Libp2pNetworkInit {
   readonly maxPending: number
 }
 
-/** `Links` limits the connections. libp2p cannot tell members from strangers. */
+/** `ConnectionManager` limits the connections. libp2p cannot tell members from strangers. */
 const MAX_CONNECTIONS = Number.POSITIVE_INFINITY
 /** High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
 const MAX_STREAMS_PER_PROTOCOL = 64
@@ -118,7 +118,7 @@ class Libp2pNetwork implements Network {
       try {
         return this.#linkOf(await this.#node.dial(multiaddr(target), { force: true, signal }))
       } catch (error) {
-        failed.push({ address, error, answered: this.#reached.has(target) })
+        failed.push({ address, error, responded: this.#reached.has(target) })
         if (signal.aborted) break
       } finally {
         this.#reached.delete(target)
@@ -162,7 +162,7 @@ class Libp2pNetwork implements Network {
     const link = this.#links.get(connection)
     if (link === undefined || link.closed) return
     link.closed = true
-    // libp2p would remember every stranger for ever. `Links` has the addresses of members.
+    // libp2p would remember every stranger for ever. `ConnectionManager` has the addresses of members.
     this.#node.peerStore.delete(connection.remotePeer).catch(() => {})
     this.#handler?.onLinkClosed(link)
   }

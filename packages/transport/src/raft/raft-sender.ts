@@ -4,8 +4,7 @@
  * Messages keep their order. If the stream breaks or the peer reads too slowly, all waiting messages are dropped and `onUnreachable` is called. Raft then
  * sends again what is needed.
  */
-import { NotAdmittedError } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
+import { NotAdmittedError, type PeerId } from '@pinset/interface'
 
 import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
 import { FrameStream } from '../frame-stream.ts'

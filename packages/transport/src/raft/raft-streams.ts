@@ -1,7 +1,6 @@
 /** The Raft protocol: a sender for each peer, the receiver, and the timer for both. */
-import { InvariantViolation } from '@pinset/raft'
-import type { RaftTransportHandler } from '@pinset/raft'
 import type { PeerId } from '@pinset/interface'
+import { InvariantViolation, type RaftTransportHandler } from '@pinset/raft'
 
 import { encodeRaftMessage } from '../codec/raft-codec.ts'
 import type { StreamedMessage } from '../codec/raft-codec.ts'

@@ -3,8 +3,14 @@
  *
  * When one of the two peers has joined the cluster, new calls get a new stream. Calls on the old stream still end there.
  */
-import { InvalidRequestError, NotAdmittedError, PeerUnreachableError, messageOf } from '@pinset/interface'
-import type { PeerId, RpcMethod } from '@pinset/interface'
+import {
+  InvalidRequestError,
+  messageOf,
+  NotAdmittedError,
+  type PeerId,
+  PeerUnreachableError,
+  type RpcMethod,
+} from '@pinset/interface'
 
 import type { Link } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'

@@ -1,6 +1,5 @@
 /** The stream for all calls to one peer. */
-import { CorruptError, OverloadedError, PeerUnreachableError } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
+import { CorruptError, OverloadedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
 
 import { rpcFrame } from '../codec/rpc-codec.ts'
 import { FrameStream } from '../frame-stream.ts'

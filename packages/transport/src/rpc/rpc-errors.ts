@@ -1,6 +1,12 @@
 /** Sends errors of RPC handlers to the caller, which gets an error of the same class. */
-import { isErrorCode, PeerUnreachableError, RevisionTimeoutError, tryErrorOfCode, messageOf } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
+import {
+  isErrorCode,
+  messageOf,
+  type PeerId,
+  PeerUnreachableError,
+  RevisionTimeoutError,
+  tryErrorOfCode,
+} from '@pinset/interface'
 
 import type { RpcFailure } from '../codec/rpc-codec.ts'
 

@@ -3,8 +3,16 @@
  *
  * Each method has a policy. `member`: only members of the same cluster may call it. `self`: only this process. `open`: every peer of the private network.
  */
-import { CorruptError, InvalidRequestError, NotAdmittedError, OverloadedError, messageOf } from '@pinset/interface'
-import type { PeerId, RpcHandler, RpcMethod } from '@pinset/interface'
+import {
+  CorruptError,
+  InvalidRequestError,
+  messageOf,
+  NotAdmittedError,
+  OverloadedError,
+  type PeerId,
+  type RpcHandler,
+  type RpcMethod,
+} from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
 
 import { type RpcFrame, rpcFrame } from '../codec/rpc-codec.ts'
@@ -140,7 +148,7 @@ export class RpcServer {
     session.release ??= session.hold()
     const inFlight = this.#callsByPeer.get(peer) ?? 0
     this.#callsByPeer.set(peer, inFlight + 1)
-    let answer: RpcFrame
+    let reply: RpcFrame
     try {
       if (inFlight >= this.#context.limits.rpcInboundCalls)
         throw new OverloadedError(
@@ -148,9 +156,9 @@ export class RpcServer {
         )
       const method = this.#method(request.method)
       this.#authorise(request.method, method, session.other)
-      answer = { kind: 'response', id: request.id, body: await method.run(request.body, peer, call.signal) }
+      reply = { kind: 'response', id: request.id, body: await method.run(request.body, peer, call.signal) }
     } catch (err) {
-      answer = { kind: 'failure', id: request.id, ...errorToFailure(err) }
+      reply = { kind: 'failure', id: request.id, ...errorToFailure(err) }
     } finally {
       clearTimeout(timer)
       session.calls.delete(request.id)
@@ -162,7 +170,7 @@ export class RpcServer {
       }
     }
     if (call.signal.aborted || !session.frames.isOpen) return
-    if (!session.frames.send(rpcFrame.encode(answer))) throw new Error('the caller does not read its responses')
+    if (!session.frames.send(rpcFrame.encode(reply))) throw new Error('the caller does not read its responses')
   }
 
   #method(name: string): Served {

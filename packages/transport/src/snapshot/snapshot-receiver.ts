@@ -4,7 +4,7 @@
  * The sender may send more only after `sink.write` has resolved. So this peer never holds more than one window in memory.
  */
 import type { PeerId } from '@pinset/interface'
-import type { InstallSnapshot, SnapshotAnswer, SnapshotSink } from '@pinset/raft'
+import type { InstallSnapshot, SnapshotResponse, SnapshotSink } from '@pinset/raft'
 
 import { admissionRefusal } from '../admission-refusal.ts'
 import { receiveGreeting, refuse, welcome } from '../handshake.ts'
@@ -13,7 +13,7 @@ import type { ProtocolContext } from '../protocol-context.ts'
 import { ownSide } from '../protocol-context.ts'
 import { SnapshotChannel } from './snapshot-channel.ts'
 
-export type OnSnapshot = (message: InstallSnapshot) => Promise<SnapshotAnswer>
+export type OnSnapshot = (message: InstallSnapshot) => Promise<SnapshotResponse>
 
 export class SnapshotReceiver {
   readonly #context: ProtocolContext
@@ -59,13 +59,13 @@ export class SnapshotReceiver {
       const { term, id, at, membership, membershipIndex } = install
       const snapshot = { id, ...at, membership, membershipIndex }
       const message = { kind: 'installSnapshot', from: peer, to: this.#context.localPeer, term, snapshot } as const
-      const answer = await channel.working(this.#onSnapshot(message))
-      if (answer.kind === 'refused') {
-        channel.send({ kind: 'refuse', reason: answer.reason })
+      const response = await channel.working(this.#onSnapshot(message))
+      if (response.kind === 'refused') {
+        channel.send({ kind: 'refuse', reason: response.reason })
         channel.frames.finish()
         return
       }
-      await receive(channel, answer)
+      await receive(channel, response)
     } catch (err) {
       this.#context.logger.warn('A snapshot could not be received', { peer, err })
       channel.fail(err as Error)
@@ -73,8 +73,11 @@ export class SnapshotReceiver {
   }
 }
 
-async function receive(channel: SnapshotChannel, answer: Extract<SnapshotAnswer, { kind: 'accepted' }>): Promise<void> {
-  const { sink, resumeAfter } = answer
+async function receive(
+  channel: SnapshotChannel,
+  response: Extract<SnapshotResponse, { kind: 'accepted' }>,
+): Promise<void> {
+  const { sink, resumeAfter } = response
   try {
     channel.send({ kind: 'accept', resumeAfter })
     await receiveChunks(channel, sink)
@@ -83,7 +86,7 @@ async function receive(channel: SnapshotChannel, answer: Extract<SnapshotAnswer,
     sink.abort(err as Error)
     throw err
   }
-  // The snapshot is complete, even if this answer is lost.
+  // The snapshot is complete, even if this response is lost.
   channel.send({ kind: 'received' })
   channel.frames.finish()
 }

@@ -3,8 +3,7 @@
  *
  * At most `snapshotWindowBytes` are sent before the receiver has written them. A larger chunk is sent alone.
  */
-import { InvalidRequestError, NotAdmittedError, PeerUnreachableError, messageOf } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
+import { InvalidRequestError, messageOf, NotAdmittedError, type PeerId, PeerUnreachableError } from '@pinset/interface'
 import type { InstallSnapshot, SnapshotSendResult } from '@pinset/raft'
 
 import { clusterMismatch, greet } from '../handshake.ts'
@@ -73,13 +72,13 @@ async function transfer(
   channel.open()
   const { id, term, index, membership, membershipIndex } = message.snapshot
   channel.send({ kind: 'install', term: message.term, id, at: { term, index }, membership, membershipIndex })
-  const answer = await channel.take()
-  if (answer.kind === 'refuse') {
+  const response = await channel.take()
+  if (response.kind === 'refuse') {
     channel.frames.finish()
-    return { kind: 'refused', reason: answer.reason }
+    return { kind: 'refused', reason: response.reason }
   }
-  if (answer.kind !== 'accept') throw new Error(`the snapshot was answered with "${answer.kind}"`)
-  await sendChunks(channel, answer.resumeAfter, init)
+  if (response.kind !== 'accept') throw new Error(`the snapshot was answered with "${response.kind}"`)
+  await sendChunks(channel, response.resumeAfter, init)
   channel.send({ kind: 'end' })
   for (;;) {
     const last = await channel.take()

@@ -1,7 +1,5 @@
+import { type Entry, InvariantViolation } from '@pinset/raft'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-
-import { InvariantViolation } from '@pinset/raft'
-import type { Entry } from '@pinset/raft'
 
 import { PROTOCOLS } from '../../src/index.ts'
 import { FakeAdmission, heartbeat, until } from '../fakes.ts'
@@ -165,7 +163,7 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
 
     it('two idle peers hear each other again and again, and never a stranger', async () => {
       const [a, b] = await lab.pair()
-      const stranger = await lab.peer('c')
+      const nonMember = await lab.peer('c')
       for (const [listener, other] of [
         [a, b],
         [b, a],
@@ -178,7 +176,7 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
           return times === 5
         })
       }
-      expect(a.transport.sinceHeardMs(stranger.id)).toBeNull()
+      expect(a.transport.sinceHeardMs(nonMember.id)).toBeNull()
       expect(a.handler.messages).toEqual([])
     })
 

@@ -1,20 +1,19 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-
 import {
   CommitOutcomeUnknownError,
   InvalidRequestError,
   NoLeaderError,
   NotAdmittedError,
   OverloadedError,
+  type PeerId,
   PeerUnreachableError,
   RefusedError,
   RevisionTimeoutError,
 } from '@pinset/interface'
-import type { PeerId } from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { RemoteError } from '../../src/index.ts'
-import { bytesCodec, FakeAdmission, failureOf, heartbeat, method, until } from '../fakes.ts'
+import { bytesCodec, FakeAdmission, toFailure, heartbeat, method, until } from '../fakes.ts'
 import { addressOf, introduce, Lab } from './lab.ts'
 import type { TransportAdapter } from './lab.ts'
 
@@ -50,19 +49,19 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         for (let turn = 0; turn < Number(text) % 7; turn++) await new Promise((resolve) => setImmediate(resolve))
         return { text, from }
       })
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         Array.from({ length: 1000 }, (_, position) => a.transport.call(b.id, echo, { text: String(position) })),
       )
-      expect(answers.map(({ text }) => Number(text))).toEqual(Array.from({ length: 1000 }, (_, position) => position))
+      expect(responses.map(({ text }) => Number(text))).toEqual(Array.from({ length: 1000 }, (_, position) => position))
     })
 
     it('call() carries bodies of up to 1 MiB, and refuses larger ones', async () => {
       const [a, b] = await lab.pair()
       b.transport.handle(bytes, async (request) => request)
       const largest = new Uint8Array(1024 * 1024).fill(7)
-      const answer = await a.transport.call(b.id, bytes, largest)
-      expect(Buffer.compare(answer, largest)).toBe(0)
-      expect(await failureOf(a.transport.call(b.id, bytes, new Uint8Array(1024 * 1024 + 1)))).toBeInstanceOf(
+      const response = await a.transport.call(b.id, bytes, largest)
+      expect(Buffer.compare(response, largest)).toBe(0)
+      expect(await toFailure(a.transport.call(b.id, bytes, new Uint8Array(1024 * 1024 + 1)))).toBeInstanceOf(
         InvalidRequestError,
       )
     })
@@ -70,7 +69,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
     it('call() rejects with RemoteError when the response is over the limit', async () => {
       const [a, b] = await lab.pair()
       b.transport.handle(bytes, async () => new Uint8Array(1024 * 1024 + 1))
-      expect(await failureOf(a.transport.call(b.id, bytes, new Uint8Array(1)))).toMatchObject({
+      expect(await toFailure(a.transport.call(b.id, bytes, new Uint8Array(1)))).toMatchObject({
         name: 'RemoteError',
         code: 'ERR_RESPONSE_TOO_LARGE',
       })
@@ -93,7 +92,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       b.transport.handle(fail, serve)
       for (const [position, error] of errors.entries()) {
         for (const target of [a, b]) {
-          const failure = await failureOf(a.transport.call(target.id, fail, position))
+          const failure = await toFailure(a.transport.call(target.id, fail, position))
           expect(failure).toBeInstanceOf(error.constructor)
           expect(JSON.parse(JSON.stringify({ error: failure, message: failure.message }))).toEqual(
             JSON.parse(JSON.stringify({ error, message: error.message })),
@@ -110,10 +109,10 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       a.transport.handle(fail, serve)
       b.transport.handle(fail, serve)
       for (const target of [a, b]) {
-        const failure = await failureOf(a.transport.call(target.id, fail, 0))
+        const failure = await toFailure(a.transport.call(target.id, fail, 0))
         expect(failure).toBeInstanceOf(RemoteError)
         expect(failure).toMatchObject({ message: 'x is not a function', code: 'ERR_HANDLER_FAILED' })
-        expect(await failureOf(a.transport.call(target.id, hang, null))).toMatchObject({
+        expect(await toFailure(a.transport.call(target.id, hang, null))).toMatchObject({
           name: 'RemoteError',
           code: 'ERR_UNKNOWN_METHOD',
         })
@@ -127,15 +126,15 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         ...echo,
         request: { encode: () => Uint8Array.of(123), decode: (given: Uint8Array) => echo.request.decode(given) },
       }
-      expect(await failureOf(a.transport.call(b.id, bad, { text: '' }))).toBeInstanceOf(InvalidRequestError)
-      const badAnswer = {
+      expect(await toFailure(a.transport.call(b.id, bad, { text: '' }))).toBeInstanceOf(InvalidRequestError)
+      const badResponse = {
         ...echo,
         response: {
           encode: (value: { text: string; from: string }) => echo.response.encode(value),
           decode: () => JSON.parse('{') as never,
         },
       }
-      expect(await failureOf(a.transport.call(b.id, badAnswer, { text: '' }))).toMatchObject({
+      expect(await toFailure(a.transport.call(b.id, badResponse, { text: '' }))).toMatchObject({
         name: 'RemoteError',
         code: 'ERR_CORRUPT',
       })
@@ -152,13 +151,13 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         return null
       })
       const stop = new AbortController()
-      const failure = failureOf(a.transport.call(b.id, hang, null, { signal: stop.signal }))
+      const failure = toFailure(a.transport.call(b.id, hang, null, { signal: stop.signal }))
       await begun.promise
       const reason = new DOMException('enough', 'AbortError')
       stop.abort(reason)
       expect(await failure).toBe(reason)
       await until('the handler has ended', () => ended)
-      expect(await failureOf(a.transport.call(b.id, hang, null, { signal: stop.signal }))).toBe(reason)
+      expect(await toFailure(a.transport.call(b.id, hang, null, { signal: stop.signal }))).toBe(reason)
     })
 
     it('call() throws TimeoutError after the time of the method, and the handler learns of it', async () => {
@@ -172,7 +171,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       b.transport.handle(echo, async ({ text }, { from }) => ({ text, from }))
       // The time of the method is for the method, not for the connection that it needs.
       await a.transport.call(b.id, echo, { text: 'connect' })
-      const failure = await failureOf(a.transport.call(b.id, { ...hang, timeoutMs: 500 }, null))
+      const failure = await toFailure(a.transport.call(b.id, { ...hang, timeoutMs: 500 }, null))
       expect(failure.name).toBe('TimeoutError')
       expect(failure.message).toMatch(/did not answer within 0\.5 s/)
       await until('the handler has ended', () => ended)
@@ -188,12 +187,12 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         reason = signal.reason
         return null
       })
-      const failure = failureOf(a.transport.call(b.id, hang, null))
+      const failure = toFailure(a.transport.call(b.id, hang, null))
       await begun.promise
       await b.transport.stop()
       expect(await failure).toBeInstanceOf(PeerUnreachableError)
       await until('the handler has ended', () => reason !== null)
-      expect(await failureOf(a.transport.call(b.id, hang, null))).toBeInstanceOf(PeerUnreachableError)
+      expect(await toFailure(a.transport.call(b.id, hang, null))).toBeInstanceOf(PeerUnreachableError)
     })
 
     it('call() reaches a peer that was restarted', async () => {
@@ -203,15 +202,15 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       await b.transport.stop()
       const again = await lab.peer('b')
       again.transport.handle(echo, async ({ text }, { from }) => ({ text, from }))
-      let answer: string | null = null
+      let response: string | null = null
       await until('it answers', () => {
         a.transport
           .call(b.id, echo, { text: 'two' })
-          .then(({ text }) => (answer = text))
+          .then(({ text }) => (response = text))
           .catch(() => undefined)
-        return answer !== null
+        return response !== null
       })
-      expect(answer).toBe('two')
+      expect(response).toBe('two')
     })
 
     it('call() is refused beyond the limits in flight, on either side', async () => {
@@ -221,7 +220,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         await gate.promise
         return null
       })
-      await failureOf(a.transport.call(b.id, fail, 0))
+      await toFailure(a.transport.call(b.id, fail, 0))
       const refusals: unknown[] = []
       const calls = Array.from({ length: 12 }, () =>
         a.transport.call(b.id, hang, null).catch((error: unknown) => void refusals.push(error)),
@@ -246,14 +245,14 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
     it('call() to oneself ends with its time-out, even if the handler does not', async () => {
       const a = await lab.peer('a')
       a.transport.handle(hang, async () => await new Promise(() => undefined))
-      expect((await failureOf(a.transport.call(a.id, { ...hang, timeoutMs: 50 }, null))).name).toBe('TimeoutError')
+      expect((await toFailure(a.transport.call(a.id, { ...hang, timeoutMs: 50 }, null))).name).toBe('TimeoutError')
     })
 
     it('a method with the policy self is refused to others', async () => {
       const [a, b] = await lab.pair()
       const own = method<null, null>('test.own', { policy: 'self' })
       b.transport.handle(own, async () => null)
-      expect(await failureOf(a.transport.call(b.id, own, null))).toBeInstanceOf(NotAdmittedError)
+      expect(await toFailure(a.transport.call(b.id, own, null))).toBeInstanceOf(NotAdmittedError)
     })
 
     it('a method with the policy member is refused to a peer that is none, an open one is not', async () => {
@@ -262,7 +261,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       const [a, b] = await lab.pair({}, { admission: strict })
       b.transport.handle(echo, async ({ text }, { from }) => ({ text, from }))
       b.transport.handle(openEcho, async ({ text }, { from }) => ({ text, from }))
-      const failure = await failureOf(a.transport.call(b.id, echo, { text: 'hello' }))
+      const failure = await toFailure(a.transport.call(b.id, echo, { text: 'hello' }))
       expect(failure).toBeInstanceOf(NotAdmittedError)
       expect(failure.message).toMatch(/is not a member/)
       expect(await a.transport.call(b.id, openEcho, { text: 'hello' })).toEqual({ text: 'hello', from: a.id })
@@ -274,8 +273,8 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       b.transport.handle(bytes, async () => new Uint8Array(512 * 1024))
       const call = (length: number): Promise<Uint8Array> => a.transport.call(b.id, bytes, new Uint8Array(length))
       expect(await call(8 * 1024)).toHaveLength(512 * 1024)
-      expect(await failureOf(call(32 * 1024))).toBeInstanceOf(PeerUnreachableError)
-      expect(await failureOf(Promise.all([call(1), call(1), call(1)]))).toBeInstanceOf(PeerUnreachableError)
+      expect(await toFailure(call(32 * 1024))).toBeInstanceOf(PeerUnreachableError)
+      expect(await toFailure(Promise.all([call(1), call(1), call(1)]))).toBeInstanceOf(PeerUnreachableError)
       b.admission.members = null
       expect(await Promise.all([call(32 * 1024), call(1), call(1)])).toHaveLength(3)
     })
@@ -290,7 +289,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
         return { text, from }
       })
       b.transport.handle(openEcho, async ({ text }, { from }) => ({ text, from }))
-      const failure = await failureOf(a.transport.call(b.id, echo, { text: 'hello' }))
+      const failure = await toFailure(a.transport.call(b.id, echo, { text: 'hello' }))
       expect(failure).toBeInstanceOf(NotAdmittedError)
       expect(failure.message).toMatch(/cluster-1.*cluster-2|cluster-2.*cluster-1/)
       expect(ran).toBe(false)
@@ -307,7 +306,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       }
       expect(await b.transport.call(a.id, openEcho, { text: 'let me in' })).toMatchObject({ text: 'let me in' })
       expect(await a.transport.call(b.id, openEcho, { text: 'who' })).toMatchObject({ text: 'who' })
-      expect(await failureOf(a.transport.call(b.id, echo, { text: 'no' }))).toBeInstanceOf(NotAdmittedError)
+      expect(await toFailure(a.transport.call(b.id, echo, { text: 'no' }))).toBeInstanceOf(NotAdmittedError)
       joining.current = { clusterId: 'cluster-1', epoch: 1, storageId: 'storage' }
       expect(await b.transport.call(a.id, echo, { text: 'in' })).toMatchObject({ text: 'in' })
       expect(await a.transport.call(b.id, echo, { text: 'in' })).toMatchObject({ text: 'in' })
@@ -318,7 +317,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       const b = await lab.peer('b')
       b.transport.handle(openEcho, async ({ text }, { from }) => ({ text, from }))
       const address = addressOf(b)
-      expect(await failureOf(a.transport.call(b.id, openEcho, { text: 'x' }))).toBeInstanceOf(PeerUnreachableError)
+      expect(await toFailure(a.transport.call(b.id, openEcho, { text: 'x' }))).toBeInstanceOf(PeerUnreachableError)
       expect(await a.transport.callAddress(address, openEcho, { text: 'hello' })).toEqual({ text: 'hello', from: a.id })
       expect(await a.transport.call(b.id, openEcho, { text: 'again' })).toMatchObject({ text: 'again' })
     })
@@ -327,12 +326,12 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       const [a, b] = await lab.pair()
       const address = addressOf(b)
       expect(
-        await failureOf(a.transport.callAddress(address.replace(/\/p2p\/.*/, ''), openEcho, { text: '' })),
+        await toFailure(a.transport.callAddress(address.replace(/\/p2p\/.*/, ''), openEcho, { text: '' })),
       ).toBeInstanceOf(InvalidRequestError)
       await until('they are connected', () => a.transport.sinceHeardMs(b.id) !== null)
       await b.transport.stop()
       await until('the connection is gone', () => a.handler.unreachable.includes(b.id))
-      expect(await failureOf(a.transport.callAddress(address, openEcho, { text: '' }))).toBeInstanceOf(
+      expect(await toFailure(a.transport.callAddress(address, openEcho, { text: '' }))).toBeInstanceOf(
         PeerUnreachableError,
       )
     })
@@ -342,7 +341,7 @@ export function rpcSuite(createAdapter: () => TransportAdapter): void {
       const remove = b.transport.handle(openEcho, async ({ text }, { from }) => ({ text, from }))
       expect(() => b.transport.handle(openEcho, async () => ({ text: '', from: '' }))).toThrow(InvariantViolation)
       remove()
-      expect(await failureOf(a.transport.call(b.id, openEcho, { text: '' }))).toMatchObject({
+      expect(await toFailure(a.transport.call(b.id, openEcho, { text: '' }))).toMatchObject({
         code: 'ERR_UNKNOWN_METHOD',
       })
       b.transport.handle(openEcho, async () => ({ text: 'new', from: '' }))

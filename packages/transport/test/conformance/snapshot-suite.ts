@@ -1,9 +1,7 @@
+import { NotAdmittedError, PeerUnreachableError, StoppedError } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { NotAdmittedError, PeerUnreachableError } from '@pinset/interface'
-import { StoppedError } from '@pinset/interface'
-
-import { FakeAdmission, FakeSink, failureOf, heartbeat, installSnapshot, until } from '../fakes.ts'
+import { FakeAdmission, FakeSink, toFailure, heartbeat, installSnapshot, until } from '../fakes.ts'
 import { Lab } from './lab.ts'
 import type { LabPeer, TransportAdapter } from './lab.ts'
 
@@ -13,7 +11,7 @@ async function* chunksOf(count: number, bytes: number): AsyncGenerator<Uint8Arra
 
 function accepting(peer: LabPeer, resumeAfter: Uint8Array = new Uint8Array(0)): FakeSink {
   const sink = new FakeSink()
-  peer.handler.answer = async () => ({ kind: 'accepted', resumeAfter, sink })
+  peer.handler.respond = async () => ({ kind: 'accepted', resumeAfter, sink })
   return sink
 }
 
@@ -63,7 +61,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
 
     it('sendSnapshot() returns the reason of a refusal, and opens no source', async () => {
       const [a, b] = await lab.pair()
-      b.handler.answer = async () => ({ kind: 'refused', reason: 'it has a newer state' })
+      b.handler.respond = async () => ({ kind: 'refused', reason: 'it has a newer state' })
       let opened = false
       const result = await a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => {
         opened = true
@@ -108,7 +106,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
         },
         { signal: stop.signal },
       )
-      expect(await failureOf(sending)).toBe(reason)
+      expect(await toFailure(sending)).toBe(reason)
       await until('the sink is aborted', () => sink.aborted !== null)
       expect(sink.ended).toBe(false)
     })
@@ -121,7 +119,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
         yield new Uint8Array(10)
         throw damage
       })
-      expect(await failureOf(sending)).toBe(damage)
+      expect(await toFailure(sending)).toBe(damage)
       await until('the sink is aborted', () => sink.aborted !== null)
     })
 
@@ -131,7 +129,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       failing.onWrite = async () => {
         throw new Error('no space left')
       }
-      const writing = await failureOf(
+      const writing = await toFailure(
         a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(100, 50_000)),
       )
       expect(writing).toBeInstanceOf(PeerUnreachableError)
@@ -140,7 +138,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       unverified.onEnd = async () => {
         throw new Error('the digest differs')
       }
-      const ending = await failureOf(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(2, 10)))
+      const ending = await toFailure(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(2, 10)))
       expect(ending.message).toMatch(/the digest differs/)
       expect(unverified.aborted?.message).toMatch(/the digest differs/)
     })
@@ -158,7 +156,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       const [a, b] = await lab.pair({ limits: { snapshotStallMs: 200, snapshotStepMs: 500 } })
       const sink = accepting(b)
       sink.onWrite = async () => await new Promise(() => undefined)
-      const failure = await failureOf(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(2, 10)))
+      const failure = await toFailure(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(2, 10)))
       expect(failure).toBeInstanceOf(PeerUnreachableError)
       await until('the sink is aborted', () => sink.aborted !== null)
     })
@@ -169,7 +167,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       const sending = a.transport.sendSnapshot(installSnapshot(a.id, b.id), async function* () {
         for (;;) yield new Uint8Array(100_000)
       })
-      const failure = failureOf(sending)
+      const failure = toFailure(sending)
       await until('chunks arrive', () => sink.chunks.length > 3)
       await b.transport.stop()
       expect(await failure).toBeInstanceOf(PeerUnreachableError)
@@ -179,7 +177,7 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
     it('stop() of the sender ends its transfers', async () => {
       const [a, b] = await lab.pair()
       const sink = accepting(b)
-      const sending = failureOf(
+      const sending = toFailure(
         a.transport.sendSnapshot(installSnapshot(a.id, b.id), async function* () {
           for (;;) yield new Uint8Array(100_000)
         }),
@@ -195,12 +193,12 @@ export function snapshotSuite(createAdapter: () => TransportAdapter): void {
       strict.members = new Set()
       const [a, b] = await lab.pair({}, { admission: strict })
       accepting(b)
-      const failure = await failureOf(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(1, 10)))
+      const failure = await toFailure(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(1, 10)))
       expect(failure).toBeInstanceOf(NotAdmittedError)
       expect(failure.message).toMatch(/is not a member/)
       expect(b.handler.snapshots).toEqual([])
       b.admission.current = { clusterId: 'cluster-2', epoch: 1, storageId: 'storage' }
-      const other = await failureOf(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(1, 10)))
+      const other = await toFailure(a.transport.sendSnapshot(installSnapshot(a.id, b.id), () => chunksOf(1, 10)))
       expect(other.message).toMatch(/cluster-1.*cluster-2|cluster-2.*cluster-1/)
     })
 

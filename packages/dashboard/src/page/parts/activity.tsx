@@ -1,9 +1,9 @@
 /** What has happened since the page was opened. */
 import type { JSX } from 'preact'
 
+import type { Happening } from '../activity.ts'
 import { useApp } from '../app.ts'
 import type { Mark } from '../copies.ts'
-import type { Happening } from '../activity.ts'
 import { timeText } from '../text.ts'
 import { Crown, StateMark } from './icons.tsx'
 

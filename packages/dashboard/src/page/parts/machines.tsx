@@ -1,14 +1,6 @@
 /** The machines as cards: who leads, who answers, the disk and the pins. */
-import {
-  bytesText,
-  type ClusterStatus,
-  countText,
-  mayBeAway,
-  type MemberStatus,
-  numberText,
-  type PeerInfo,
-  nameOf,
-} from '@pinset/interface'
+import { type ClusterStatus, type MemberStatus, type PeerInfo } from '@pinset/interface'
+import { bytesText, countText, mayBeAway, numberText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
@@ -68,9 +60,9 @@ function Machine({ member, status, info }: MachineProps): JSX.Element {
 }
 
 function conditionOf({ member, status, info }: MachineProps): { readonly mark: Mark; readonly text: string } {
-  const { reachable, answeredAtMs } = member
+  const { reachable, respondedAtMs } = member
   if (!reachable)
-    return { mark: 'off', text: answeredAtMs === null ? 'No answer' : `No answer since ${timeText(answeredAtMs)}` }
+    return { mark: 'off', text: respondedAtMs === null ? 'No answer' : `No answer since ${timeText(respondedAtMs)}` }
   if (member.suffrage === 'learner' && member.wanted === 'voter') return { mark: 'arriving', text: 'Catching up' }
   if (info === undefined) return { mark: 'unknown', text: 'Running' }
   if (info.pins === null) return { mark: 'arriving', text: 'Starting' }

@@ -1,12 +1,12 @@
 /** The whole page. */
-import { nameOf } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
 import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
-import type { Mark } from '../copies.ts'
 import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
+import type { Mark } from '../copies.ts'
 import type { ListedPin } from '../pin-list.ts'
 import { CONNECTING, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'

@@ -1,6 +1,6 @@
 /** Everything about one pin: where its copies are, why one has failed, and what the person can do with it. */
-import { nameOf } from '@pinset/interface'
 import type { Pin } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 

@@ -1,6 +1,6 @@
 /** The pins as rows and the machines as columns. Only the visible rows are in the page. */
-import { nameOf } from '@pinset/interface'
 import type { MemberStatus } from '@pinset/interface'
+import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 

@@ -1,5 +1,5 @@
 /** Files and folders that are being added. */
-import { bytesText, numberText } from '@pinset/interface'
+import { bytesText, numberText } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'

@@ -1,0 +1,59 @@
+/** A separate process that sends requests to peers and to members of etcd, like other programs do. */
+import { GrpcConnection, HttpConnection } from './connections.ts'
+import { type Run, serveRuns } from './load-process.ts'
+import { cidOfNumber, KNOWN } from './pins.ts'
+
+/** Callers on one HTTP/2 connection. */
+const CALLERS_PER_CONNECTION = 16
+const VALUE = Buffer.alloc(200, 'v')
+
+serveRuns<Buffer>(async ({ work, callers, requests, first }) => {
+  if (work.kind === 'pin' || work.kind === 'read') {
+    const connections = await Promise.all(Array.from({ length: callers }, () => HttpConnection.open(work.port)))
+    return {
+      prepared: prepared(work, requests, (number) => httpRequest(work, first + number)),
+      send: (caller, request, responded) => connections[caller]?.send(request, responded),
+      end: () => connections.forEach((connection) => connection.close()),
+    }
+  }
+  const path = work.kind === 'etcd put' ? '/etcdserverpb.KV/Put' : '/etcdserverpb.KV/Range'
+  const connections = await Promise.all(
+    Array.from({ length: Math.ceil(callers / CALLERS_PER_CONNECTION) }, () => GrpcConnection.open(work.port, path)),
+  )
+  return {
+    prepared: prepared(work, requests, (number) => etcdRequest(work, first + number)),
+    send: (caller, request, responded) => connections[caller % connections.length]?.send(request, responded),
+    end: () => connections.forEach((connection) => connection.close()),
+  }
+})
+
+/** Reads use a few pins again and again. */
+function prepared({ kind }: Run['work'], requests: number, make: (number: number) => Buffer): readonly Buffer[] {
+  if (kind === 'pin' || kind === 'etcd put') return Array.from({ length: requests }, (_, number) => make(number))
+  const known = Array.from({ length: KNOWN }, (_, number) => make(number))
+  return Array.from({ length: requests / KNOWN }, () => known).flat()
+}
+
+type HttpWork = Extract<Run['work'], { readonly kind: 'pin' | 'read' }>
+
+function httpRequest(work: HttpWork, number: number): Buffer {
+  const cid = cidOfNumber(number).toString()
+  const line =
+    work.kind === 'pin'
+      ? `POST /pins/${cid}`
+      : `GET /allocations/${cid}${work.linearizable ? '?consistency=linearizable' : ''}`
+  const length = work.kind === 'pin' ? 'Content-Length: 0\r\n' : ''
+  return Buffer.from(`${line} HTTP/1.1\r\nHost: 127.0.0.1:${work.port}\r\n${length}\r\n`)
+}
+
+/** A PutRequest or RangeRequest of etcd. See `rpc.proto` there. */
+function etcdRequest(work: Exclude<Run['work'], HttpWork>, number: number): Buffer {
+  const key = Buffer.from(cidOfNumber(number).toString())
+  if (work.kind === 'etcd put') return Buffer.concat([bytesField(1, key), bytesField(2, VALUE)])
+  return Buffer.concat([bytesField(1, key), work.linearizable ? Buffer.alloc(0) : Buffer.of(7 << 3, 1)])
+}
+
+function bytesField(number: number, value: Buffer): Buffer {
+  const length = value.length < 128 ? [value.length] : [(value.length & 127) | 128, value.length >> 7]
+  return Buffer.concat([Uint8Array.of((number << 3) | 2, ...length), value])
+}

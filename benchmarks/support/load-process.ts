@@ -1,0 +1,107 @@
+/** A process that sends requests. It first prepares all of them and reports that it is ready. Only then does the measurement begin. */
+import { type ChildProcess, fork } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+
+import { type Figures, type Requests, runCallers } from './callers.ts'
+
+/** The kind of requests in a run. */
+export type Work =
+  /** `copies`: how many peers hold each pin. @default all */
+  | { readonly kind: 'pin'; readonly port: number; readonly copies?: number }
+  | { readonly kind: 'read'; readonly port: number; readonly linearizable: boolean }
+  | { readonly kind: 'etcd put'; readonly port: number }
+  | { readonly kind: 'etcd read'; readonly port: number; readonly linearizable: boolean }
+
+export interface Run {
+  readonly work: Work
+  readonly callers: number
+  readonly seconds: number
+  /** Number of prepared requests. There must be more than the peers can answer. */
+  readonly requests: number
+  /** The number of the first pin or key. Reads begin with 0. */
+  readonly first: number
+}
+
+export interface Measured extends Figures {
+  /** CPU time of the measured processes per request, in µs. */
+  readonly cpuMicroseconds: number
+}
+
+/** The unit of CPU time in the Linux kernel. */
+const TICKS_PER_SECOND = 100
+
+export class LoadProcess {
+  readonly #child: ChildProcess
+
+  constructor(program: string, args: readonly string[] = []) {
+    this.#child = fork(new URL(program, import.meta.url), args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0
+  }
+
+  /** Waits for the next message. @throws when the process has ended. */
+  next<Message>(): Promise<Message> {
+    return new Promise((resolve, reject) => {
+      const ended = (code: number | null): void => reject(new Error(`a process of the benchmark ended with ${code}`))
+      this.#child.once('exit', ended)
+      this.#child.once('message', (message) => {
+        this.#child.off('exit', ended)
+        resolve(message as Message)
+      })
+    })
+  }
+
+  /** @param pids - the processes whose CPU time is measured. */
+  async measure(run: Run, pids: readonly number[]): Promise<Measured> {
+    const prepared = this.next()
+    this.#child.send(run)
+    await prepared
+    const before = cpuSeconds(pids)
+    const done = this.next<Figures>()
+    this.#child.send('go')
+    const figures = await done
+    return { ...figures, cpuMicroseconds: ((cpuSeconds(pids) - before) * 1e6) / figures.responded }
+  }
+
+  stop(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#child.exitCode !== null || this.#child.signalCode !== null) return resolve()
+      this.#child.once('exit', () => resolve())
+      this.#child.kill()
+    })
+  }
+}
+
+/** Runs in the separate process: carries out the runs that the benchmark requests. */
+export function serveRuns<Request>(
+  prepare: (run: Run) => Promise<Requests<Request> & { readonly end?: () => void }>,
+): void {
+  let go = async (): Promise<void> => {}
+  const respond = async (message: Run | 'go'): Promise<void> => {
+    if (message === 'go') return await go()
+    const requests = await prepare(message)
+    go = async () => {
+      const figures = await runCallers(message.callers, message.seconds, requests)
+      requests.end?.()
+      process.send?.(figures)
+    }
+    process.send?.('prepared')
+  }
+  process.on('message', (message: Run | 'go') => void respond(message))
+}
+
+/** User and system time, see proc_pid_stat(5). NaN without /proc. */
+function cpuSeconds(pids: readonly number[]): number {
+  let ticks = 0
+  for (const pid of pids) {
+    try {
+      const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
+      ticks += Number(fields[11]) + Number(fields[12])
+    } catch {
+      return Number.NaN
+    }
+  }
+  return ticks / TICKS_PER_SECOND
+}

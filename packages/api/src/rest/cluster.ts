@@ -1,0 +1,85 @@
+/** Handlers for the state of this peer and its cluster. */
+import { type CLUSTER, openApi, REST } from '@pinset/endpoints'
+import { InvalidRequestError } from '@pinset/interface'
+
+import type { Handlers } from '../endpoint.ts'
+import { NotReadyError } from '../failure.ts'
+import { whyNotReady } from './readiness.ts'
+
+/** How long `/ready` waits for the peer to catch up. */
+const READY_WAIT_MS = 1000
+
+const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+
+function revisionFrom(id: string): number {
+  if (!/^\d{1,15}$/u.test(id)) throw new InvalidRequestError(`Last-Event-ID must be a revision, not ${id.slice(0, 80)}`)
+  return Number(id)
+}
+
+/** Written once, because it takes some milliseconds, and everybody may ask for it. */
+let description: string | undefined
+
+export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
+  cluster(_call, { cluster }) {
+    return { kind: 'json', value: cluster.clusterStatus() }
+  },
+
+  async verify({ signal }, { cluster }) {
+    return { kind: 'json', value: await cluster.verify({ signal }) }
+  },
+
+  async copies({ signal }, { cluster }) {
+    return { kind: 'json', value: await cluster.copies({ signal }) }
+  },
+
+  async setReplication({ query, signal }, { cluster }) {
+    const { min = query.max, max = min } = query
+    if (min === undefined || max === undefined)
+      throw new InvalidRequestError('give the options min and max, such as min=2&max=3')
+    const { revision } = await cluster.setReplication({ min, max }, { signal })
+    return { kind: 'json', headers: { 'x-pinset-revision': String(revision) }, value: { min, max } }
+  },
+
+  async transferLeadership({ query, signal }, { cluster }) {
+    return { kind: 'json', value: { leader: await cluster.transferLeadership(query.to ?? null, { signal }) } }
+  },
+
+  async newSecret({ signal }, { cluster }) {
+    const { revision } = await cluster.newSecret({ signal })
+    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+  },
+
+  async metrics({ signal }, { cluster }) {
+    return { kind: 'text', headers: { 'content-type': METRICS_TYPE }, text: await cluster.metrics({ signal }) }
+  },
+
+  events({ query, headers, signal }, { cluster }) {
+    const last = headers['last-event-id']
+    const after = last === undefined ? query.after : revisionFrom(String(last))
+    return {
+      kind: 'events',
+      items: cluster.watch({ signal, ...(after === undefined ? {} : { after }) }),
+      idOf: (event) => ('revision' in event && !('more' in event && event.more) ? event.revision : null),
+    }
+  },
+
+  health: () => ({ kind: 'empty' }),
+
+  async ready({ signal }, { cluster }) {
+    const reason = whyNotReady(cluster.clusterStatus())
+    if (reason !== null) throw new NotReadyError(reason)
+    try {
+      await cluster.ready({ signal: AbortSignal.any([signal, AbortSignal.timeout(READY_WAIT_MS)]) })
+    } catch (error) {
+      const status = cluster.clusterStatus()
+      const behind = `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
+      throw new NotReadyError(whyNotReady(status) ?? behind, { cause: error })
+    }
+    return { kind: 'json', value: { ready: true } }
+  },
+
+  description(_call, { cluster }) {
+    description ??= JSON.stringify(openApi(REST, { title: 'Pinset', version: cluster.version() }))
+    return { kind: 'text', text: description }
+  },
+}

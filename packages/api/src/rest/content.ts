@@ -1,0 +1,180 @@
+/** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
+import { type AddedRoot, type CONTENT, pinOptionsFromQuery, type QueryOf } from '@pinset/endpoints'
+import {
+  type AddedEntry,
+  type AddEntry,
+  type AddOptions,
+  type Cluster,
+  InvalidRequestError,
+  type IpfsContent,
+  type IpfsLink,
+  type PeerGarbage,
+  type PeerVerification,
+  type PinOptions,
+} from '@pinset/interface'
+import { boundaryOf, multipartParts, type Part } from '@pinset/kubo-rpc'
+import { expiryWithoutRequests } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { contentPathFrom } from '../gateway/content-path.ts'
+import type { ContentPath } from '../gateway/content-path.ts'
+import { file, signedFile } from '../gateway/handlers.ts'
+import { bodyChunks } from '../upload/body-chunks.ts'
+import { entriesFromParts } from '../upload/entries.ts'
+import { changePin } from './change-pin.ts'
+import { checkCanPinFiles } from './readiness.ts'
+
+export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
+  add(call, context) {
+    const { cluster } = context
+    const { query } = call
+    boundaryOf(call.headers['content-type'])
+    const addOptions = addOptionsFromQuery(query)
+    const pinOptions = pinOptionsFromQuery(query, Date.now())
+    if (pinOptions.mode === 'direct')
+      throw new InvalidRequestError(
+        'option mode=direct is not supported here: files are always added with all of their blocks',
+      )
+    const noPin = query['no-pin'] === true
+    const keepName = query['keep-name'] === true
+    if (!noPin) {
+      checkCanPinFiles(cluster)
+      cluster.checkPinOptions(pinOptions)
+    }
+    const add = async function* (): AsyncGenerator<AddedRoot> {
+      const options = { ...addOptions, signal: call.signal }
+      for await (const entry of addedFrom(call, context, options)) {
+        const isPinned = !noPin && entry.isRoot
+        const pinned = isPinned ? await pinRoot(cluster, entry.cid, pinOptions, { ...call, keepName }) : null
+        yield { ...entry, allocations: [], ...pinned }
+      }
+    }
+    const headers = { 'x-chunked-output': '1' }
+    return query['stream-channels'] === false
+      ? { kind: 'array', headers, items: add() }
+      : { kind: 'lines', headers, items: add(), heartbeat: true }
+  },
+
+  file,
+  signedFile,
+
+  list(call, { cluster }) {
+    return { kind: 'lines', items: entriesAt(cluster.content, contentPathFrom(call.raw.url ?? ''), call.signal) }
+  },
+
+  collectGarbage({ query, signal }, { cluster }) {
+    const collect = async function* (): AsyncGenerator<readonly PeerGarbage[]> {
+      yield await cluster.collectGarbage({ local: query.local === true, signal })
+    }
+    return { kind: 'lines', items: collect(), heartbeat: true }
+  },
+
+  verifyContent({ query, signal }, { cluster }) {
+    const verify = async function* (): AsyncGenerator<readonly PeerVerification[]> {
+      yield await cluster.verifyContent(query.cids ?? [], { signal })
+    }
+    return { kind: 'lines', items: verify(), heartbeat: true }
+  },
+}
+
+interface Uploaded extends AddedEntry {
+  /** The entry is not inside of another one, so it needs a pin. */
+  readonly isRoot: boolean
+}
+
+/** Adds the files of an upload. @param entriesOf - may give names to parts without a name. */
+export async function* addedFrom(
+  { headers, raw, signal: whole }: Pick<Call, 'headers' | 'raw' | 'signal'>,
+  { cluster, limits }: EndpointContext,
+  options: AddOptions,
+  entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
+): AsyncGenerator<Uploaded> {
+  const reading = new AbortController()
+  const signal = AbortSignal.any([whole, reading.signal])
+  const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
+  const parts = multipartParts(body, boundaryOf(headers['content-type']), { maxParts: limits.maxUploadParts })
+  try {
+    for await (const entry of addEntries(cluster, entriesOf(parts), options))
+      yield { ...entry, isRoot: isRoot(entry, options) }
+  } finally {
+    reading.abort()
+  }
+}
+
+/** Adds the files. @throws {InvalidRequestError} when the upload contains no file. */
+async function* addEntries(
+  cluster: Cluster,
+  entries: AsyncIterable<AddEntry>,
+  options: AddOptions,
+): AsyncGenerator<AddedEntry> {
+  let any = false
+  const seen = async function* (): AsyncGenerator<AddEntry> {
+    for await (const entry of entries) {
+      any = true
+      yield entry
+    }
+    if (!any) throw new InvalidRequestError('the upload contains no file; send each file as a part with a filename')
+  }
+  yield* cluster.add(seen(), options)
+}
+
+async function* entriesAt(
+  content: IpfsContent,
+  { cid: root, path }: ContentPath,
+  signal: AbortSignal,
+): AsyncGenerator<IpfsLink> {
+  const { kind, cid, contentBytes } = await content.stat(root, { path, signal })
+  if (kind === 'directory') yield* content.list(cid, { signal })
+  else yield { name: path.split('/').at(-1) || cid.toString(), cid, kind, contentBytes }
+}
+
+function isRoot(entry: AddedEntry, options: AddOptions): boolean {
+  return options.wrapWithDirectory === true ? entry.path === '' : !entry.path.includes('/')
+}
+
+/** The same content may be pinned already, perhaps by somebody else and for ever. So the new pin does not expire before the present one. */
+async function pinRoot(
+  cluster: Cluster,
+  cid: CID,
+  options: PinOptions,
+  { keepName, ...asking }: Pick<Call, 'actor' | 'signal'> & { readonly keepName: boolean },
+): Promise<Pick<AddedRoot, 'allocations' | 'formerName'>> {
+  let formerName: string | undefined
+  const { allocations } = await changePin(cluster, cid, { ...asking, isUpload: true }, (present) => {
+    formerName = present?.name
+    if (present === undefined) return { ...options, cid }
+    const name = keepName && present.name !== '' ? present.name : options.name
+    const expireAtMs =
+      options.expireAtMs === null ? null : laterExpiry(expiryWithoutRequests(present), options.expireAtMs)
+    // An upload with another name must not make this pin the newest one with its name.
+    return { ...options, cid, name, expireAtMs, ...(name !== options.name && { timestampMs: present.timestampMs }) }
+  })
+  return { allocations, ...(formerName === undefined ? {} : { formerName }) }
+}
+
+/** Null: never. */
+function laterExpiry(a: number | null, b: number): number | null {
+  return a === null ? null : Math.max(a, b)
+}
+
+/** Refuses options that this peer does not support. The IPFS node has the defaults of missing options. */
+function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): AddOptions {
+  for (const name of ['shard', 'nocopy'] as const) {
+    if (query[name] === true) throw new InvalidRequestError(`option ${name} is not supported`)
+  }
+  const { 'cid-version': cidVersion, 'raw-leaves': rawLeaves, 'wrap-with-directory': wrapWithDirectory = false } = query
+  const { chunker, layout, hash, 'preserve-mtime': preserveMtime, 'preserve-mode': preserveMode } = query
+  if (hash !== undefined && hash !== 'sha2-256' && cidVersion === 0)
+    throw new InvalidRequestError(`CIDs of version 0 have the hash function sha2-256; use cid-version=1 for ${hash}`)
+  if (query.format === 'car') {
+    if (wrapWithDirectory)
+      throw new InvalidRequestError('a CAR file cannot be put into a directory; leave out wrap-with-directory')
+    return { format: 'car' }
+  }
+  if (rawLeaves === true && (preserveMtime === true || preserveMode === true))
+    throw new InvalidRequestError(
+      'raw leaves have no place for dates and permissions; leave out raw-leaves, or preserve-mtime and preserve-mode',
+    )
+  return { wrapWithDirectory, cidVersion, rawLeaves, chunker, layout, hash, preserveMtime, preserveMode }
+}

@@ -1,0 +1,48 @@
+/** Selects pins by the options of a request. */
+import type { PIN_FILTERS, QueryOf } from '@pinset/endpoints'
+import { type AbortOptions, type Pin, type PinsetView } from '@pinset/interface'
+import { cidText, isAllocatedTo } from '@pinset/model'
+
+/** Matches texts with which a CID may begin. */
+const CID_BEGINNING = /^(?:b$|ba$|ba[e-h]|Q$|Qm)/u
+
+type PinFilters = QueryOf<typeof PIN_FILTERS>
+
+/** True if the options select all pins. */
+export function selectsAll({ name, search, allocation, after, 'meta-*': metadata }: PinFilters): boolean {
+  return [name, search, allocation, after, metadata].every((option) => option === undefined)
+}
+
+/** The selected pins of a view, in the order of their CIDs. The caller closes the view. */
+export async function* selectedPins(
+  view: PinsetView,
+  filters: PinFilters,
+  { limit = Infinity, signal }: AbortOptions & { readonly limit?: number } = {},
+): AsyncGenerator<Pin> {
+  const { name, after, search = '' } = filters
+  const isSelected = matcher(filters)
+  const isAsciiName = /^[ -~]+$/u.test(search) && !CID_BEGINNING.test(search)
+  const range = {
+    signal,
+    ...(isAsciiName ? { select: { by: 'text' as const, text: search } } : {}),
+    ...(name === undefined ? {} : { select: { by: 'name' as const, name } }),
+    ...(after === undefined ? {} : { after }),
+  }
+  let count = 0
+  for await (const { pin } of view.pins(range)) {
+    if (!isSelected(pin)) continue
+    yield pin
+    count += 1
+    if (count >= limit) return
+  }
+}
+
+function matcher({ search = '', allocation, 'meta-*': metadata = {} }: PinFilters): (pin: Pin) => boolean {
+  const words = search.toLowerCase()
+  const mayBeCid = CID_BEGINNING.test(search)
+  const wanted = Object.entries(metadata)
+  return (pin) =>
+    (pin.name.toLowerCase().includes(words) || (mayBeCid && cidText(pin.cid).startsWith(search))) &&
+    (allocation === undefined || isAllocatedTo(pin, allocation)) &&
+    wanted.every(([key, value]) => pin.metadata[key] === value)
+}

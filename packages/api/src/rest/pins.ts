@@ -1,0 +1,192 @@
+/** Handlers that pin, unpin and list the pinset. */
+import { chosenPinOptions, cidFromText, type PINS, pinOptionsFromQuery } from '@pinset/endpoints'
+import {
+  type Committed,
+  DEFAULT_PIN_OPTIONS,
+  InvalidRequestError,
+  IpfsError,
+  NotFoundError,
+  type Pin,
+  type PinOutcome,
+  type ReadOptions,
+  RefusedError,
+  type UnpinOutcome,
+  type WriteOptions,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { ConflictError, IdempotencyExpiredError, NOT_PINNED } from '../failure.ts'
+import { bodyChunks } from '../upload/body-chunks.ts'
+import { pinList } from '../upload/pin-list.ts'
+import { selectedPins, selectsAll } from './pin-selection.ts'
+
+type PinCall = Call<string, (typeof PINS)['pin']['query']>
+type UnpinCall = Call<string, (typeof PINS)['unpin']['query']>
+
+export const PIN_HANDLERS: Handlers<typeof PINS> = {
+  pin: (call, context) => pin(call.params.cid, call, context),
+  pinIpfsPath: async (call, context) => pin(await cidAt('ipfs', call, context), call, context),
+  pinIpnsPath: async (call, context) => pin(await cidAt('ipns', call, context), call, context),
+  pinIpldPath: async (call, context) => pin(await cidAt('ipld', call, context), call, context),
+  unpin: (call, context) => unpin(call.params.cid, call, context),
+  unpinIpfsPath: async (call, context) => unpin(await cidAt('ipfs', call, context), call, context),
+  unpinIpnsPath: async (call, context) => unpin(await cidAt('ipns', call, context), call, context),
+  unpinIpldPath: async (call, context) => unpin(await cidAt('ipld', call, context), call, context),
+
+  pinMany({ query, raw, actor, scope, signal }, { cluster, limits }) {
+    const options = chosenPinOptions(query, Date.now())
+    cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
+    const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
+    return {
+      kind: 'lines',
+      items: pinList(
+        cluster,
+        options,
+        {
+          isAdmin: scope === 'admin',
+          body: (reading) => bodyChunks(raw, { signal: AbortSignal.any([signal, reading]), idleMs, maxBytes }),
+        },
+        { actor, signal, unchangedSince: query['unchanged-since'], replace: query.replace, dryRun: query['dry-run'] },
+      ),
+      heartbeat: true,
+    }
+  },
+
+  async pins(call, { cluster }) {
+    const { filter = ['all'], limit = Infinity, ...filters } = call.query
+    const isWanted = filter.includes('all') || filter.includes('pin')
+    const view = await cluster.state(readOptions(call))
+    const pins = async function* (): AsyncGenerator<Pin> {
+      await using open = view
+      if (isWanted) yield* selectedPins(open, filters, { limit, signal: call.signal })
+    }
+    return { kind: 'lines', headers: { 'x-pinset-revision': String(view.revision) }, items: pins() }
+  },
+
+  async countPins(call, { cluster }) {
+    await using view = await cluster.state(readOptions(call))
+    let count = 0
+    if (selectsAll(call.query)) ({ count } = view)
+    else for await (const _ of selectedPins(view, call.query, { signal: call.signal })) count += 1
+    return { kind: 'json', headers: { 'x-pinset-revision': String(view.revision) }, value: { count } }
+  },
+
+  async getPin(call, { cluster }) {
+    const {
+      revision,
+      records: [record],
+    } = await cluster.find([call.params.cid], readOptions(call))
+    if (record === undefined) throw new NotFoundError(NOT_PINNED)
+    return {
+      kind: 'json',
+      headers: { 'x-pinset-revision': String(revision), 'x-pinset-modified-index': String(record.modifiedIndex) },
+      value: record.pin,
+    }
+  },
+}
+
+export function readOptions({
+  query,
+  signal,
+}: {
+  readonly query: {
+    readonly 'min-revision'?: number | undefined
+    readonly consistency?: 'local' | 'linearizable' | undefined
+  }
+  readonly signal: AbortSignal
+}): ReadOptions {
+  const { 'min-revision': minRevision, consistency } = query
+  return {
+    signal,
+    ...(minRevision === undefined ? {} : { minRevision }),
+    ...(consistency === undefined ? {} : { consistency }),
+  }
+}
+
+const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/iu
+
+function writeOptions({ query, headers, actor, signal }: UnpinCall): WriteOptions {
+  const ifModifiedIndex = query['if-modified-index']
+  const idempotencyKey = headers['idempotency-key']
+  if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || !UUID_V7.test(idempotencyKey))) {
+    throw new InvalidRequestError('header Idempotency-Key is invalid; it takes a UUID of version 7')
+  }
+  return {
+    actor,
+    signal,
+    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+    ...(idempotencyKey === undefined ? {} : { idempotencyKey: idempotencyKey.toLowerCase() }),
+  }
+}
+
+async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
+  const options = pinOptionsFromQuery(call.query, Date.now())
+  const committed = await context.cluster.pin({ cid, ...options }, writeOptions(call))
+  const outcome = pinnedOrThrow(committed.outcome, cid)
+  return {
+    kind: 'json',
+    headers: { ...committedHeaders(committed), 'x-pinset-modified-index': String(outcome.modifiedIndex) },
+    value: outcome.pin,
+  }
+}
+
+async function unpin(cid: CID, call: UnpinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
+  const committed = await context.cluster.unpin(cid, writeOptions(call))
+  const { pin: unpinned } = unpinnedOrThrow(committed.outcome, cid)
+  return { kind: 'json', headers: committedHeaders(committed), value: unpinned }
+}
+
+/** @throws the error for an outcome other than `pinned`. These outcomes change nothing. */
+export function pinnedOrThrow(outcome: PinOutcome, cid: CID): PinOutcome & { readonly kind: 'pinned' } {
+  if (outcome.kind !== 'pinned') throw withoutEffect(outcome, cid)
+  return outcome
+}
+
+/** @throws the error for an outcome other than `unpinned`. These outcomes change nothing. */
+export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
+  if (outcome.kind !== 'unpinned') throw withoutEffect(outcome, cid)
+  return outcome
+}
+
+type OutcomeWithoutEffect = Exclude<PinOutcome | UnpinOutcome, { readonly kind: 'pinned' | 'unpinned' }>
+
+export function withoutEffect(outcome: OutcomeWithoutEffect, cid: CID): Error {
+  if (outcome.kind === 'not-pinned') return new NotFoundError(NOT_PINNED)
+  if (outcome.kind === 'refused') return new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
+  return outcome.kind === 'conflict' ? new ConflictError(cid, outcome.modifiedIndex) : new IdempotencyExpiredError()
+}
+
+function committedHeaders(committed: Committed<PinOutcome | UnpinOutcome>): Record<string, string> {
+  return { 'x-pinset-revision': String(committed.revision) }
+}
+
+function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, context: EndpointContext): Promise<CID> {
+  return cidAtPath(`/${namespace}/${call.params['*']}`, call.signal, context)
+}
+
+/** Finds the CID before anything is written to the log, because an IPNS name may change. The IPFS node must be quick enough. */
+export async function cidAtPath(
+  given: string,
+  signal: AbortSignal,
+  { cluster, limits }: EndpointContext,
+): Promise<CID> {
+  const [namespace = '', root = '', ...names] = given.split('/').filter((name) => name !== '')
+  if (namespace !== 'ipns') {
+    const cid = cidFromText(root)
+    if (names.length === 0) return cid
+  }
+  const path = ['', namespace, root, ...names].join('/')
+  const limit = AbortSignal.timeout(limits.findContentMs)
+  try {
+    return await cluster.content.resolve(path, { signal: AbortSignal.any([signal, limit]) })
+  } catch (error) {
+    if (error instanceof NotFoundError) {
+      const listed = names.length === 0 ? '' : `; \`pinset ls ${root}\` shows what is there`
+      throw new NotFoundError(`nothing was changed: ${error.message}${listed}`, { cause: error })
+    }
+    if (!limit.aborted || signal.aborted) throw error
+    const message = `nothing was changed: no IPFS node that this peer can reach found ${path} within ${limits.findContentMs / 1000} s; check the path, and whether a node that has it is running`
+    throw new IpfsError(message, { cause: error })
+  }
+}

@@ -1,0 +1,35 @@
+/** Explains why a peer is not ready, and which peers to start. */
+import { type Cluster, type ClusterStatus } from '@pinset/interface'
+import { absenceText } from '@pinset/model'
+
+import { NotReadyError } from '../failure.ts'
+
+/**
+ * An upload may take hours. So a peer that cannot pin the files refuses them at the beginning.
+ *
+ * @throws {NotReadyError} when the peer must be restarted or replaced. Without a leader, it may have one before the upload ends.
+ */
+export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void {
+  const reason = absenceText(cluster.clusterStatus())
+  if (reason !== null) throw new NotReadyError(`nothing was added: ${reason}`)
+}
+
+/** @returns null when the peer is ready. */
+export function whyNotReady(status: ClusterStatus): string | null {
+  const reason = absenceText(status)
+  if (reason !== null) return reason
+  if (status.relation === 'joining')
+    return 'this peer is not a member yet; if it does not join by itself, run `pinset peers add` with its address on a member'
+  if (status.leader !== null) return null
+  return whyNoLeader(status)
+}
+
+function whyNoLeader({ members, quorum }: ClusterStatus): string {
+  const voters = members.filter((member) => member.suffrage === 'voter')
+  const missing = voters.filter((member) => !member.reachable)
+  const reachable = voters.length - missing.length
+  const found = `${reachable} of ${voters.length} voters reachable`
+  if (reachable >= quorum.size) return `no leader yet: ${found}, an election is under way`
+  const names = missing.map((member) => `${member.name} (${member.addresses[0] ?? member.peerId})`)
+  return `no quorum: ${found}, ${quorum.size} needed${names.length === 0 ? '' : `; start ${names.join(' or ')}. If most peers are lost for good, see \`pinset cluster recover --help\``}`
+}

@@ -1,0 +1,29 @@
+/** Handlers for users and their tokens. */
+import type { USERS } from '@pinset/endpoints'
+import { LOCAL_USER, type User } from '@pinset/interface'
+
+import type { Handlers } from '../endpoint.ts'
+import { credentialsOf } from '../plugins/access.ts'
+
+export const USER_HANDLERS: Handlers<typeof USERS> = {
+  users(_call, { cluster }) {
+    const users = async function* (): AsyncGenerator<User> {
+      yield* cluster.users.list()
+    }
+    return { kind: 'lines', items: users() }
+  },
+
+  async addUser({ body, signal }, { cluster }) {
+    const added = await cluster.users.add(body, { signal })
+    return { kind: 'json', headers: { 'x-pinset-revision': String(added.revision) }, value: added }
+  },
+
+  me: ({ actor, scope }) => ({ kind: 'json', value: { name: actor || LOCAL_USER, scope } }),
+
+  async rmUser({ params, signal }, { cluster }) {
+    const { revision } = await cluster.users.remove(params.name, { signal })
+    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+  },
+
+  token: ({ headers }) => ({ kind: 'json', value: { token: credentialsOf(headers)?.token ?? '' } }),
+}

@@ -1,0 +1,47 @@
+/** Sends the requests of a command. `docs/decisions/libraries.md` says why the commands do not use `fetch`. */
+import type { Fetch } from '@pinset/client'
+import { once } from 'node:events'
+import { type IncomingMessage, request as httpRequest } from 'node:http'
+import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { pipeline } from 'node:stream/promises'
+
+const CONNECT_TIMEOUT_MS = 10_000
+
+export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal }) => {
+  const start = url.startsWith('https:') ? (await import('node:https')).request : httpRequest
+  const request = start(url, { method, headers, signal, timeout: CONNECT_TIMEOUT_MS })
+  request.on('timeout', () => {
+    if (request.socket?.connecting === true)
+      request.destroy(Object.assign(new Error('no connection'), { code: 'ERR_CONNECT_TIMEOUT' }))
+  })
+  const responded = once(request, 'response') as Promise<[IncomingMessage]>
+  // The server may answer and close the connection before it has read the whole body.
+  request.on('error', () => {})
+  if (body === undefined || typeof body === 'string') request.end(body)
+  else pipeline(Readable.fromWeb(body instanceof Blob ? body.stream() : body), request).catch(() => {})
+
+  /** Throws the reason of the signal, such as a time limit, and not only an `AbortError`. */
+  const withReason = async <Value>(result: Promise<Value>): Promise<Value> =>
+    await result.catch((error: unknown) => {
+      throw signal?.aborted === true ? signal.reason : error
+    })
+  const [response] = await withReason(responded)
+  const { statusCode: status = 0, statusMessage: statusText = '' } = response
+  return {
+    ok: status >= 200 && status < 300,
+    status,
+    statusText,
+    headers: { get: (name) => response.headers[name]?.toString() ?? null },
+    text: async () => (await withReason(buffer(response))).toString(),
+    body: {
+      getReader() {
+        const chunks = response.iterator() as AsyncIterator<Uint8Array>
+        return {
+          read: async () => withReason(chunks.next()),
+          cancel: async () => void response.destroy(),
+        }
+      },
+    },
+  }
+}

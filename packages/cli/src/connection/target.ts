@@ -1,0 +1,156 @@
+/**
+ * Finds the peer for a command: `--api`, then `--data`, then `PINSET_API`, then `PINSET_PATH`, then the default directory.
+ *
+ * If none of them names a peer, the command uses port 9094 of this machine, as `ipfs-cluster-ctl` does.
+ *
+ * The token is in the data directory of the peer, in the URL after `--api`, or in `PINSET_TOKEN`.
+ */
+import type { ClientInit, PinsetClient } from '@pinset/client'
+import { tryReadFile } from '@pinset/config'
+import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
+import { absenceText } from '@pinset/model'
+import { readFile, stat } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
+import process from 'node:process'
+
+import { CommandError } from '../command-error.ts'
+import { quoted } from '../output/format.ts'
+
+const USUAL_API = 'http://127.0.0.1:9094'
+
+type Env = Readonly<Record<string, string | undefined>>
+
+interface TargetOptions {
+  readonly data?: string
+  readonly api?: string
+}
+
+export function dataDirectoryOf(options: TargetOptions, env: Env): string {
+  return resolve(options.data ?? (env['PINSET_PATH'] || join(env['HOME'] || ownHome(), '.pinset')))
+}
+
+function ownHome(): string {
+  try {
+    return homedir()
+  } catch (error) {
+    const message = 'you have no home directory; name the data directory with --data DIR or PINSET_PATH'
+    throw new CommandError(message, { cause: error })
+  }
+}
+
+interface Target extends ClientInit {
+  /** The URL for other machines, if it is not `url`. */
+  readonly publicUrl?: string
+}
+
+export async function targetOf(options: TargetOptions, env: Env): Promise<Target> {
+  const api = options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
+  const withToken = (url: string, token = env['PINSET_TOKEN']): ClientInit => (token ? { url, token } : { url })
+  if (api) return api.includes('@') ? { url: apiUrl(api) } : withToken(apiUrl(api))
+  const directory = dataDirectoryOf(options, env)
+  const isNamed = options.data !== undefined || Boolean(env['PINSET_PATH'])
+  if (!isNamed && !(await exists(join(directory, 'config.json')))) return withToken(USUAL_API)
+  const { api: url, publicApi: publicUrl } = await runFileIn(
+    directory,
+    directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`,
+  )
+  return { ...withToken(url, await localToken(directory)), ...(publicUrl === undefined ? {} : { publicUrl }) }
+}
+
+/** The data directory that these options name, if its peer does not run. Null: the command has to use an API. */
+export async function stoppedPeer(options: TargetOptions, env: Env): Promise<string | null> {
+  if (options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)) return null
+  const directory = dataDirectoryOf(options, env)
+  const run = await tryReadRunFile(join(directory, 'run.json'))
+  const isRunning = run !== null && isAlive(run.pid)
+  return !isRunning && (await exists(join(directory, 'config.json'))) ? directory : null
+}
+
+export const NOT_JOINED = 'this peer is not in a cluster yet; the output of `pinset start` shows why'
+
+/** @throws {CommandError} when this peer is not in a cluster, or not any more. Its lists of members and pins would be wrong. */
+export async function checkMember(client: PinsetClient, options: AbortOptions): Promise<ClusterStatus> {
+  const status = await client.cluster(options)
+  if (status.relation === 'member') return status
+  if (status.relation === 'joining') throw new CommandError(NOT_JOINED)
+  throw new CommandError(`${absenceText(status)}. \`pinset pin ls\` shows what was pinned before`)
+}
+
+/** Accepts a URL, `HOST:PORT`, or a multiaddr as in `ipfs-cluster-ctl --host`. */
+function apiUrl(text: string): string {
+  const multiaddr = /^\/(?:ip4|ip6|dns|dns4|dns6)\/([^/]+)\/tcp\/(\d+)(?:\/(https?))?\/?$/u.exec(text)
+  const host = multiaddr?.[1] ?? ''
+  const url =
+    multiaddr !== null
+      ? `${multiaddr[3] ?? 'http'}://${host.includes(':') ? `[${host}]` : host}:${multiaddr[2]}`
+      : /^https?:\/\//u.test(text)
+        ? text
+        : `http://${text}`
+  if (!URL.canParse(url))
+    throw new CommandError(`${JSON.stringify(text)} is not the address of an API; write it like http://127.0.0.1:9094`)
+  return url
+}
+
+export interface RunFile {
+  readonly pid: number
+  readonly api: string
+  readonly publicApi?: string
+  /** Missing if the peer has an older version. */
+  readonly environment?: Env
+}
+
+/** The file `run.json` in this directory, if its peer runs. @param data - the `--data` option for commands in messages, if it is needed. */
+async function runFileIn(directory: string, data: string): Promise<RunFile> {
+  const run = await findRunningPeer(directory)
+  if (run !== null) return run
+  const there = await exists(join(directory, 'config.json'))
+  throw new CommandError(
+    there
+      ? `no peer is running in ${directory}; start it with \`pinset start${data}\``
+      : `there is no peer in ${directory}; create one with \`pinset init${data}\`, or name a running peer with --data DIR or --api URL`,
+  )
+}
+
+/** @throws {CommandError} when `run.json` cannot be read. */
+export async function findRunningPeer(directory: string): Promise<RunFile | null> {
+  const run = await tryReadRunFile(join(directory, 'run.json'))
+  return run !== null && isAlive(run.pid) ? run : null
+}
+
+/** Only the owner of the directory can read this. */
+async function localToken(directory: string): Promise<string | undefined> {
+  try {
+    return (await readFile(join(directory, 'local.token'), 'utf8')).trim()
+  } catch {
+    return undefined
+  }
+}
+
+async function tryReadRunFile(path: string): Promise<RunFile | null> {
+  const text = await tryReadFile(path)
+  if (text === undefined) return null
+  try {
+    const run = JSON.parse(text) as Partial<RunFile>
+    if (Number.isSafeInteger(run.pid) && Number(run.pid) > 0 && typeof run.api === 'string') return run as RunFile
+  } catch {
+    // The error is thrown below.
+  }
+  throw new CommandError(`${path} is damaged; if no peer runs there, delete it`)
+}
+
+export function isAlive(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return true
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}
+
+async function exists(path: string): Promise<boolean> {
+  return await stat(path).then(
+    () => true,
+    () => false,
+  )
+}

@@ -1,0 +1,201 @@
+/** Parses arguments and options. */
+import type { PinsetClient } from '@pinset/client'
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  type PeerId,
+  type PinOptions,
+  type ReplicationFactors,
+} from '@pinset/interface'
+import { parseDuration } from '@pinset/model'
+import { InvalidArgumentError, Option } from 'commander'
+import type { Command } from 'commander'
+
+import { CommandError } from '../command-error.ts'
+import { findPeer, parseContent, splitPath } from './names.ts'
+
+/** Turns errors of a parser into usage errors of the option. */
+function parsing<Value>(parse: (text: string) => Value): (text: string) => Value {
+  return (text) => {
+    try {
+      return parse(text)
+    } catch (error) {
+      if (error instanceof InvalidRequestError) throw new InvalidArgumentError(error.message)
+      throw error
+    }
+  }
+}
+
+/** Reads a duration such as `90s`. A number without a unit means seconds, as in `ipfs-cluster-ctl`. @returns milliseconds. */
+export const duration = parsing((text) => {
+  const milliseconds = parseDuration(/^\d+(?:\.\d+)?$/u.test(text) ? `${text}s` : text)
+  if (milliseconds <= 0) throw new InvalidArgumentError('it must be more than 0')
+  return milliseconds
+})
+
+/** How long a pin or an invitation is valid, in milliseconds. It needs a unit: whoever writes `30` may mean days, and the pin would be gone after 30 seconds. */
+export function lifetime(text: string): number {
+  if (/^\d+(?:\.\d+)?$/u.test(text)) throw new InvalidArgumentError(`it needs a unit, such as ${text}d or ${text}h`)
+  const milliseconds = duration(text)
+  if (milliseconds < 1000) throw new InvalidArgumentError('it must be at least 1s')
+  return milliseconds
+}
+
+/** What to pin: a CID or a path. `findPath` reads it, because a path may begin with the name of a pin. */
+export const content = parsing((text) => {
+  try {
+    if (splitPath(text).path === '') parseContent(text)
+    return text
+  } catch (error) {
+    if (error instanceof InvalidRequestError)
+      throw new InvalidArgumentError(`${error.message}. To add files or folders, use \`pinset add\``)
+    throw error
+  }
+})
+
+export function integer(text: string): number {
+  if (!/^-?\d{1,9}$/u.test(text)) throw new InvalidArgumentError('it takes a whole number')
+  return Number(text)
+}
+
+/** A number of peers. @returns −1 for `all`, and null for a wrong text. */
+function parseFactor(text: string): number | null {
+  const factor = text === 'all' ? -1 : Number(text)
+  return /^(?:all|-?\d{1,9})$/u.test(text) && factor >= -1 ? factor : null
+}
+
+function replicationFactor(text: string): number {
+  const factor = parseFactor(text)
+  if (factor === null) throw new InvalidArgumentError('write a number of peers such as 2, or all')
+  return factor
+}
+
+/** `2`, `2..3` or `all`. */
+export function replicationFactors(text: string): ReplicationFactors {
+  const [min = '', max = min, ...rest] = text.split('..')
+  const factors = { min: parseFactor(min) ?? 0, max: parseFactor(max) ?? 0 }
+  if (
+    rest.length === 0 &&
+    factors.min !== 0 &&
+    factors.min <= factors.max &&
+    (factors.min === -1) === (factors.max === -1)
+  )
+    return factors
+  throw new InvalidArgumentError('write a number of peers such as 2, a range such as 2..3, or all')
+}
+
+/** The same for one pin. `0` means the setting of the cluster, as in `ipfs-cluster-ctl`. */
+function replicationOfPin(text: string): ReplicationFactors {
+  return text === '0' ? { min: 0, max: 0 } : replicationFactors(text)
+}
+
+/** Collects a repeatable option. */
+export function collected(text: string, before: readonly string[] = []): string[] {
+  return [...before, text]
+}
+
+/** Addresses to listen on. */
+export function listenAddresses(text: string, before?: readonly string[]): string[] {
+  if (text.startsWith('/')) return collected(text, before)
+  throw new InvalidArgumentError('it takes an address such as /ip4/0.0.0.0/tcp/9096')
+}
+
+/** Addresses of IPFS nodes. */
+export function origins(text: string, before?: readonly string[]): string[] {
+  if (/^\/.+\/p2p\/[^/,]+$/u.test(text)) return collected(text, before)
+  throw new InvalidArgumentError('it takes an address such as /ip4/10.0.0.5/tcp/4001/p2p/12D3KooW…')
+}
+
+/** The address of a new peer. */
+export function peerAddress(text: string): string {
+  if (text.startsWith('/')) return text
+  throw new InvalidArgumentError(
+    `give the multiaddr of the peer, not ${JSON.stringify(text.slice(0, 80))}: it looks like /ip4/…/tcp/9096/p2p/12D3KooW…; \`pinset id\` prints it on that peer`,
+  )
+}
+
+const PIN_TYPES = ['all', 'pin', 'meta-pin', 'clusterdag-pin', 'shard-pin']
+
+/** Types of pins, separated by commas. */
+export function pinTypes(text: string): string[] {
+  const types = text.split(',').filter((type) => type !== '')
+  const unknown = types.find((type) => !PIN_TYPES.includes(type))
+  if (unknown === undefined) return types
+  throw new InvalidArgumentError(
+    `there is no pin type ${JSON.stringify(unknown.slice(0, 80))}; the types are ${PIN_TYPES.join(', ')}`,
+  )
+}
+
+export interface PinFlags {
+  readonly replication?: ReplicationFactors
+  readonly replicationMin?: number
+  readonly replicationMax?: number
+  readonly allocations?: string
+  readonly name?: string
+  readonly expireIn?: number
+  readonly metadata?: readonly string[]
+}
+
+/** @param short - the letter for `--replication`. The command `add` uses this letter for another option. */
+export function withPinFlags(command: Command, short: 'r' | null): Command {
+  return command
+    .option(
+      `${short === null ? '' : `-${short}, `}--replication <copies>`,
+      'how many peers keep the content: a number, a range such as 2..3, or all',
+      replicationOfPin,
+    )
+    .option('--rmin, --replication-min <n>', 'smallest number of peers that keep the content', replicationFactor)
+    .option('--rmax, --replication-max <n>', 'largest number of peers that keep the content', replicationFactor)
+    .option('--allocations <peers>', 'peers that should keep it if possible: names or ids, separated by commas')
+    .option('-n, --name <name>', 'name of the pin')
+    .addOption(expireInOption())
+    .option('--metadata <key=value>', 'metadata of the pin; may be repeated', collected)
+}
+
+/** @param effect - what happens then. */
+export function expireInOption(effect = 'remove the pin'): Option {
+  return new Option('--expire-in <duration>', `${effect} after this time, such as 24h or 7d`).argParser(lifetime)
+}
+
+export function modeOption(): Option {
+  return new Option('--mode <mode>', 'pin all of the content, or only its first block').choices(['recursive', 'direct'])
+}
+
+/** Asks the peer for the ids of peers that the user has named. */
+export async function pinOptionsOf(
+  flags: PinFlags,
+  client: PinsetClient,
+  options: AbortOptions,
+): Promise<Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>> {
+  const preferred = flags.allocations?.split(',').filter((peer) => peer !== '')
+  const userAllocations: PeerId[] = []
+  for (const peer of preferred ?? []) userAllocations.push(await findPeer(client, peer, options))
+  const min = flags.replicationMin ?? flags.replication?.min
+  const max = flags.replicationMax ?? flags.replication?.max
+  return {
+    ...(min === undefined ? {} : { replicationFactorMin: min }),
+    ...(max === undefined ? {} : { replicationFactorMax: max }),
+    ...(flags.name === undefined ? {} : { name: flags.name }),
+    ...(preferred === undefined ? {} : { userAllocations }),
+    ...(flags.expireIn === undefined ? {} : { expireAtMs: Date.now() + flags.expireIn }),
+    ...(flags.metadata === undefined ? {} : { metadata: keysAndValues(flags.metadata, 'metadata') }),
+  }
+}
+
+/** @param what - the name of the option, for the message. */
+export function keysAndValues(texts: readonly string[], what: string): Record<string, string> {
+  return Object.fromEntries(
+    texts.map((text) => {
+      const at = text.indexOf('=')
+      if (at <= 0) throw new CommandError(`write ${what} as key=value, not ${JSON.stringify(text)}`)
+      return [text.slice(0, at), text.slice(at + 1)]
+    }),
+  )
+}
+
+export function example(command: Command, ...lines: readonly string[]): Command {
+  return command.addHelpText(
+    'after',
+    `\nExample${lines.length === 1 ? '' : 's'}:\n${lines.map((line) => `  $ ${line}`).join('\n')}`,
+  )
+}

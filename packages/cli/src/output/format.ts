@@ -1,0 +1,224 @@
+/** Text for people, in the formats of `ipfs-cluster-ctl`. */
+import {
+  type AddedEntry,
+  type ClusterStatus,
+  type GlobalPinInfo,
+  type MemberStatus,
+  type PeerInfo,
+  type Pin,
+  type PinCounts,
+  type ReplicationFactors,
+} from '@pinset/interface'
+import { bytesText, countText, numberText, nameOf } from '@pinset/model'
+
+/**
+ * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters that change the writing
+ * direction become escape sequences.
+ */
+export function visible(text: string): string {
+  return text.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (character) => {
+    const hex = character.charCodeAt(0).toString(16)
+    return hex.length <= 2 ? `\\x${hex.padStart(2, '0')}` : `\\u${hex}`
+  })
+}
+
+/** JSON may contain characters that a terminal interprets. This function escapes them. */
+export function visibleJson(value: unknown): string {
+  return JSON.stringify(value).replaceAll(
+    /[\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+}
+
+/** Joins the texts as lines. Line breaks within a text are escaped. */
+function lines(...texts: readonly string[]): string {
+  return texts.map(visible).join('\n')
+}
+
+export function peerText(peer: PeerInfo): string {
+  if (peer.error !== '') return visible(`${peer.id} | ERROR: ${peer.error}`)
+  const ipfs =
+    peer.ipfs === null
+      ? [`  > IPFS ERROR: ${peer.ipfsError}`]
+      : [`  > IPFS: ${peer.ipfs.id}`, ...addressLines(peer.ipfs.addresses)]
+  return lines(
+    `${peer.id} | ${peer.name} | Sees ${Math.max(0, peer.clusterPeers.length - 1)} other peers`,
+    '  > Addresses:',
+    ...addressLines(peer.addresses),
+    ...ipfs,
+    ...(peer.storage === null
+      ? []
+      : [`  > Storage: ${bytesText(peer.storage.usedBytes)} used, ${bytesText(peer.storage.freeBytes)} free`]),
+    ...(Object.keys(peer.tags).length === 0 ? [] : [`  > Tags: ${tagsText(peer.tags)}`]),
+  )
+}
+
+/** `rack=2, site=berlin` */
+export function tagsText(tags: PeerInfo['tags']): string {
+  return Object.entries(tags)
+    .map(([key, value]) => `${key}=${value}`)
+    .sort()
+    .join(', ')
+}
+
+function addressLines(addresses: readonly string[]): string[] {
+  return [...addresses].sort().map((address) => `    - ${address}`)
+}
+
+export function statusText(info: GlobalPinInfo): string {
+  const peers = [...info.peers].sort((a, b) => byName({ name: a.peerName }, { name: b.peerName }))
+  return lines(
+    `${info.cid.toString()}${info.name === '' ? '' : ` | ${info.name}`}:`,
+    ...peers.map((peer) => {
+      const name = nameOf(peer).padEnd(20)
+      const error = peer.error === '' ? '' : `: ${peer.error}`
+      const { progress, attemptCount, priorityPin } = peer
+      const details = [
+        `${new Date(peer.timestampMs).toISOString().slice(0, 19)}Z`,
+        ...(progress === undefined ? [] : [`${progress.blocks} blocks, ${arrivedText(progress)}`]),
+        ...(attemptCount === 0 ? [] : [`Attempts: ${attemptCount}`]),
+        ...(priorityPin ? ['Priority: true'] : []),
+      ]
+      return `    > ${name} : ${peer.status.toUpperCase()}${error} | ${details.join(' | ')}`
+    }),
+  )
+}
+
+export function pinText(pin: Pin): string {
+  const everywhere = pin.replicationFactorMin === -1 && pin.replicationFactorMax === -1
+  return [
+    pin.cid.toString(),
+    visible(pin.name),
+    pin.mode === 'direct' ? 'PIN-DIRECT' : 'PIN',
+    everywhere ? 'Repl. Factor: -1' : `Repl. Factor: ${pin.replicationFactorMin}--${pin.replicationFactorMax}`,
+    everywhere ? 'Allocations: [everywhere]' : `Allocations: [${[...pin.allocations].sort().join(' ')}]`,
+    pin.mode === 'direct' ? 'Direct' : 'Recursive',
+    `Metadata: ${Object.keys(pin.metadata).length === 0 ? 'no' : 'yes'}`,
+    `Exp: ${pin.expireAtMs === null ? '∞' : dateText(pin.expireAtMs)}`,
+    `Added: ${pin.timestampMs === 0 ? 'unknown' : dateText(pin.timestampMs)}`,
+  ].join(' | ')
+}
+
+export function addedText(entry: AddedEntry): string {
+  return visible(`added ${entry.cid.toString()} ${entry.path}`)
+}
+
+export function clusterText(status: ClusterStatus): string {
+  const { quorum } = status
+  const voters = status.members.filter((member) => member.suffrage === 'voter').length
+  const leader = status.members.find((member) => member.peerId === status.leader)
+  const pending = status.pending ? ' (a change of the members is not committed yet)' : ''
+  return lines(
+    `cluster ${status.clusterId ?? 'none yet'} | epoch ${status.epoch}`,
+    `peer    ${status.peerId} | ${status.relation} | ${status.role}${status.haltedReason === null ? '' : `: ${status.haltedReason}`}`,
+    `leader  ${status.leader === null ? 'unknown' : `${status.leader}${leader === undefined ? '' : ` | ${leader.name}`}`} | term ${status.term}`,
+    `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
+    `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
+    ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
+    ...(status.ipfsDisconnections ?? []).map(({ message }) => `ipfs    ${message}`),
+    'members',
+    ...status.members.map((member) => {
+      const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`
+      const mark = member.peerId === status.leader ? ' | leader' : ''
+      const reach = member.reachable ? 'reachable' : 'UNREACHABLE'
+      return `    > ${member.name.padEnd(20)} : ${voteText(member)} | ${reach}${match}${mark} | ${member.addresses[0] ?? member.peerId}`
+    }),
+  )
+}
+
+/** Whether a peer counts when the cluster decides. */
+export function voteText({ suffrage, wanted }: Pick<MemberStatus, 'suffrage' | 'wanted'>): string {
+  if (wanted === 'voter') return suffrage === 'voter' ? 'voter' : 'catching up'
+  return suffrage === 'learner' ? 'no vote' : 'voter, soon without a vote'
+}
+
+/** For example `3 of 3 voters ready, 2 needed: 1 more may fail`. */
+export function quorumText({ members, quorum }: ClusterStatus): string {
+  const voters = members.filter(({ suffrage }) => suffrage === 'voter')
+  const ready = `${quorum.reachable} of ${voters.length} voters ready, ${quorum.size} needed`
+  const missing = voters
+    .filter(({ reachable }) => !reachable)
+    .map(nameOf)
+    .sort()
+  return quorum.reachable < quorum.size
+    ? `${ready}: nothing can be written until ${missing.join(' or ')} answers`
+    : `${ready}: ${quorum.tolerates === 0 ? 'no more may fail' : `${quorum.tolerates} more may fail`}`
+}
+
+/** `1.2 GB of 4.0 GB` */
+export function arrivedText({ bytes, totalBytes }: { bytes: number; totalBytes?: number | undefined }): string {
+  // A block that occurs several times is fetched only once, so the total may be too high.
+  return totalBytes === undefined ? bytesText(bytes) : `${bytesText(bytes)} of ${bytesText(totalBytes)}`
+}
+
+/** `12,340 pinned, 3 fetching (1.2 GB so far), 2 failed` */
+export function pinCountsText({ byStatus, arrivingBytes, arrivingTotalBytes: total }: PinCounts): string {
+  const { pinned = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
+  const { unpinning = 0, unpin_queued: leaving = 0, unpin_error: stuck = 0 } = byStatus
+  const soFar =
+    arrivingBytes === 0
+      ? ''
+      : ` (${arrivedText({ bytes: arrivingBytes, totalBytes: total })}${total === undefined ? ' so far' : ''})`
+  const parts: readonly (readonly [number, string])[] = [
+    [pinning, `fetching${soFar}`],
+    [queued, 'waiting'],
+    [failed, 'failed'],
+    [unpinning + leaving + stuck, 'to be removed'],
+  ]
+  const others = parts.filter(([count]) => count > 0).map(([count, what]) => `${numberText(count)} ${what}`)
+  return [`${numberText(pinned)} pinned`, ...others].join(', ')
+}
+
+export const NOTHING_PINNED = 'nothing is pinned yet; add a file or a folder with `pinset add PATH`'
+
+/** Created when it is needed, because the first use of `Intl` takes 10 ms. */
+let collator: Intl.Collator | undefined
+
+/** Sorts `photos2` before `photos10`, and items without a name last. */
+export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
+  collator ??= new Intl.Collator('en', { numeric: true })
+  return Number(a.name === '') - Number(b.name === '') || collator.compare(a.name, b.name)
+}
+
+/** Quotes a word for a shell, if necessary. */
+export function quoted(text: string): string {
+  return /^[\w./:@%+=,-]+$/u.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
+}
+
+/** Names as arguments of a command, for a message. */
+export function argumentsText(...names: readonly string[]): string {
+  const text = names.map(quoted).join(' ')
+  return names.some((name) => name.startsWith('-')) ? `-- ${text}` : text
+}
+
+const UNITS = [
+  ['day', 24 * 3_600_000],
+  ['hour', 3_600_000],
+  ['minute', 60_000],
+  ['second', 1000],
+] as const
+
+/** For example `in 3 days`. `now` if the time has come. */
+export function untilText(timeMs: number, nowMs: number): string {
+  const leftMs = timeMs - nowMs
+  // Two hours are `in 2 hours`, also a second later.
+  const unit = UNITS.find(([, lengthMs]) => leftMs > 1.9 * lengthMs) ?? UNITS[3]
+  return leftMs <= 0 ? 'now' : new Intl.RelativeTimeFormat('en').format(Math.ceil(leftMs / unit[1]), unit[0])
+}
+
+/** For example `2 to 3 peers`, `1 peer` or `all peers`. */
+export function replicationText({ min, max }: ReplicationFactors): string {
+  return max === -1 ? 'all peers' : min === max ? countText(min, 'peer') : `${min} to ${countText(max, 'peer')}`
+}
+
+export function dateText(milliseconds: number): string {
+  return new Date(milliseconds).toISOString().slice(0, 19).replace('T', ' ')
+}
+
+function short(hex: string): string {
+  return hex.length > 16 ? `${hex.slice(0, 16)}…` : hex
+}
+
+function failures(count: number): string {
+  return count === 1 ? '1 failure' : `${count} failures`
+}

@@ -1,0 +1,182 @@
+/** Prints the status of pins: a table of many pins, or all peers of one. */
+import { PIN_STATUS } from '@pinset/endpoints'
+import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
+import { isAllocatedTo, nameOf } from '@pinset/model'
+
+import type { Context } from '../context.ts'
+import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
+import type { Column } from './table.ts'
+
+const COLUMNS: readonly Column[] = [
+  { title: 'NAME', least: 12 },
+  { title: 'CID', least: 16 },
+  { title: 'PINNED ON', least: 9 },
+  { title: '', least: 36 },
+]
+const PEER_COLUMNS: readonly Column[] = [
+  { title: 'PEER', least: 12 },
+  { title: 'STATUS', least: 9 },
+  { title: 'SINCE', least: 19 },
+  { title: '', least: 20 },
+]
+
+const STATES = ['complete', 'incomplete', 'failed', 'being removed'] as const
+
+interface Row {
+  readonly name: string
+  readonly cid: string
+  readonly pinnedOn: string
+  readonly detail: string
+  /** False if no peer that answers has a complete copy. */
+  readonly hasCopy: boolean
+  readonly state: (typeof STATES)[number]
+  /** Names of the peers that do not answer. */
+  readonly silent: readonly string[]
+}
+
+/** Statuses of pins that were removed from the pinset, but not yet from all peers. */
+const REMOVING: ReadonlySet<string> = new Set(['unpinned', 'unpin_queued', 'unpinning', 'cluster_error'])
+const FAILED: ReadonlySet<string> = new Set(['pin_error', 'unpin_error'])
+
+/**
+ * Sorted by name, with a summary at the end. Pins without a name come last.
+ *
+ * @param options.nothing - the message if there is no pin.
+ * @param options.removing - also show pins that were removed from the pinset, but not yet from all peers. There may be thousands.
+ */
+export async function printStatusList(
+  context: Context,
+  infos: AsyncIterable<GlobalPinInfo>,
+  { nothing, removing, isLocal }: { readonly nothing: string; readonly removing: boolean; readonly isLocal: boolean },
+): Promise<void> {
+  const rows: Row[] = []
+  for await (const info of infos) rows.push(rowOf(info))
+  if (rows.length === 0) return context.note(nothing)
+  const cells = rows
+    .filter(({ state }) => removing || state !== 'being removed')
+    .sort(byName)
+    .map(({ name, cid, pinnedOn, detail }) => [name, cid, pinnedOn, detail])
+  if (cells.length > 0) await context.printTable(COLUMNS, cells)
+  context.note(summary(rows, isLocal))
+}
+
+/** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
+export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
+  if (context.json || context.io.stdout.isTTY !== true) return await context.print(info, PIN_STATUS.write, statusText)
+  const concerned = concernedPeers(info)
+  const cid = info.cid.toString()
+  await context.write(`${info.name === '' ? cid : `${visible(info.name)} (${cid})`}\n`)
+  const rows = concerned.map((peer) => ({ name: nameOf(peer), peer })).sort(byName)
+  const cells = rows.map(({ name, peer }) => [name, stateText(peer), dateText(peer.timestampMs), fetchedText([peer])])
+  if (rows.length > 0) await context.printTable(PEER_COLUMNS, cells)
+  const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
+  if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
+  // Usually all peers have the same problem.
+  for (const [error, peers] of Map.groupBy(rows, ({ peer }) => (peer.status === 'cluster_error' ? '' : peer.error)))
+    if (error !== '') context.note(`${peers.map(({ name }) => name).join(', ')}: ${error}`)
+}
+
+function stateText({ status }: PinInfo): string {
+  return status === 'cluster_error' ? 'does not answer' : FAILED.has(status) ? 'failed' : status.replaceAll('_', ' ')
+}
+
+/** Without the peers that do not have to keep the pin, unless they still have a copy. */
+function concernedPeers(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): readonly PinInfo[] {
+  return info.peers.filter(
+    ({ peerId, status }) => status !== 'remote' && (status !== 'cluster_error' || isAllocatedTo(info, peerId)),
+  )
+}
+
+/** One sentence for each peer on which the pin has a problem. */
+export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): string[] {
+  return concernedPeers(info)
+    .map(problemText)
+    .filter((text) => text !== '')
+}
+
+/** The number of peers that have a pin, and of peers that should have it. */
+export function pinnedOn(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): {
+  readonly done: number
+  readonly all: number
+} {
+  const allocatedPeers = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
+  return {
+    done: allocatedPeers.filter(({ status }) => status === 'pinned').length,
+    all: Math.max(1, allocatedPeers.length),
+  }
+}
+
+/** Why the pin is not complete on a peer. Empty if no problem is known. */
+function problemText({ status, error, ...peer }: PinInfo): string {
+  const name = nameOf(peer)
+  if (status === 'cluster_error') return `${name} does not answer`
+  return error === '' ? '' : `${name}: ${error}`
+}
+
+function rowOf(info: GlobalPinInfo): Row {
+  const { name, cid, peers } = info
+  const { done, all } = pinnedOn(info)
+  const problems = problemsOf(info)
+  const silent = concernedPeers(info).filter(({ status }) => status === 'cluster_error')
+  const hasFailed = peers.some(({ status }) => FAILED.has(status))
+  const isRemoving = peers.every(({ status }) => REMOVING.has(status)) && silent.length < peers.length
+  return {
+    name,
+    cid: cid.toString(),
+    pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
+    detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
+    state: hasFailed ? 'failed' : isRemoving ? 'being removed' : done >= all ? 'complete' : 'incomplete',
+    hasCopy: isRemoving || done > 0,
+    silent: silent.map(nameOf),
+  }
+}
+
+interface Arrived {
+  readonly blocks: number
+  readonly bytes: number
+  /** Undefined if a peer does not know it. */
+  readonly totalBytes: number | undefined
+}
+
+/** What the peers that are still fetching have together. */
+export function fetchedOn(peers: readonly PinInfo[]): Arrived {
+  const arriving = peers.flatMap(({ progress }) => progress ?? [])
+  return {
+    blocks: arriving.reduce((sum, { blocks }) => sum + blocks, 0),
+    bytes: arriving.reduce((sum, { bytes }) => sum + bytes, 0),
+    totalBytes: arriving.every(({ totalBytes }) => totalBytes !== undefined)
+      ? arriving.reduce((sum, { totalBytes = 0 }) => sum + totalBytes, 0)
+      : undefined,
+  }
+}
+
+/** For example `2 pinning, 12.3 MB of 40.0 MB fetched`. */
+export function underWayText(peers: readonly PinInfo[]): string {
+  const counts = new Map<string, number>()
+  for (const { status } of peers) {
+    if (!['pinned', 'unpinned'].includes(status)) counts.set(status, (counts.get(status) ?? 0) + 1)
+  }
+  const texts = [...counts].map(([status, count]) => `${count} ${status.replaceAll('_', ' ')}`)
+  return [...texts, fetchedText(peers)].filter((text) => text !== '').join(', ')
+}
+
+function fetchedText(peers: readonly PinInfo[]): string {
+  const arrived = fetchedOn(peers)
+  return arrived.bytes === 0 ? '' : `${arrivedText(arrived)} fetched`
+}
+
+/** For example `204 pins: 203 complete, 1 incomplete; 1 pin has no reachable copy; bob does not answer`. */
+function summary(rows: readonly Row[], isLocal: boolean): string {
+  const counts = STATES.map((state) => ({ state, count: rows.filter((row) => row.state === state).length }))
+    .filter(({ count }) => count > 0)
+    .map(({ state, count }) => `${count} ${state}`)
+  const silent = [...new Set(rows.flatMap((row) => row.silent))]
+  const lacking = rows.filter(({ hasCopy }) => !hasCopy).length
+  return [
+    `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
+    // With --local, the other peers were not asked.
+    ...(lacking > 0 && !isLocal ? [`${lacking === 1 ? '1 pin has' : `${lacking} pins have`} no reachable copy`] : []),
+    ...silent.map((name) => `${name} does not answer`),
+    ...(rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
+  ].join('; ')
+}

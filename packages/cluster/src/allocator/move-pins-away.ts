@@ -1,0 +1,175 @@
+/** Before a peer is removed: waits until other peers have its pins and their content. Does not wait for a peer that is dead. */
+import {
+  type AbortOptions,
+  type Consensus,
+  type GlobalPinInfo,
+  NotFoundError,
+  type PeerId,
+  PeerUnreachableError,
+  type PinStatus,
+  RefusedError,
+  type RemovalProgress,
+  type Rpc,
+} from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { cidKey } from '../cid-key.ts'
+import { askMembers } from '../rpc/ask-members.ts'
+import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse, UNFINISHED } from '../rpc/methods.ts'
+import type { PinStatusReader } from '../status/pin-status.ts'
+import { UnfinishedPins } from '../status/unfinished-pins.ts'
+
+const PAUSE_MS = 500
+/** After this many calls in a row without a response, the peer counts as dead. */
+const MAX_FAILURES = 3
+const ARRIVING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+/** A message names at most this many pins. */
+const MAX_NAMES = 5
+
+export interface MovePinsAwayComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'state'>
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly statuses: Pick<PinStatusReader, 'all'>
+}
+
+/**
+ * @throws {RefusedError} some pins cannot get other allocated peers, or a dead peer may have the only copy of some content.
+ * @throws {NoLeaderError} when there was no leader in time.
+ */
+export async function* movePinsAway(
+  components: MovePinsAwayComponents,
+  peerId: PeerId,
+  { signal }: AbortOptions,
+): AsyncGenerator<RemovalProgress, void> {
+  const { consensus, rpc } = components
+  const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
+  if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
+  const name = nameOf(member)
+  let failures = 0
+  for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
+    await consensus.find([], { consistency: 'linearizable', signal })
+    const response = await rpc.call(peerId, INFO, null, { signal }).catch(() => null)
+    signal?.throwIfAborted()
+    failures = response === null ? failures + 1 : 0
+    // The leader gives its pins to others after the removal.
+    if (failures === MAX_FAILURES) return await checkCopies(components, { peerId, name }, signal)
+    if (response === null) {
+      yield { pins: 0, copies: 0 }
+      continue
+    }
+    const leader = consensus.leader()
+    const left = leader === null ? null : await rpc.call(leader, LEAVE, { peerId }, { signal }).catch(nullIfUnreachable)
+    if (left === null) continue // The next leader moves the rest.
+    if (left.problem !== '') {
+      throw new RefusedError(
+        `${name} was not removed, because other peers cannot hold all of its pins: ${left.problem}. To remove it anyway, use \`--force\` (HTTP: \`?force=true\`)`,
+      )
+    }
+    let copies = 0
+    if (left.pins === 0) {
+      copies = waitingCopies(response) || (await countOnlyCopies(components, peerId, signal))
+      if (copies === 0 && response.revision >= left.revision) return
+    }
+    yield { pins: left.pins, copies }
+  }
+}
+
+function nullIfUnreachable(error: unknown): null {
+  if (error instanceof PeerUnreachableError) return null
+  throw error
+}
+
+/** The peer keeps its copy of a pin until the newly allocated peers have the content. Others may not have found yet what was just added there. */
+function waitingCopies({ addedPins, pins: { byStatus } }: PeerResponse): number {
+  return addedPins + (byStatus.unpin_queued ?? 0) + (byStatus.unpinning ?? 0)
+}
+
+/** Pins that only this peer has. */
+async function countOnlyCopies(
+  { rpc, statuses }: MovePinsAwayComponents,
+  peerId: PeerId,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  // If the IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what the peer lacks.
+  const lacking = new UnfinishedPins((after) =>
+    rpc.call(peerId, UNFINISHED, { statuses: ARRIVING, after }, { signal }).catch(() => []),
+  )
+  let count = 0
+  for await (const info of statuses.all({ statuses: ARRIVING, signal })) {
+    const own = info.peers.find((peer) => peer.peerId === peerId)?.status
+    const isLacking = (await lacking.upTo(info.cid)).some((cid) => cid.equals(info.cid))
+    const isHere = info.allocations.length === 0 ? !isLacking : own !== 'remote'
+    if (isHere && !isOnOther(info, peerId)) count += 1
+  }
+  return count
+}
+
+/** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
+async function checkCopies(
+  components: MovePinsAwayComponents,
+  { peerId, name }: { readonly peerId: PeerId; readonly name: string },
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const { consensus, rpc } = components
+  let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
+  const names: string[] = []
+  let count = 0
+  for await (const page of pinsWithoutOtherCopy(components, peerId, signal)) {
+    const responses = await askMembers(
+      rpc,
+      others,
+      NEVER_FOUND,
+      page.map(({ cid }) => cid),
+      { signal },
+    )
+    others = others.filter((_, at) => responses[at]?.response !== null)
+    const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
+    for (const { cid, name: pinName } of page) {
+      if (neverFound.has(cidKey(cid))) continue
+      count += 1
+      if (names.length < MAX_NAMES) names.push(pinName || cid.toString())
+    }
+  }
+  if (count === 0) return
+  const list = `${names.join(', ')}${count > names.length ? ` and ${count - names.length} more` : ''}`
+  throw new RefusedError(
+    `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
+      `Start ${name} again, so that others can copy the content. If its disk is lost, use \`--force\` (HTTP: \`?force=true\`); the pins stay, and you can add their content again`,
+  )
+}
+
+/** Pins that no other peer has, in pages. They include pins of other allocated peers, because this peer may have uploaded or held them. */
+async function* pinsWithoutOtherCopy(
+  { consensus, statuses }: MovePinsAwayComponents,
+  peerId: PeerId,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<readonly GlobalPinInfo[], void> {
+  const listings = [{ infos: statuses.all({ statuses: ARRIVING, signal }), isAllocated: false }]
+  // The other peers may not look for the content of pins that this peer has to hold.
+  if (await holdsPins(consensus, peerId)) listings.push({ infos: statuses.all({ signal }), isAllocated: true })
+  let page: GlobalPinInfo[] = []
+  for (const { infos, isAllocated } of listings) {
+    for await (const info of infos) {
+      if (info.allocations.includes(peerId) !== isAllocated || isOnOther(info, peerId)) continue
+      page.push(info)
+      if (page.length < MAX_CIDS_PER_REQUEST) continue
+      yield page
+      page = []
+    }
+  }
+  if (page.length > 0) yield page
+}
+
+async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<boolean> {
+  await using view = await consensus.state()
+  return view.held(peerId).allocated > 0
+}
+
+/** A peer that is not allocated also counts if it has found a copy of its own, and waits to hand it over. */
+function isOnOther({ peers }: GlobalPinInfo, peerId: PeerId): boolean {
+  return peers.some(
+    ({ peerId: id, status, attemptCount }) =>
+      id !== peerId && (status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0)),
+  )
+}

@@ -1,0 +1,124 @@
+/** Shows, adds and removes the peers of the cluster. */
+import { CONSENSUS_METHODS } from '@pinset/consensus'
+import {
+  type AbortOptions,
+  type ClusterPeers,
+  type Consensus,
+  type Member,
+  NoLeaderError,
+  type PeerId,
+  type PeerInfo,
+  RefusedError,
+} from '@pinset/interface'
+import { absenceText } from '@pinset/model'
+import { parseMultiaddr, parsePeerId, PROTOCOLS } from '@pinset/transport'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { movePinsAway } from './allocator/move-pins-away.ts'
+import type { ClusterComponents, ClusterInit } from './components.ts'
+import { askMembers, failureText } from './rpc/ask-members.ts'
+import { describePeer } from './rpc/handlers.ts'
+import { INFO, LINKS, type PeerResponse, REBALANCE, TRANSFER } from './rpc/methods.ts'
+import type { PinStatusReader } from './status/pin-status.ts'
+
+const NEWCOMER_WAIT_MS = 5_000
+const NEWCOMER_PAUSE_MS = 100
+
+export function clusterPeers(
+  components: ClusterComponents,
+  init: ClusterInit,
+  statuses: PinStatusReader,
+): ClusterPeers {
+  const { consensus, rpc } = components
+  const members = (): readonly Member[] => consensus.peers().membership.members
+  return {
+    id: async (options) => infoOf(consensus, init.peerId, await describePeer(components, init, options)),
+    async *peers(options = {}) {
+      const responses = members().map((member) => ask(components, member, options))
+      for (const response of responses) yield await response
+    },
+    async links(options) {
+      const responses = await askMembers(rpc, members(), LINKS, null, options)
+      const unknown = { ipfsId: '', members: [], ipfsNodes: [] }
+      return responses.map(({ peerId, peerName: name, response }) => ({ ...(response ?? unknown), peerId, name }))
+    },
+    async identify(address, options) {
+      parseMultiaddr(address)
+      const { self, clusterId } = await rpc.callAddress(address, CONSENSUS_METHODS.identify, null, options)
+      return { peerId: self.peerId, name: self.name, clusterId }
+    },
+    async addPeer(address, options = {}) {
+      parseMultiaddr(address)
+      const { peerId } = await consensus.addPeer(address, options)
+      const member = members().find((each) => each.peerId === peerId) ?? { peerId, name: '', addresses: [address] }
+      return await askNewcomer(components, member, init.newcomerWaitMs ?? NEWCOMER_WAIT_MS, options)
+    },
+    async *rmPeer(peerId, options = {}) {
+      const id = parsePeerId(peerId)
+      if (options.force !== true) yield* movePinsAway({ consensus, rpc, statuses }, id, options)
+      await consensus.rmPeer(id, options)
+    },
+    changeVote: (peerId, hasVote, options) => consensus.changeVote(parsePeerId(peerId), hasVote, options),
+    rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(consensus), REBALANCE, { dryRun }, { signal }),
+    async transferLeadership(to, options) {
+      return (await rpc.call(leaderOf(consensus), TRANSFER, { to }, options)).leader
+    },
+  }
+}
+
+function leaderOf(consensus: Consensus): PeerId {
+  const absence = absenceText(consensus.status())
+  if (absence !== null) throw new RefusedError(absence)
+  const leader = consensus.leader()
+  if (leader === null) throw new NoLeaderError('there is no leader now; try again in a moment')
+  return leader
+}
+
+/** What a peer tells about itself, or what is known without its response. */
+type Description = Omit<PeerResponse, 'ipfsDisconnected' | 'revision' | 'addedPins' | 'pins'> &
+  Pick<PeerInfo, 'pins'> &
+  Partial<Pick<PeerResponse, 'ipfsDisconnected' | 'revision' | 'addedPins'>>
+
+function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
+  const { revision: _revision, addedPins: _added, ipfsDisconnected: _disconnected, ...description } = described
+  const { members } = consensus.peers().membership
+  return {
+    ...description,
+    id,
+    error,
+    rpcProtocol: PROTOCOLS.rpc,
+    clusterPeers: members.map(({ peerId }) => peerId),
+    clusterPeersAddresses: members.flatMap(({ addresses }) => addresses),
+  }
+}
+
+type Contact = Pick<Member, 'peerId' | 'name' | 'addresses'>
+
+async function ask({ consensus, rpc }: ClusterComponents, member: Contact, options: AbortOptions): Promise<PeerInfo> {
+  const { peerId, name, addresses } = member
+  try {
+    return infoOf(consensus, peerId, await rpc.call(peerId, INFO, null, options))
+  } catch (error) {
+    const unknown = { version: '', ipfs: null, ipfsError: '', storage: null, tags: {}, pins: null }
+    return infoOf(consensus, peerId, { name, addresses, ...unknown }, failureText(error, member))
+  }
+}
+
+/** A new peer refuses requests until it knows its cluster, so this asks several times. The peer is a member even if it never answers. */
+async function askNewcomer(
+  components: ClusterComponents,
+  member: Contact,
+  waitMs: number,
+  options: AbortOptions,
+): Promise<PeerInfo> {
+  const signal = AbortSignal.any([AbortSignal.timeout(waitMs), ...(options.signal ? [options.signal] : [])])
+  for (;;) {
+    const info = await ask(components, member, { signal })
+    if (info.error === '') return info
+    try {
+      await sleep(NEWCOMER_PAUSE_MS, undefined, { signal })
+    } catch {
+      return { ...info, ipfsError: 'not known yet: the peer is catching up', error: '' }
+    }
+  }
+}

@@ -1,0 +1,51 @@
+/** The parts that the `Cluster` of a peer needs. */
+import type {
+  AbortOptions,
+  BackupStatus,
+  Cluster,
+  Committed,
+  Consensus,
+  PeerId,
+  Dialer,
+  Invitations,
+  IpfsConnector,
+  Rpc,
+  Users,
+} from '@pinset/interface'
+import type { Transport } from '@pinset/transport'
+
+import type { Allocator } from './allocator/allocator.ts'
+import type { IpfsConnections } from './monitor/ipfs-connections.ts'
+import type { IpfsWatch } from './monitor/ipfs-watch.ts'
+import type { PinTracker } from './tracker/pin-tracker.ts'
+
+export interface ClusterComponents {
+  readonly consensus: Consensus
+  readonly backups: { readonly status: BackupStatus | undefined }
+  readonly users: Users
+  readonly invitations: Invitations
+  readonly secret: { readonly renew: Cluster['newSecret'] }
+  readonly allocator: Allocator
+  readonly tracker: PinTracker
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly ipfsConnections: IpfsConnections
+  readonly counters: {
+    /** Counts the result of a write when it is known, and passes it on. */
+    write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>
+  }
+  /** The metrics of the peer, in the text format of Prometheus. */
+  readonly metrics: (options?: AbortOptions) => Promise<string>
+  readonly rpc: Rpc
+  readonly dialer: Dialer & Pick<Transport, 'traffic'>
+}
+
+export interface ClusterInit {
+  readonly peerId: PeerId
+  readonly name: string
+  /** The version of Pinset. */
+  readonly version: string
+  readonly tags: Readonly<Record<string, string>>
+  /** Time limit for a new peer to answer as a member. @default 5000 */
+  readonly newcomerWaitMs?: number
+}

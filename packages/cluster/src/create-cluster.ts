@@ -1,0 +1,50 @@
+/**
+ * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
+ * runs, it also answers the requests of other members.
+ */
+import type { Cluster, Startable } from '@pinset/interface'
+
+import { clusterPeers } from './cluster-peers.ts'
+import type { ClusterComponents, ClusterInit } from './components.ts'
+import { EventFeed } from './events/event-feed.ts'
+import { Alerts } from './monitor/alerts.ts'
+import { clusterPins } from './pins/cluster-pins.ts'
+import { handleMemberRequests } from './rpc/handlers.ts'
+import { PinStatusReader } from './status/pin-status.ts'
+
+export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
+  const { backups, consensus, dialer, invitations, ipfsConnections, secret, users } = components
+  const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
+  const feed = new EventFeed(components)
+  const alerts = new Alerts()
+  const ends: (() => void)[] = []
+  return {
+    async start() {
+      ends.push(handleMemberRequests(components, init))
+      await feed.start()
+      alerts.observe(consensus.status(), Date.now())
+      ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
+      ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
+    },
+    async stop() {
+      await feed.stop()
+      for (const end of ends.splice(0)) end()
+    },
+    ...clusterPeers(components, init, statuses),
+    ...clusterPins(components, init, statuses),
+    invitations,
+    users,
+    version: () => init.version,
+    alerts: () => alerts.list(),
+    traffic: () => dialer.traffic(),
+    newSecret: (options) => secret.renew(options),
+    clusterStatus: () => ({
+      ...consensus.status(),
+      ...(backups.status && { backup: backups.status }),
+      ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
+    }),
+    metrics: components.metrics,
+    watch: (options) => feed.watch(options),
+    ready: (options) => consensus.ready(options),
+  }
+}

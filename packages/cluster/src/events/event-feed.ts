@@ -1,0 +1,122 @@
+/**
+ * What `Cluster.watch` reports.
+ *
+ * - Changes of the pinset come from the log, also while nobody reads. So a reader can begin at an earlier revision.
+ * - The status of pins is not replicated. This peer asks the members for it, but only while it has readers.
+ */
+import {
+  type WatchOptions,
+  type ClusterEvent,
+  type ClusterStatus,
+  type Consensus,
+  type Rpc,
+  type Startable,
+  StoppedError,
+} from '@pinset/interface'
+
+import { CHANGES, type ChangesResponse } from '../rpc/methods.ts'
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+import { EventBuffer } from './event-buffer.ts'
+import { followStatuses } from './follow-statuses.ts'
+
+/** Characters. So the longest answer fits into one message. */
+const MAX_REASON = 500
+
+export interface EventFeedComponents {
+  readonly consensus: Consensus
+  readonly tracker: Pick<PinTracker, 'changesSince' | 'statuses'>
+  readonly rpc: Pick<Rpc, 'call' | 'handle'>
+}
+
+export interface EventFeedInit {
+  /** Memory for the latest events. A pin needs about 2.3 kB. @default 32 MiB */
+  readonly maxBytes?: number
+  /** The pause between two questions to a member. @default 500 */
+  readonly pauseMs?: number
+}
+
+export class EventFeed implements Startable {
+  readonly #components: EventFeedComponents
+  readonly #pauseMs: number
+  readonly #buffer: EventBuffer
+  readonly #unsubscribe: (() => void)[] = []
+  /** The present members and the present leader. */
+  #present: readonly ClusterEvent[] = []
+  #readers = 0
+  /** Aborted when the last reader has left. */
+  #following = new AbortController()
+
+  constructor(components: EventFeedComponents, { maxBytes = 2 ** 25, pauseMs = 500 }: EventFeedInit = {}) {
+    this.#components = components
+    this.#pauseMs = pauseMs
+    this.#buffer = new EventBuffer(maxBytes)
+  }
+
+  async start(): Promise<void> {
+    const { consensus, rpc } = this.#components
+    const { events } = consensus
+    const status = consensus.status()
+    this.#buffer.skipTo(status.appliedIndex)
+    this.#compare(status)
+    this.#unsubscribe.push(
+      events.on('pin:apply', ({ changes }) => this.#buffer.add(changes)),
+      events.on('snapshot:install', ({ revision }) => this.#buffer.skipTo(revision)),
+      events.on('status:change', (changed) => this.#compare(changed)),
+      rpc.handle(CHANGES, ({ after }, { signal }) => this.#respondWithChanges(after, signal)),
+    )
+  }
+
+  /** Ends all readers with a `StoppedError`. */
+  async stop(): Promise<void> {
+    for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
+    this.#following.abort()
+    this.#buffer.close(new StoppedError('this peer is stopping; follow another peer, or this one when it runs again'))
+  }
+
+  /** See `Cluster.watch`. */
+  async *watch({ after, signal }: WatchOptions = {}): AsyncGenerator<ClusterEvent> {
+    const { consensus } = this.#components
+    if (after !== undefined) await consensus.find([], { minRevision: after, signal })
+    const revision = after ?? consensus.status().appliedIndex
+    const events = this.#buffer.read(revision, [{ kind: 'begin', revision }, ...this.#present], { signal })
+    this.#readers += 1
+    if (this.#readers === 1) this.#follow()
+    try {
+      yield* events
+    } finally {
+      this.#readers -= 1
+      if (this.#readers === 0) this.#following.abort()
+    }
+  }
+
+  #follow(): void {
+    this.#following = new AbortController()
+    const { signal } = this.#following
+    followStatuses(this.#components, { pauseMs: this.#pauseMs, signal, report: (events) => this.#buffer.add(events) })
+  }
+
+  /** Reports the members or the leader if a reader can see a difference. */
+  #compare({ members, leader, term }: ClusterStatus): void {
+    const before = this.#present.map(visible)
+    this.#present = [
+      { kind: 'members', members },
+      { kind: 'leader', leader, term },
+    ]
+    this.#buffer.add(this.#present.filter((event, at) => visible(event) !== before[at]))
+  }
+
+  async #respondWithChanges(after: number, signal: AbortSignal): Promise<ChangesResponse> {
+    const { consensus, tracker } = this.#components
+    const changes = tracker.changesSince(after)
+    const { revision, records } = await consensus.find(changes.cids, { signal })
+    const infos = await tracker.statuses(changes.cids.map((cid, at) => ({ cid, record: records[at] })))
+    return { ...changes, revision, infos: infos.map((info) => ({ ...info, error: info.error.slice(0, MAX_REASON) })) }
+  }
+}
+
+/** These numbers change all the time. */
+const HIDDEN = new Set(['matchIndex', 'appliedIndex', 'answeredAtMs', 'allocatedPins', 'term'])
+
+function visible(event: ClusterEvent): string {
+  return JSON.stringify(event, (key, value: unknown) => (HIDDEN.has(key) ? undefined : value))
+}

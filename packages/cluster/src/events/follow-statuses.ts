@@ -1,0 +1,63 @@
+/** Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing while nobody reads. */
+import type { ClusterEvent, Consensus, PeerId, Rpc } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
+
+export interface FollowOptions {
+  /** The pause between two questions to a member. */
+  readonly pauseMs: number
+  /** Called with events of the kinds `status` and `missed`. */
+  readonly report: (events: readonly ClusterEvent[]) => void
+  readonly signal: AbortSignal
+}
+
+/** Follows all members, also members that are added later, until the signal is aborted. */
+export function followStatuses(
+  { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Pick<Rpc, 'call'> },
+  { pauseMs, report, signal }: FollowOptions,
+): void {
+  const followed = new Set<PeerId>()
+  const members = (): readonly PeerId[] => consensus.peers().membership.members.map(({ peerId }) => peerId)
+
+  const ask = async (peerId: PeerId, after: number): Promise<number> => {
+    const { last, isComplete, revision, cids, infos } = await rpc.call(peerId, CHANGES, { after }, { signal })
+    if (!isComplete) report([{ kind: 'missed', peerId }])
+    if (cids.length === 0) return last
+    // With `minRevision`, this peer reports a pin before the status of this pin.
+    const { records } = await consensus.find(cids, { minRevision: revision, signal })
+    report(
+      cids.flatMap((cid, at) => {
+        const info = infos[at]
+        return info === undefined ? [] : statusEvent({ peerId, cid, name: records[at]?.pin.name ?? '' }, info)
+      }),
+    )
+    return last
+  }
+  const follow = async (peerId: PeerId): Promise<void> => {
+    let after = 0
+    while (!signal.aborted && members().includes(peerId)) {
+      // If the member does not answer, ask the same request again.
+      after = await ask(peerId, after).catch(() => after)
+      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => {})
+    }
+    followed.delete(peerId)
+  }
+  const followAll = (): void => {
+    for (const peerId of members()) {
+      if (followed.has(peerId)) continue
+      followed.add(peerId)
+      void follow(peerId)
+    }
+  }
+  signal.addEventListener('abort', consensus.events.on('membership:change', followAll))
+  followAll()
+}
+
+function statusEvent(
+  pin: { readonly peerId: PeerId; readonly cid: CID; readonly name: string },
+  { status, error, progress }: PinInfoResponse,
+): ClusterEvent {
+  return { kind: 'status', ...pin, status, error, ...(progress === undefined ? {} : { progress }) }
+}

@@ -1,0 +1,10 @@
+/** Keeps the pinned content: tracks pins on the IPFS node, allocates them to peers, and reports their status. */
+export { Allocator } from './allocator/allocator.ts'
+export { inBackground, type Background } from './background.ts'
+export { createCluster } from './create-cluster.ts'
+export { IpfsConnections } from './monitor/ipfs-connections.ts'
+export { followSiblings } from './monitor/ipfs-siblings.ts'
+export { IpfsWatch } from './monitor/ipfs-watch.ts'
+export { checkExpiry, checkText } from './pins/validate-pin.ts'
+export { countPins } from './status/count-pins.ts'
+export { PinTracker } from './tracker/pin-tracker.ts'

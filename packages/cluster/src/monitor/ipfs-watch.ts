@@ -1,0 +1,127 @@
+/** Checks regularly whether the IPFS node of this peer answers, and how much it stores, so that no caller has to wait to find out. */
+import {
+  type AbortOptions,
+  type IpfsConnector,
+  type IpfsIdentity,
+  type IpfsStorage,
+  type Logger,
+  messageOf,
+  type Startable,
+} from '@pinset/interface'
+import { setTimeout as delay } from 'node:timers/promises'
+
+export interface IpfsWatchInit {
+  /** The pause between two checks. @default 5000 */
+  readonly intervalMs?: number
+  /** Time limit for a response of the node. @default 5000 */
+  readonly responseTimeoutMs?: number
+  /** How long the last known storage counts when the node does not tell it any more. @default 30000 */
+  readonly storageMs?: number
+}
+
+/** `error` is empty if the node answers. */
+export type IpfsHealth =
+  | { readonly identity: IpfsIdentity; readonly error: '' }
+  | { readonly identity: null; readonly error: string }
+
+export class IpfsWatch implements Startable {
+  readonly #ipfs: Pick<IpfsConnector, 'id' | 'storage'>
+  readonly #logger: Logger
+  readonly #intervalMs: number
+  readonly #responseTimeoutMs: number
+  readonly #storageMs: number
+  readonly #stopped = new AbortController()
+  readonly #listeners = new Set<() => void>()
+  #health: IpfsHealth | null = null
+  #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
+  #checking: Promise<IpfsHealth> | null = null
+  #rounds: Promise<void> | null = null
+
+  constructor(
+    { ipfs, logger }: { readonly ipfs: Pick<IpfsConnector, 'id' | 'storage'>; readonly logger: Logger },
+    { intervalMs = 5_000, responseTimeoutMs = 5_000, storageMs = 30_000 }: IpfsWatchInit = {},
+  ) {
+    this.#ipfs = ipfs
+    this.#logger = logger
+    this.#intervalMs = intervalMs
+    this.#responseTimeoutMs = responseTimeoutMs
+    this.#storageMs = storageMs
+  }
+
+  async start(): Promise<void> {
+    this.#rounds ??= this.#run()
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort(new Error('the peer is stopping'))
+    await this.#rounds
+  }
+
+  /** The reason why the node cannot be used now. Null if the node answers, and before the first check. */
+  get error(): string | null {
+    return this.#health === null || this.#health.error === '' ? null : this.#health.error
+  }
+
+  /** The result of the last check. Waits only for the first check. */
+  async health(): Promise<IpfsHealth> {
+    return this.#health ?? (await this.check())
+  }
+
+  /** Null if the node has not told it for a while. */
+  get storage(): IpfsStorage | null {
+    const last = this.#storage
+    return last === null || performance.now() - last.atMs > this.#storageMs ? null : last.value
+  }
+
+  /** Checks the node now. */
+  async check(): Promise<IpfsHealth> {
+    this.#checking ??= this.#ask().finally(() => (this.#checking = null))
+    return await this.#checking
+  }
+
+  /** Called when the node stops answering, and when it answers again. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped
+    while (!signal.aborted) {
+      await Promise.all([this.check(), this.#measure()])
+      await delay(this.#intervalMs, undefined, { signal, ref: false }).catch(() => {})
+    }
+  }
+
+  async #ask(): Promise<IpfsHealth> {
+    const before = this.error
+    this.#health = await this.#respond()
+    const { error } = this
+    if (this.#stopped.signal.aborted || (before === null) === (error === null)) return this.#health
+    if (error === null) this.#logger.info('The IPFS node answers again')
+    else this.#logger.warn('The IPFS node does not answer; its pins wait', { error })
+    for (const listener of this.#listeners) listener()
+    return this.#health
+  }
+
+  async #measure(): Promise<void> {
+    try {
+      const signal = AbortSignal.any([AbortSignal.timeout(this.#responseTimeoutMs), this.#stopped.signal])
+      const value = await this.#ipfs.storage({ signal })
+      this.#storage = { value, atMs: performance.now() }
+    } catch {
+      // `check` reports a node that does not answer.
+    }
+  }
+
+  async #respond(): Promise<IpfsHealth> {
+    const limit = AbortSignal.timeout(this.#responseTimeoutMs)
+    const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
+    try {
+      return { identity: await this.#ipfs.id(options), error: '' }
+    } catch (error) {
+      const reason = limit.aborted ? `no answer within ${this.#responseTimeoutMs / 1000} s` : messageOf(error)
+      return { identity: null, error: `the IPFS node does not answer: ${reason}` }
+    }
+  }
+}

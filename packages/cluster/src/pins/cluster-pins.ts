@@ -1,0 +1,114 @@
+/** Checks requests for pins and content, and passes them on. */
+import {
+  type AbortOptions,
+  type ClusterPins,
+  type Consensus,
+  InvalidRequestError,
+  type Member,
+  type PeerId,
+  RefusedError,
+  type RpcMethod,
+} from '@pinset/interface'
+import { entriesFromSource, mayBeAway } from '@pinset/model'
+
+import type { ClusterComponents, ClusterInit } from '../components.ts'
+import { compareMembers } from '../monitor/agreement.ts'
+import { askMembers } from '../rpc/ask-members.ts'
+import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
+import { countCopies } from '../status/count-copies.ts'
+import type { PinStatusReader } from '../status/pin-status.ts'
+import { pinMany } from './pin-many.ts'
+import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
+
+export function clusterPins(components: ClusterComponents, init: ClusterInit, statuses: PinStatusReader): ClusterPins {
+  const { consensus, counters, ipfs, tracker } = components
+  /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
+  let isComparing = false
+  return {
+    async setReplication(factors, options) {
+      checkReplication(factors)
+      if (factors.min === 0 || factors.max === 0)
+        throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
+      checkEnoughPeers(consensus, factors.min, (member) => !mayBeAway(member))
+      return await consensus.changeSettings({ kind: 'set-replication', replication: factors }, options)
+    },
+    checkPinOptions(options) {
+      checkPinOptions(options)
+      checkEnoughPeers(consensus, options.replicationFactorMin)
+    },
+    pin: async (request, options) => await counters.write(consensus.logPin(validatePinRequest(request), options)),
+    async *pinMany(requests, options = {}) {
+      const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
+        find: (...query) => consensus.find(...query),
+        logPins: (...operation) => counters.write(consensus.logPins(...operation)),
+        logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
+        state: (...query) => consensus.state(...query),
+        status: () => consensus.status(),
+      }
+      if (options.replace !== true && options.dryRun !== true) return yield* pinMany(writer, requests, options)
+      if (isComparing)
+        throw new RefusedError('another list is compared with the pinset now; try again when it has ended')
+      isComparing = true
+      try {
+        yield* pinMany(writer, requests, options)
+      } finally {
+        isComparing = false
+      }
+    },
+    async unpin(cid, options) {
+      checkCid(cid)
+      return await counters.write(consensus.logUnpin(cid, options))
+    },
+    find: (cids, options) => consensus.find(cids, options),
+    state: (options) => consensus.state(options),
+    status: (cid, options) => statuses.one(cid, options),
+    statusAll: (filter) => statuses.all(filter),
+    async recover(cid, options) {
+      // The status shows which members could not be asked.
+      await askAll(components, init, RECOVER, cid, null, options)
+      return await statuses.one(cid, options)
+    },
+
+    async *add(entries, options) {
+      for await (const entry of ipfs.add(entriesFromSource(entries), options)) {
+        if (!entry.path.includes('/')) tracker.added(entry.cid)
+        yield entry
+      }
+    },
+    content: ipfs,
+    collectGarbage: (options) =>
+      askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
+    verifyContent: (cids, options) =>
+      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [] }, options),
+    copies: (options) => countCopies(components, statuses, options),
+    verify: (options) => compareMembers(components, options),
+  }
+}
+
+function checkEnoughPeers(
+  consensus: Consensus,
+  needed: number,
+  counts: (member: Member) => boolean = () => true,
+): void {
+  const { members } = consensus.peers().membership
+  const { length } = members.filter(counts)
+  if (needed <= length) return
+  const peers = `${length} ${length === 1 ? 'peer' : 'peers'}${length < members.length ? ' with a vote' : ''}`
+  throw new RefusedError(
+    `the cluster has only ${peers}, so nothing could be pinned on ${needed}; choose a smaller number, or add peers first`,
+  )
+}
+
+/** Asks all members, or only this peer. If one fails, its response is `none` with the error. */
+async function askAll<Request, Reply>(
+  { consensus, rpc }: ClusterComponents,
+  { peerId: self }: ClusterInit,
+  method: RpcMethod<Request, Reply>,
+  request: Request,
+  none: Reply,
+  { local = false, signal }: AbortOptions & { readonly local?: boolean } = {},
+): Promise<readonly (Reply & { readonly peerId: PeerId; readonly peerName: string; readonly error: string })[]> {
+  const members = consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === self)
+  const responses = await askMembers(rpc, members, method, request, { signal })
+  return responses.map(({ response, ...member }) => ({ ...(response ?? none), ...member }))
+}

@@ -1,0 +1,105 @@
+/** Answers the requests of other members. */
+import type { AbortOptions } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import type { ClusterComponents, ClusterInit } from '../components.ts'
+import { countPins } from '../status/count-pins.ts'
+import {
+  CHECK,
+  COLLECT_GARBAGE,
+  INFO,
+  LEAVE,
+  LINKS,
+  type LinksResponse,
+  MAX_UNFINISHED,
+  type PeerResponse,
+  NEVER_FOUND,
+  type PinInfoResponse,
+  REBALANCE,
+  RECOVER,
+  STATUS,
+  TRANSFER,
+  UNFINISHED,
+  VERIFY,
+} from './methods.ts'
+
+/** @returns a function that stops answering. */
+export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): () => void {
+  const { allocator, consensus, ipfs, rpc, tracker } = components
+  const ends = [
+    rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
+    rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
+    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, false, signal)),
+    rpc.handle(CHECK, (cids, { signal }) => statusesOf(components, cids, true, signal)),
+    rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
+    rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
+    rpc.handle(RECOVER, async (cid) => {
+      tracker.recover(cid)
+      return null
+    }),
+    rpc.handle(COLLECT_GARBAGE, (_, { signal }) => ipfs.collectGarbage({ signal })),
+    rpc.handle(VERIFY, (cids, { signal }) => ipfs.verify(cids, { signal })),
+    rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
+    rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
+    rpc.handle(TRANSFER, async ({ to }) => ({ leader: await consensus.transferLeadership(to) })),
+  ]
+  return () => {
+    for (const end of ends) end()
+  }
+}
+
+/** What this peer tells about itself. */
+export async function describePeer(
+  { consensus, dialer, ipfsConnections, tracker, watch }: ClusterComponents,
+  { peerId, name, tags, version }: ClusterInit,
+  options?: AbortOptions,
+): Promise<PeerResponse> {
+  const { identity: ipfs, error: ipfsError } = await watch.health()
+  const revision = tracker.isBehind ? 0 : consensus.status().appliedIndex
+  const { here: pins } = await countPins({ consensus, tracker }, peerId, options)
+  const { addedPins } = tracker
+  const { storage } = watch
+  const addresses = dialer.listenAddresses()
+  const ipfsDisconnected = ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId))
+  return {
+    name,
+    addresses,
+    version,
+    ipfs,
+    ipfsError,
+    ipfsDisconnected,
+    storage,
+    tags,
+    pins,
+    addedPins,
+    revision,
+  }
+}
+
+async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: AbortOptions): Promise<LinksResponse> {
+  const { identity } = await watch.health()
+  const { members, peerId: self } = consensus.status()
+  return {
+    ipfsId: identity?.id ?? '',
+    members: members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : [])),
+    ipfsNodes: identity === null ? [] : await ipfs.neighbours(options),
+  }
+}
+
+/** @param isChecked - ask the IPFS node whether it still has the pins. */
+async function statusesOf(
+  { consensus, tracker, watch }: ClusterComponents,
+  cids: readonly CID[],
+  isChecked: boolean,
+  signal: AbortSignal,
+): Promise<readonly PinInfoResponse[]> {
+  const { identity } = await watch.health()
+  const { records } = await consensus.find(cids, { signal })
+  const subjects = cids.map((cid, at) => ({ cid, record: records[at] }))
+  const responses = await (isChecked ? tracker.check(subjects, signal) : tracker.statuses(subjects))
+  return responses.map((response) => ({
+    ...response,
+    ipfsPeerId: identity?.id ?? '',
+    ipfsAddresses: identity?.addresses ?? [],
+  }))
+}

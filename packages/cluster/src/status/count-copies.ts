@@ -1,0 +1,57 @@
+/**
+ * Counts the pins that lack copies, for summaries. While every pin is complete and every allocated peer answers, it reads no pin.
+ *
+ * A pin has no copy in two cases: all its allocated peers that answer are still fetching it, or none of its allocated peers answers.
+ */
+import type { AbortOptions, Consensus, CopyCounts, PeerId, Rpc } from '@pinset/interface'
+
+import { askMembers } from '../rpc/ask-members.ts'
+import { INFO } from '../rpc/methods.ts'
+import type { PinStatusReader } from './pin-status.ts'
+
+/** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
+const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
+
+export async function countCopies(
+  { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Rpc },
+  statuses: PinStatusReader,
+  { signal }: AbortOptions = {},
+  { maxUnfinishedPins, maxScannedPins } = LIMITS,
+): Promise<CopyCounts> {
+  const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
+  const members = consensus.peers().membership.members.filter(({ peerId }) => reachable.has(peerId))
+  const responses = await askMembers(rpc, members, INFO, null, { signal })
+  const responding = new Set(responses.flatMap(({ peerId, response }) => (response?.ipfs ? peerId : [])))
+  const { unreachable, isExact } = await countUnreachable(consensus, responding, maxScannedPins, signal)
+  const counts = { unfinished: 0, failed: 0, withoutCopy: unreachable, unreachable, isExact }
+  const asked = members.filter(({ peerId }) => responding.has(peerId))
+  for await (const { peers } of statuses.on(asked, { statuses: ['pin_queued', 'pinning', 'pin_error'], signal })) {
+    if (counts.unfinished === maxUnfinishedPins) return { ...counts, isExact: false }
+    counts.unfinished += 1
+    if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
+    if (!peers.some(({ status }) => status === 'pinned')) counts.withoutCopy += 1
+  }
+  return counts
+}
+
+/** The pinset has no index by allocation, so this reads it until it has seen every pin that is allocated to a silent peer. */
+async function countUnreachable(
+  consensus: Consensus,
+  responding: ReadonlySet<PeerId>,
+  limit: number,
+  signal: AbortSignal | undefined,
+): Promise<Pick<CopyCounts, 'unreachable' | 'isExact'>> {
+  await using view = await consensus.state({ signal })
+  if (responding.size === 0) return { unreachable: view.count, isExact: true }
+  const isSilent = (peerId: PeerId): boolean => !responding.has(peerId)
+  let unseen = view.allocatedPeers.filter(isSilent).reduce((sum, peerId) => sum + view.held(peerId).allocated, 0)
+  let unreachable = 0
+  if (unseen === 0) return { unreachable, isExact: true }
+  for await (const { pin } of view.pins({ limit, signal })) {
+    const { length } = pin.allocations.filter(isSilent)
+    if (length > 0 && length === pin.allocations.length) unreachable += 1
+    unseen -= length
+    if (unseen === 0) break
+  }
+  return { unreachable, isExact: unseen === 0 }
+}

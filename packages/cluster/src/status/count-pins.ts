@@ -1,0 +1,18 @@
+/** Counts the pins of the whole pinset, and those with each status on this peer. */
+import type { AbortOptions, Consensus, PeerId, PinCounts } from '@pinset/interface'
+
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+
+export async function countPins(
+  {
+    consensus,
+    tracker,
+  }: { readonly consensus: Pick<Consensus, 'state'>; readonly tracker: Pick<PinTracker, 'counts'> },
+  peerId: PeerId,
+  options?: AbortOptions,
+): Promise<{ readonly total: number; readonly here: PinCounts }> {
+  await using view = await consensus.state(options)
+  const { allocated, everywhere } = view.held(peerId)
+  const held = allocated + everywhere
+  return { total: view.count, here: tracker.counts(held, view.count - held) }
+}

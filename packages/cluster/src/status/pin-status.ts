@@ -1,0 +1,293 @@
+/**
+ * The status of pins on every peer.
+ *
+ * - It reads the pinset in pages, so memory does not grow with the pinset.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
+ * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
+ *   is left out instead, unless the pin is allocated to it.
+ */
+import type {
+  Consensus,
+  GlobalPinInfo,
+  Member,
+  PeerId,
+  PinInfo,
+  PinRecord,
+  PinStatus,
+  ReadOptions,
+  Rpc,
+  RpcMethod,
+  StatusFilter,
+} from '@pinset/interface'
+import { isAllocatedTo, mayBeAway } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { cidKey } from '../cid-key.ts'
+import { askMembers } from '../rpc/ask-members.ts'
+import {
+  responseToPinInfo,
+  byBytes,
+  INFO,
+  MAX_CIDS_PER_REQUEST,
+  type PeerResponse,
+  type PinInfoResponse,
+  STATUS,
+  UNFINISHED,
+} from '../rpc/methods.ts'
+import { UnfinishedPins } from './unfinished-pins.ts'
+
+/** Limit of CIDs in one page. The first page is smaller, so that the first responses come soon. */
+const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
+
+const UNPINNING: readonly PinStatus[] = ['unpin_queued', 'unpinning', 'unpin_error']
+const UNFINISHED_STATUSES: readonly PinStatus[] = [...UNPINNING, 'pin_queued', 'pinning', 'pin_error']
+
+export interface PinStatusReaderComponents {
+  readonly consensus: Consensus
+  readonly rpc: Rpc
+}
+
+/** A CID and its entry in the pinset. */
+interface Subject {
+  readonly cid: CID
+  readonly revision: number
+  readonly record: PinRecord | undefined
+}
+
+/** What a member has told about itself, and those CIDs of a page that it has not finished. */
+interface MemberPage {
+  readonly info: PeerResponse
+  readonly unfinished: ReadonlySet<string>
+}
+
+interface Page {
+  readonly subjects: readonly Subject[]
+  /** Other members are asked about all pins of the page. */
+  readonly members?: ReadonlyMap<PeerId, MemberPage>
+}
+
+export class PinStatusReader {
+  readonly #components: PinStatusReaderComponents
+  readonly #ownPeerId: PeerId
+
+  constructor(components: PinStatusReaderComponents, init: { readonly ownPeerId: PeerId }) {
+    this.#components = components
+    this.#ownPeerId = init.ownPeerId
+  }
+
+  /** The status of one CID, even if it is not in the pinset. */
+  async one(cid: CID, options: ReadOptions & { readonly local?: boolean } = {}): Promise<GlobalPinInfo> {
+    for await (const info of this.all({ ...options, cids: [cid] })) return info
+    throw new Error('the status of this CID is missing')
+  }
+
+  all(filter: StatusFilter = {}): AsyncIterable<GlobalPinInfo> {
+    const { members } = this.#components.consensus.peers().membership
+    const asked = filter.local === true ? members.filter(({ peerId }) => peerId === this.#ownPeerId) : members
+    return this.on(asked, filter)
+  }
+
+  /** The status on these members only. */
+  on(members: readonly Member[], filter: StatusFilter): AsyncIterable<GlobalPinInfo> {
+    return new Listing(this.#components, members, filter).infos()
+  }
+}
+
+class Listing {
+  readonly #consensus: Consensus
+  readonly #rpc: Rpc
+  readonly #members: readonly Member[]
+  readonly #filter: StatusFilter
+  /** Members that have not answered, and why. */
+  readonly #failed = new Map<PeerId, string>()
+
+  constructor({ consensus, rpc }: PinStatusReaderComponents, members: readonly Member[], filter: StatusFilter) {
+    this.#consensus = consensus
+    this.#rpc = rpc
+    this.#members = members
+    this.#filter = filter
+  }
+
+  async *infos(): AsyncGenerator<GlobalPinInfo> {
+    const { statuses } = this.#filter
+    const wanted = statuses === undefined ? undefined : new Set(statuses)
+    for await (const page of this.#pages()) {
+      for (const info of await this.#infosOf(page)) {
+        if (wanted === undefined || info.peers.some(({ status }) => wanted.has(status))) yield info
+      }
+    }
+  }
+
+  async *#pages(): AsyncGenerator<Page> {
+    const { cids, statuses } = this.#filter
+    if (cids !== undefined) return yield* this.#lookUp(cids)
+    if (statuses?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
+      return yield* this.#unfinished(statuses)
+    const infos = await this.#ask(INFO, null)
+    const isPresent = (status: PinStatus): boolean =>
+      status === 'cluster_error'
+        ? this.#failed.size > 0
+        : [...infos.values()].some(({ pins }) => (pins.byStatus[status] ?? 0) > 0)
+    const present = statuses?.filter(isPresent)
+    if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
+      return yield* this.#unfinished(present)
+    yield* this.#wholePinset(infos)
+    for await (const { subjects } of this.#unfinished(UNPINNING)) {
+      const gone = subjects.filter(({ record }) => record === undefined)
+      if (gone.length > 0) yield { subjects: gone }
+    }
+  }
+
+  async *#wholePinset(infos: ReadonlyMap<PeerId, PeerResponse>): AsyncGenerator<Page> {
+    const lists = [...infos]
+      // A member without an IPFS node, or that still searches for missed changes, cannot tell which pins are complete.
+      .filter(([, info]) => info.revision > 0 && info.ipfs !== null && isMostlyComplete(info))
+      .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
+    let after: CID | undefined
+    for (let limit = MAX_CIDS_PER_REQUEST; ; limit = MAX_PAGE) {
+      const subjects = await this.#page(after, limit)
+      after = subjects.at(-1)?.cid
+      if (after === undefined) return
+      const last = after
+      const members = await Promise.all(
+        lists.map(async ({ peerId, info, pins }) => {
+          const unfinished = new Set((await pins.upTo(last)).map(cidKey))
+          return [peerId, { info, unfinished }] as const
+        }),
+      )
+      yield { subjects, members: new Map(members) }
+      if (subjects.length < limit) return
+    }
+  }
+
+  async #page(after: CID | undefined, limit: number): Promise<Subject[]> {
+    await using view = await this.#consensus.state(this.#filter)
+    const page: Subject[] = []
+    const range = { limit, signal: this.#filter.signal, ...(after === undefined ? {} : { after }) }
+    for await (const record of view.pins(range)) page.push({ cid: record.pin.cid, revision: view.revision, record })
+    return page
+  }
+
+  async *#lookUp(cids: readonly CID[], pageSize = MAX_CIDS_PER_REQUEST): AsyncGenerator<Page> {
+    for (let from = 0; from < cids.length; from += pageSize) {
+      const page = cids.slice(from, from + pageSize)
+      const { revision, records } = await this.#consensus.find(page, this.#filter)
+      yield { subjects: page.map((cid, at) => ({ cid, revision, record: records[at] })) }
+    }
+  }
+
+  /** CIDs that have one of these statuses on any member, in order. They may already be removed from the pinset. */
+  async *#unfinished(statuses: readonly PinStatus[]): AsyncGenerator<Page> {
+    if (statuses.length === 0) return
+    const lists = this.#members.map(({ peerId }) => this.#unfinishedOn(peerId, statuses))
+    let pageSize = MAX_CIDS_PER_REQUEST
+    for (let isLast = false; !isLast; pageSize = MAX_PAGE) {
+      const ends = await Promise.all(lists.map((list) => list.known()))
+      const end = ends.filter((each) => each !== null).toSorted(byBytes)[0] ?? null
+      const unique = new Map(lists.flatMap((list) => list.take(end)).map((cid) => [cidKey(cid), cid]))
+      yield* this.#lookUp([...unique.values()].toSorted(byBytes), pageSize)
+      isLast = end === null
+    }
+  }
+
+  #unfinishedOn(peerId: PeerId, statuses: readonly PinStatus[]): UnfinishedPins {
+    const members = this.#members.filter((member) => member.peerId === peerId)
+    return new UnfinishedPins(
+      async (after) => (await this.#ask(UNFINISHED, { statuses, after }, members)).get(peerId) ?? [],
+    )
+  }
+
+  async #infosOf({ subjects, members }: Page): Promise<readonly GlobalPinInfo[]> {
+    const responses = await Promise.all(this.#members.map((member) => this.#responses(member, subjects, members)))
+    const nowMs = Date.now()
+    return subjects.map(({ cid, revision, record }, row) => ({
+      cid,
+      revision,
+      name: record?.pin.name ?? '',
+      allocations: record?.pin.allocations ?? [],
+      origins: record?.pin.origins ?? [],
+      createdMs: record?.pin.timestampMs ?? nowMs,
+      metadata: record?.pin.metadata ?? {},
+      peers: this.#members.flatMap((member, at): PinInfo | [] => {
+        const { peerId, name } = member
+        const found = responses[at]?.[row]
+        if (found === undefined && mayBeAway(member) && record?.pin.allocations.includes(peerId) !== true) return []
+        const response = found ?? unanswered(this.#failed.get(peerId), nowMs)
+        // A member that is behind does not know the pin yet.
+        if (response.status !== 'unpinned' || record === undefined) return responseToPinInfo(response, peerId, name)
+        const status = isAllocatedTo(record.pin, peerId) ? 'pin_queued' : 'remote'
+        return responseToPinInfo({ ...response, status }, peerId, name)
+      }),
+    }))
+  }
+
+  /** The status of each pin on this member. Undefined: no response. */
+  async #responses(
+    member: Member,
+    subjects: readonly Subject[],
+    pages: Page['members'],
+  ): Promise<readonly (PinInfoResponse | undefined)[]> {
+    const { peerId } = member
+    const page = this.#failed.has(peerId) ? undefined : pages?.get(peerId)
+    const responses = subjects.map(({ record }) => page && completeResponse(record, peerId, page))
+    const open = [...responses.keys()].filter((row) => responses[row] === undefined)
+    const ask = async (rows: readonly number[]): Promise<void> => {
+      const cids = rows.map((row) => (subjects[row] as Subject).cid)
+      const found = (await this.#ask(STATUS, cids, [member])).get(peerId)
+      for (const [at, row] of rows.entries()) responses[row] = found?.[at]
+    }
+    const parts: Promise<void>[] = []
+    for (let from = 0; from < open.length; from += MAX_CIDS_PER_REQUEST)
+      parts.push(ask(open.slice(from, from + MAX_CIDS_PER_REQUEST)))
+    await Promise.all(parts)
+    return responses
+  }
+
+  /** Leaves out members that have failed before. */
+  async #ask<Request, Reply>(
+    method: RpcMethod<Request, Reply>,
+    request: Request,
+    members = this.#members,
+  ): Promise<ReadonlyMap<PeerId, Reply>> {
+    const present = members.filter(({ peerId }) => !this.#failed.has(peerId))
+    const responses = await askMembers(this.#rpc, present, method, request, this.#filter)
+    for (const { peerId, response, error } of responses) if (response === null) this.#failed.set(peerId, error)
+    return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
+  }
+}
+
+/** Undefined if the pin is not complete on the member, or if the member may not have known it yet. */
+function completeResponse(
+  record: PinRecord | undefined,
+  peerId: PeerId,
+  { info: { revision, ipfs }, unfinished }: MemberPage,
+): PinInfoResponse | undefined {
+  if (record === undefined || record.modifiedIndex > revision || unfinished.has(cidKey(record.pin.cid)))
+    return undefined
+  return {
+    status: isAllocatedTo(record.pin, peerId) ? 'pinned' : 'remote',
+    timestampMs: record.pin.timestampMs,
+    error: '',
+    attemptCount: 0,
+    ipfsPeerId: ipfs?.id ?? '',
+    ipfsAddresses: ipfs?.addresses ?? [],
+  }
+}
+
+/** Otherwise the list of unfinished pins takes longer than a request about each pin. */
+function isMostlyComplete({ pins: { byStatus } }: PeerResponse): boolean {
+  const unfinished = UNFINISHED_STATUSES.reduce((sum, status) => sum + (byStatus[status] ?? 0), 0)
+  return unfinished <= (byStatus.pinned ?? 0) + (byStatus.remote ?? 0)
+}
+
+function unanswered(why: string | undefined, nowMs: number): PinInfoResponse {
+  return {
+    status: 'cluster_error',
+    timestampMs: nowMs,
+    error: why ?? 'the peer did not answer for this CID',
+    attemptCount: 0,
+    ipfsPeerId: '',
+    ipfsAddresses: [],
+  }
+}

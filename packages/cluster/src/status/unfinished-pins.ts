@@ -1,0 +1,43 @@
+/** The CIDs that one member still has to pin or unpin, read in pages and in the order of the pinset. */
+import type { CID } from 'multiformats/cid'
+
+import { byBytes, MAX_UNFINISHED } from '../rpc/methods.ts'
+
+export class UnfinishedPins {
+  readonly #readPage: (after: CID | null) => Promise<readonly CID[]>
+  #held: readonly CID[] = []
+  #lastRead: CID | null = null
+  #isWhole = false
+
+  /** @param readPage - returns fewer than `MAX_UNFINISHED` CIDs at the end of the list. */
+  constructor(readPage: (after: CID | null) => Promise<readonly CID[]>) {
+    this.#readPage = readPage
+  }
+
+  /** Returns the next CIDs up to this one. */
+  async upTo(last: CID): Promise<readonly CID[]> {
+    while (!this.#isWhole && (this.#lastRead === null || byBytes(this.#lastRead, last) < 0)) await this.#read()
+    return this.take(last)
+  }
+
+  /** Reads a page if none is left. @returns up to which CID the list is known. Null: it is known to the end. */
+  async known(): Promise<CID | null> {
+    if (this.#held.length === 0 && !this.#isWhole) await this.#read()
+    return this.#isWhole ? null : this.#lastRead
+  }
+
+  /** Returns the next CIDs that were read, up to this one. Null: all of them. */
+  take(last: CID | null): readonly CID[] {
+    const end = last === null ? -1 : this.#held.findIndex((cid) => byBytes(cid, last) > 0)
+    const taken = end === -1 ? this.#held : this.#held.slice(0, end)
+    this.#held = this.#held.slice(taken.length)
+    return taken
+  }
+
+  async #read(): Promise<void> {
+    const page = await this.#readPage(this.#lastRead)
+    this.#held = [...this.#held, ...page]
+    this.#lastRead = page.at(-1) ?? this.#lastRead
+    this.#isWhole = page.length < MAX_UNFINISHED
+  }
+}

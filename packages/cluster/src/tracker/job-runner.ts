@@ -1,0 +1,156 @@
+/**
+ * Runs jobs on the IPFS node. Each queue has its own places. A job that takes long gives its place to the next job of its queue and continues later,
+ * so slow or missing content never delays other pins.
+ */
+import { CHECK_THE_CID, type IpfsConnector, type Logger, type PinProgress } from '@pinset/interface'
+
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { type Job, type JobQueue, LINE_NAMES } from './job-queue.ts'
+import type { Jobs } from './jobs.ts'
+import type { Work } from './work-table.ts'
+
+export interface JobRunnerComponents {
+  readonly jobs: Jobs
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly logger: Logger
+}
+
+const GIVE_WAY = new Error('others wait for this place')
+
+/** In one hour, the log names at most so many failed pins. */
+const MAX_NAMED = 10
+const HOUR_MS = 3_600_000
+
+export class JobRunner {
+  readonly #components: JobRunnerComponents
+  #isStopped = false
+  /** How many failed pins the log has named in this hour. */
+  #named = { hour: 0, count: 0 }
+
+  constructor(components: JobRunnerComponents) {
+    this.#components = components
+  }
+
+  /** Starts jobs in all free places. @returns when to call this again, as in `performance.now()`. */
+  fillSlots({ mayUnpin }: { readonly mayUnpin: boolean }): number {
+    const { jobs, watch } = this.#components
+    let nextMs = Infinity
+    if (watch.error !== null) return nextMs
+    for (const name of LINE_NAMES) {
+      const queue = jobs.queues[name]
+      if (name === 'unpin' && !mayUnpin) continue
+      for (;;) {
+        for (let job = queue.take(); job !== undefined; job = queue.take()) this.#start(job, queue)
+        const next = queue.nextToLeave()
+        if (next === undefined) break
+        if (next.atMs > performance.now()) {
+          nextMs = Math.min(nextMs, next.atMs)
+          break
+        }
+        this.#giveWay(next.job, queue)
+      }
+    }
+    return nextMs
+  }
+
+  /** Ends all attempts. */
+  async abort(reason: Error): Promise<void> {
+    const attempts = Object.values(this.#components.jobs.queues).flatMap(({ running }) =>
+      [...running].flatMap(({ attempt }) => attempt ?? []),
+    )
+    for (const { abort } of attempts) abort.abort(reason)
+    await Promise.all(attempts.map(({ done }) => done))
+  }
+
+  async stop(reason: Error): Promise<void> {
+    this.#isStopped = true
+    await this.abort(reason)
+  }
+
+  /** The job continues in another queue if there is a place. Otherwise its attempt ends. */
+  #giveWay(job: Job, queue: JobQueue): void {
+    const { queues } = this.#components.jobs
+    const name = job.work.wanted === 'unpin' ? 'unpin' : job.attempt?.progress === undefined ? 'silent' : 'arriving'
+    if (name === job.queue || !queues[name].hasSlot) {
+      job.attempt?.abort.abort(GIVE_WAY)
+      return
+    }
+    queue.running.delete(job)
+    queues[name].begin(job)
+    job.queue = name
+  }
+
+  #start(job: Job, queue: JobQueue): void {
+    const abort = new AbortController()
+    const { work } = job
+    job.state = 'running'
+    // The call begins after this method has ended, so that it finds `job.attempt`.
+    const done = Promise.resolve()
+      .then(() => this.#callIpfs(job, abort.signal))
+      .then(
+        () => this.#ended(job, work, null),
+        (error: unknown) => this.#ended(job, work, error instanceof Error ? error : new Error(String(error))),
+      )
+    job.attempt = { abort, done, untilMs: 0, progress: undefined, searched: '' }
+    queue.begin(job)
+  }
+
+  async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<void> {
+    const { ipfs, jobs, watch } = this.#components
+    try {
+      if (!pin) return await ipfs.unpin(work.cid, { signal })
+      const { cid, mode, name, origins, pinUpdate: oldVersion } = pin
+      const onProgress = (progress: PinProgress): void => {
+        if (attempt === null) return
+        attempt.progress = progress
+        // An IPFS node may count the first block before it has come.
+        if (progress.bytes > 0 || progress.blocks > 1) jobs.setSearch(cid, 'unknown')
+        jobs.changed.add(cid)
+      }
+      const onSearch = (found: string): void => void (attempt !== null && (attempt.searched = found))
+      jobs.searchBegins(work, pin)
+      await ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch })
+    } catch (error) {
+      if (!signal.aborted) await watch.check()
+      throw error
+    }
+  }
+
+  #ended(job: Job, work: Work, error: Error | null): void {
+    const { jobs, watch } = this.#components
+    const { attempt, queue } = job
+    jobs.queues[queue].running.delete(job)
+    job.attempt = null
+    if (this.#isStopped) return
+    if (job.work !== work) jobs.queue(job)
+    else if (error === null) jobs.done(job)
+    // While the IPFS node does not answer, its jobs wait. This is not a failure of the jobs.
+    else if (watch.error !== null) jobs.queue(job, queue)
+    else if (attempt?.abort.signal.reason !== GIVE_WAY) this.#failed(job, error.message)
+    else if (attempt.progress !== undefined) {
+      job.turns += 1
+      jobs.queue(job, 'arriving')
+    } else if (queue === 'new') jobs.queue(job, 'silent')
+    else this.#failed(job, work.wanted === 'pin' ? nothingCame(attempt.searched) : 'the IPFS node is busy')
+  }
+
+  #failed(job: Job, error: string): void {
+    const { jobs, logger } = this.#components
+    const { wanted, cid, attempts } = job.work
+    const hour = Math.floor(Date.now() / HOUR_MS)
+    if (this.#named.hour !== hour) this.#named = { hour, count: 0 }
+    if (attempts === 0 && this.#named.count < MAX_NAMED) {
+      this.#named.count += 1
+      logger.warn(`Cannot ${wanted} ${cid.toString()} yet; \`pinset status --filter error\` shows all failures`, {
+        error,
+      })
+    } else logger.debug(`Cannot ${wanted} ${cid.toString()}`, { attempts: attempts + 1, error })
+    jobs.retryLater(job, error)
+  }
+}
+
+export function nothingCame(searched: string): string {
+  const why = searched === '' ? 'maybe no IPFS node that can be reached has the content' : searched
+  return `no data has come yet; ${why}. ${CHECK_THE_CID}`
+}

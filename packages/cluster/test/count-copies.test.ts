@@ -1,0 +1,107 @@
+import type { PinStatus } from '@pinset/interface'
+import * as fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+
+import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { countCopies } from '../src/status/count-copies.ts'
+import { PinStatusReader } from '../src/status/pin-status.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { toResponse, memberOf, pinOf } from './fakes/samples.ts'
+
+const NAMES = ['a', 'b', 'c', 'd']
+const worlds = fc.record({
+  members: fc.array(
+    fc.record({
+      state: fc.constantFrom('up', 'up', 'off', 'no IPFS node'),
+      wanted: fc.constantFrom('voter', 'learner'),
+    }),
+    { minLength: 4, maxLength: 4 },
+  ),
+  pins: fc.array(
+    fc.record({
+      allocations: fc.subarray(NAMES, { maxLength: 2 }),
+      progress: fc.array(fc.constantFrom<PinStatus>('pinned', 'pinned', 'pinning', 'pin_error'), {
+        minLength: 4,
+        maxLength: 4,
+      }),
+    }),
+    { maxLength: 12 },
+  ),
+})
+type World = typeof worlds extends fc.Arbitrary<infer Value> ? Value : never
+
+/** The status of a pin on each member that is up. */
+function statusesOf({ members }: World, { allocations, progress }: World['pins'][number]): (PinStatus | null)[] {
+  return NAMES.map((name, at) => {
+    if (members[at]?.state !== 'up') return null
+    return allocations.length === 0 || allocations.includes(name) ? (progress[at] ?? null) : 'remote'
+  })
+}
+
+function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; reader: PinStatusReader } {
+  const [consensus, rpc] = [new FakeConsensus(), new FakeRpc()]
+  const pins = world.pins.map((pin, at) => ({
+    pin: pinOf(String(at), { allocations: pin.allocations.map((name) => memberOf(name).peerId) }),
+    statuses: statusesOf(world, pin),
+  }))
+  for (const { pin } of pins) consensus.put(pin)
+  for (const [at, { state, wanted }] of world.members.entries()) {
+    const member = { ...memberOf(NAMES[at] ?? ''), wanted }
+    consensus.members.push(member)
+    if (state === 'off') continue
+    rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? {} : { ipfs: null }))
+    rpc.respond(member.peerId, UNFINISHED, ({ statuses: wantedStatuses }) =>
+      pins
+        .flatMap(({ pin, statuses }) => (wantedStatuses.includes(statuses[at] as PinStatus) ? pin.cid : []))
+        .toSorted(byBytes),
+    )
+    rpc.respond(member.peerId, STATUS, (cids) =>
+      cids.map((cid) => {
+        const status = pins.find(({ pin }) => pin.cid.equals(cid))?.statuses[at] ?? 'pin_error'
+        return { status, timestampMs: 1, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }
+      }),
+    )
+  }
+  return { consensus, rpc, reader: new PinStatusReader({ consensus, rpc }, { ownPeerId: memberOf('a').peerId }) }
+}
+
+describe('countCopies', () => {
+  it('agrees with a look at every copy of every pin, or says that it has stopped at a limit', async () => {
+    await fc.assert(
+      fc.asyncProperty(worlds, fc.constantFrom(2, 100), async (world, limit) => {
+        const cluster = clusterOf(world)
+        const all = world.pins.map((pin) => statusesOf(world, pin))
+        const count = (test: (statuses: (PinStatus | null)[]) => boolean): number => all.filter(test).length
+        const { isExact, ...counts } = await countCopies(
+          cluster,
+          cluster.reader,
+          {},
+          { maxScannedPins: limit, maxUnfinishedPins: limit },
+        )
+        expect(isExact || limit < world.pins.length).toBe(true)
+        fc.pre(isExact)
+        expect(counts).toEqual({
+          unfinished: count((each) => each.includes('pinning') || each.includes('pin_error')),
+          failed: count((each) => each.includes('pin_error')),
+          withoutCopy: count((each) => !each.includes('pinned')),
+          unreachable: count((each) => each.every((status) => status === null || status === 'remote')),
+        })
+      }),
+    )
+  })
+})
+
+describe('PinStatusReader', () => {
+  it('shows a member without a vote that is off only for pins that are allocated to it', async () => {
+    const up = { state: 'up', wanted: 'voter' } as const
+    const progress = NAMES.map((): PinStatus => 'pinned')
+    const { reader } = clusterOf({
+      members: [up, up, up, { state: 'off', wanted: 'learner' }],
+      pins: [[], ['a', 'd']].map((allocations) => ({ allocations, progress })),
+    })
+    const statuses = async (pin: string) => (await reader.one(pinOf(pin).cid)).peers.map(({ status }) => status)
+    expect(await statuses('0')).toEqual(['pinned', 'pinned', 'pinned'])
+    expect(await statuses('1')).toEqual(['pinned', 'remote', 'remote', 'cluster_error'])
+  })
+})

@@ -1,0 +1,220 @@
+import type { ClusterEvent, ClusterStatus, WatchOptions } from '@pinset/interface'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+
+import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
+import { CHANGES, type ChangesResponse } from '../src/rpc/methods.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { eventually } from './tracker-fixture.ts'
+
+const alice = memberOf('alice')
+const bob = memberOf('bob')
+const tracker = {
+  changesSince: () => ({ last: 0, isComplete: true, cids: [] }),
+  statuses: async () => [],
+}
+
+let consensus: FakeConsensus
+let rpc: FakeRpc
+let feed: EventFeed
+let readers: Reader[]
+
+/** Reads events one by one, so that a test decides how fast it is. */
+class Reader {
+  readonly #abort = new AbortController()
+  readonly #events: AsyncIterator<ClusterEvent>
+
+  constructor(options: WatchOptions = {}) {
+    this.#events = feed.watch({ ...options, signal: this.#abort.signal })[Symbol.asyncIterator]()
+    readers.push(this)
+  }
+
+  async next(): Promise<ClusterEvent> {
+    return (await this.#events.next()).value as ClusterEvent
+  }
+
+  async take(count: number): Promise<readonly ClusterEvent[]> {
+    const events: ClusterEvent[] = []
+    while (events.length < count) events.push(await this.next())
+    return events
+  }
+
+  /** The first event after `begin`, the members and the leader. */
+  async begun(): Promise<this> {
+    await this.take(3)
+    return this
+  }
+
+  end(): void {
+    this.#abort.abort()
+  }
+}
+
+async function startFeed(init: EventFeedInit = {}): Promise<void> {
+  await feed.stop()
+  feed = new EventFeed({ consensus, rpc, tracker }, { pauseMs: 1, ...init })
+  await feed.start()
+}
+
+beforeEach(async () => {
+  consensus = new FakeConsensus()
+  consensus.members.push(alice)
+  rpc = new FakeRpc()
+  readers = []
+  feed = new EventFeed({ consensus, rpc, tracker }, { pauseMs: 1 })
+  await feed.start()
+})
+
+afterEach(async () => {
+  for (const reader of readers) reader.end()
+  await feed.stop()
+  expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+})
+
+describe('EventFeed: changes of the pinset', () => {
+  it('begins with the present revision, members and leader', async () => {
+    consensus.put(pinOf('earlier'))
+    expect(await new Reader().take(3)).toMatchObject([
+      { kind: 'begin', revision: 1 },
+      { kind: 'members', members: [{ name: 'alice', reachable: true }] },
+      { kind: 'leader', leader: alice.peerId },
+    ])
+  })
+
+  it('reports every change after the given revision, in the order of the log', async () => {
+    const [one, two] = [pinOf('one'), pinOf('two')]
+    consensus.put(one)
+    consensus.put(two)
+    consensus.remove(one.cid)
+    const reader = await new Reader({ after: 1 }).begun()
+    expect(await reader.take(2)).toEqual([
+      { kind: 'pin', revision: 2, pin: two, isNew: true },
+      { kind: 'unpin', revision: 3, cid: one.cid, name: '' },
+    ])
+    consensus.put(one)
+    expect(await reader.next()).toEqual({ kind: 'pin', revision: 4, pin: one, isNew: true })
+  })
+
+  it('gives all readers the same objects, so that each event is serialised once', async () => {
+    const [first, second] = [await new Reader().begun(), await new Reader().begun()]
+    consensus.put(pinOf('one'))
+    expect(await first.next()).toBe(await second.next())
+  })
+
+  it('sends a reader away whose revision is older than its memory, or older than its start', async () => {
+    await startFeed({ maxBytes: 7_000 })
+    for (const name of ['one', 'two', 'three', 'four']) consensus.put(pinOf(name))
+    const reader = await new Reader({ after: 1 }).begun()
+    expect(await reader.take(3)).toMatchObject([{ revision: 2 }, { revision: 3 }, { revision: 4 }])
+    await expect(new Reader({ after: 0 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await startFeed()
+    await expect(new Reader({ after: 3 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await expect(new Reader({ after: 4 }).next()).resolves.toEqual({ kind: 'begin', revision: 4 })
+  })
+
+  it('cuts off a reader that is too slow, and no other', async () => {
+    await startFeed({ maxBytes: 7_000 })
+    const [slow, fast] = [await new Reader().begun(), await new Reader().begun()]
+    for (const name of ['one', 'two', 'three', 'four']) {
+      consensus.put(pinOf(name))
+      expect(await fast.next()).toMatchObject({ kind: 'pin' })
+    }
+    await expect(slow.next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+  })
+
+  it('sends all readers away after a snapshot, because the changes in it are not known', async () => {
+    const reader = await new Reader().begun()
+    const waiting = reader.next()
+    consensus.putSilently(pinOf('one'))
+    consensus.emit('snapshot:install', { revision: 1 })
+    await expect(waiting).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await expect(new Reader({ after: 0 }).next()).rejects.toMatchObject({ code: 'ERR_REVISION_GONE' })
+    await expect(new Reader({ after: 1 }).next()).resolves.toEqual({ kind: 'begin', revision: 1 })
+  })
+
+  it('ends a waiting reader when its signal is aborted, and when the peer stops', async () => {
+    const [first, second] = [await new Reader().begun(), await new Reader().begun()]
+    const ends = [first.next(), second.next()]
+    first.end()
+    await expect(ends[0]).rejects.toMatchObject({ name: 'AbortError' })
+    await feed.stop()
+    await expect(ends[1]).rejects.toMatchObject({ code: 'ERR_STOPPED' })
+    await expect(new Reader().next()).rejects.toMatchObject({ code: 'ERR_STOPPED' })
+  })
+})
+
+describe('EventFeed: members', () => {
+  it('reports members and leader when a reader can see a difference, not when an index or a term grows', async () => {
+    const reader = await new Reader().begun()
+    const status = consensus.status()
+    const [member] = status.members
+    if (member === undefined) throw new Error('no member')
+    const change = (changes: Partial<ClusterStatus>): void => consensus.emit('status:change', { ...status, ...changes })
+    change({ term: 2, members: [{ ...member, matchIndex: 17, appliedIndex: 17 }] })
+    change({ members: [{ ...member, reachable: false }] })
+    change({ members: [{ ...member, reachable: false }], leader: null })
+    expect(await reader.take(2)).toMatchObject([
+      { kind: 'members', members: [{ reachable: false }] },
+      { kind: 'leader', leader: null },
+    ])
+  })
+})
+
+describe('EventFeed: status of pins', () => {
+  const changed = (last: number, name?: string): ChangesResponse => ({
+    last,
+    isComplete: last > 1,
+    revision: 0,
+    cids: name === undefined ? [] : [cidOf(name)],
+    infos:
+      name === undefined
+        ? []
+        : [{ status: 'pinned', timestampMs: 1, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }],
+  })
+
+  it('asks the members only while it has readers', async () => {
+    rpc.respond(alice.peerId, CHANGES, () => changed(2))
+    const idle = consensus.listenerCount()
+    const [first, second] = [await new Reader().begun(), await new Reader().begun()]
+    await eventually(() => expect(rpc.calls.length).toBeGreaterThan(2))
+    first.end()
+    await expect(first.next()).rejects.toMatchObject({ name: 'AbortError' })
+    const { length } = rpc.calls
+    await eventually(() => expect(rpc.calls.length).toBeGreaterThan(length))
+    second.end()
+    await expect(second.next()).rejects.toMatchObject({ name: 'AbortError' })
+    expect(consensus.listenerCount()).toBe(idle)
+  })
+
+  it('reports each change once, also when a member does not answer for a while', async () => {
+    const asked: number[] = []
+    const responses = [changed(1), changed(2, 'one'), null, changed(3, 'two')]
+    rpc.respond(alice.peerId, CHANGES, ({ after }) => {
+      asked.push(after)
+      const response = responses.shift()
+      if (response === null) throw new Error('busy')
+      return response ?? changed(3)
+    })
+    const reader = await new Reader().begun()
+    const { peerId } = alice
+    expect((await reader.take(3)).map((event) => ({ ...event, cid: 'cid' in event ? String(event.cid) : '' }))).toEqual(
+      [
+        { kind: 'missed', peerId, cid: '' },
+        { kind: 'status', peerId, cid: String(cidOf('one')), name: '', status: 'pinned', error: '' },
+        { kind: 'status', peerId, cid: String(cidOf('two')), name: '', status: 'pinned', error: '' },
+      ],
+    )
+    expect(asked.slice(0, 4)).toEqual([0, 1, 2, 2])
+  })
+
+  it('follows a member that is added, and leaves a member that is removed', async () => {
+    rpc.respond(alice.peerId, CHANGES, () => changed(2))
+    rpc.respond(bob.peerId, CHANGES, () => changed(1))
+    const reader = await new Reader().begun()
+    consensus.members.splice(0, 1, bob)
+    consensus.emit('membership:change', consensus.peers())
+    expect(await reader.next()).toEqual({ kind: 'missed', peerId: bob.peerId })
+    await eventually(() => expect(rpc.calls.slice(-10)).not.toContain(`${alice.peerId} ${CHANGES.name}`))
+  })
+})

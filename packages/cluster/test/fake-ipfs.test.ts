@@ -1,0 +1,19 @@
+import { describePins } from '../../kubo-rpc/test/conformance/pins.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
+import { cidOf } from './fakes/samples.ts'
+
+// The fake must behave like a real IPFS node. Otherwise the tests of the pin tracker prove nothing.
+describePins('FakeIpfs', async () => {
+  const connector = new FakeIpfs()
+  return {
+    connector,
+    get missing() {
+      connector.immediate = false
+      return cidOf('missing')
+    },
+    store: async (text) => cidOf(text),
+    pinAsUser: async (cid, mode) =>
+      void connector.pinned.set(cid.toString(), { cid, mode, isOwn: false, isUpload: false }),
+    close: async () => {},
+  }
+})

@@ -1,0 +1,124 @@
+/** A fake IPFS node. Tests decide when the content of a pin has arrived. */
+import type {
+  AddedEntry,
+  IpfsConnector,
+  IpfsGarbage,
+  IpfsIdentity,
+  IpfsLink,
+  IpfsPin,
+  IpfsPinOptions,
+  IpfsPinState,
+  IpfsStorage,
+  IpfsVerification,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+interface Fetch {
+  readonly finish: () => void
+  readonly fail: (error: Error) => void
+  readonly options: IpfsPinOptions
+}
+
+export class FakeIpfs implements IpfsConnector {
+  readonly pinned = new Map<string, IpfsPin>()
+  readonly fetching = new Map<string, Fetch>()
+  /** Calls in order: `pin <cid>`, `unpin <cid>`. */
+  readonly calls: string[] = []
+  /** If false, a fetch waits for `fetching.get(cid).finish()`. */
+  immediate = true
+  /** CIDs that are always fetched at once. */
+  readonly local = new Set<string>()
+  /** While set, every call throws this error. */
+  broken: Error | undefined
+  /** The next attempt to pin one of these CIDs fails. */
+  readonly failing = new Set<string>()
+  siblings: readonly string[] = []
+  #most = 0
+
+  /** The highest number of pins that were fetched at the same time. */
+  get mostFetching(): number {
+    return this.#most
+  }
+
+  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
+    this.calls.push(`pin ${cid.toString()}`)
+    if (this.broken !== undefined) throw this.broken
+    options.signal?.throwIfAborted()
+    const key = cid.toString()
+    if (this.pinned.get(key)?.mode === 'recursive') return
+    if (this.failing.delete(key)) throw new Error('it did not work this time')
+    if (!this.immediate && !this.local.has(key)) {
+      const { promise, resolve, reject } = Promise.withResolvers<void>()
+      this.fetching.set(key, { finish: resolve, fail: reject, options })
+      this.#most = Math.max(this.#most, this.fetching.size)
+      options.signal?.addEventListener('abort', () => reject(options.signal?.reason as Error))
+      try {
+        await promise
+      } finally {
+        this.fetching.delete(key)
+      }
+    }
+    const isOwn = this.pinned.get(key)?.isOwn ?? true
+    this.pinned.set(key, { cid, mode: options.mode, isOwn, isUpload: false })
+  }
+
+  async unpin(cid: CID): Promise<void> {
+    this.calls.push(`unpin ${cid.toString()}`)
+    if (this.broken !== undefined) throw this.broken
+    if (this.pinned.get(cid.toString())?.isOwn === true) this.pinned.delete(cid.toString())
+  }
+
+  async statuses(cids: readonly CID[]): Promise<readonly IpfsPinState[]> {
+    if (this.broken !== undefined) throw this.broken
+    return cids.map((cid) => {
+      const pin = this.pinned.get(cid.toString())
+      return pin === undefined ? { kind: 'unpinned' } : { kind: 'pinned', mode: pin.mode, isOwn: pin.isOwn }
+    })
+  }
+
+  async *pins(): AsyncIterable<IpfsPin> {
+    if (this.broken !== undefined) throw this.broken
+    yield* this.pinned.values()
+  }
+
+  async id(): Promise<IpfsIdentity> {
+    if (this.broken !== undefined) throw this.broken
+    return { id: 'ipfs', addresses: ['/ip4/127.0.0.1/tcp/4001/p2p/ipfs'] }
+  }
+
+  async setSiblings(addresses: readonly string[]): Promise<void> {
+    this.siblings = addresses
+  }
+
+  async stop(): Promise<void> {}
+
+  async *add(): AsyncIterable<AddedEntry> {}
+  async *cat(): AsyncIterable<Uint8Array> {}
+  async *get(): AsyncIterable<Uint8Array> {}
+  async *list(): AsyncIterable<IpfsLink> {}
+  async connect(): Promise<void> {}
+
+  async neighbours(): Promise<readonly string[]> {
+    return ['neighbour']
+  }
+
+  async stat(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
+  async resolve(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
+  async storage(): Promise<IpfsStorage> {
+    return { usedBytes: 0, freeBytes: 0 }
+  }
+
+  async collectGarbage(): Promise<IpfsGarbage> {
+    return { blocks: 0, cids: [], freedBytes: 0 }
+  }
+
+  async verify(): Promise<IpfsVerification> {
+    return { blocks: 0, repaired: 0, lost: [] }
+  }
+}

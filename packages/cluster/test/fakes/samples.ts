@@ -1,0 +1,45 @@
+/** CIDs, pins and members for tests. */
+import { DEFAULT_PIN_OPTIONS, type Member, type PeerId, type Pin } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { createHash } from 'node:crypto'
+
+import type { PeerResponse } from '../../src/rpc/methods.ts'
+
+export function cidOf(text: string): CID {
+  return CID.createV1(0x55, createDigest(0x12, createHash('sha256').update(text).digest()))
+}
+
+export function pinOf(text: string, options: Partial<Pin> = {}): Pin {
+  return { ...DEFAULT_PIN_OPTIONS, cid: cidOf(text), allocations: [], timestampMs: 1_000, ...options }
+}
+
+export function memberOf(name: string): Member {
+  return {
+    peerId: `peer-${name}` as PeerId,
+    storageId: `storage-${name}`,
+    name,
+    addresses: [],
+    suffrage: 'voter',
+    wanted: 'voter',
+    supportedVersion: 1,
+  }
+}
+
+/** The response of a peer with a working IPFS node. */
+export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
+  return {
+    name: '',
+    addresses: [],
+    version: '1',
+    ipfs: { id: 'ipfs', addresses: [] },
+    ipfsError: '',
+    ipfsDisconnected: [],
+    storage: { usedBytes: 1_000_000_000, freeBytes: 100_000_000_000 },
+    tags: {},
+    pins: { byStatus: {}, arrivingBytes: 0 },
+    addedPins: 0,
+    revision: 1,
+    ...changes,
+  }
+}

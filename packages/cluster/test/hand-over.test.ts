@@ -1,0 +1,280 @@
+import { type PeerId, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
+import { isAllocatedTo } from '@pinset/model'
+import { MemoryDisk } from '@pinset/storage/testing'
+import * as fc from 'fast-check'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { CHECK } from '../src/rpc/methods.ts'
+import { PinTracker } from '../src/tracker/pin-tracker.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { pinOf } from './fakes/samples.ts'
+import {
+  responseFor,
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  rpc,
+  startTracker,
+  stopTracker,
+  tracker,
+} from './tracker-fixture.ts'
+
+const [SELF, BOB, CAROL, DAVE] = ['self', 'bob', 'carol', 'dave'] as unknown as [PeerId, PeerId, PeerId, PeerId]
+
+function held(text: string, ...allocations: readonly PeerId[]): Pin {
+  return pinOf(text, { allocations, replicationFactorMin: 2, replicationFactorMax: 3 })
+}
+
+describe('PinTracker: hand-over', () => {
+  const start = (): Promise<void> =>
+    startTracker({ isAllocatedHere: (pin) => isAllocatedTo(pin, SELF), maxRetryDelayMs: 2, capacity: 200 })
+  const statuses = new Map<PeerId, PinStatus>()
+  const asked = (): number => rpc.calls.length
+
+  beforeEach(async () => {
+    for (const peerId of [BOB, CAROL, DAVE]) {
+      statuses.set(peerId, 'pinning')
+      rpc.respond(peerId, CHECK, (cids) => {
+        const response = {
+          timestampMs: 0,
+          error: '',
+          attemptCount: 0,
+          ipfsPeerId: `node of ${peerId}`,
+          ipfsAddresses: [],
+        }
+        return cids.map(() => ({ ...response, status: statuses.get(peerId) ?? 'undefined' }))
+      })
+    }
+    await start()
+  })
+
+  it('keeps its copy until the minimum number of present allocated peers has the content', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    statuses.set(BOB, 'pinned').set(DAVE, 'pinned')
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(() => expect(asked()).toBeGreaterThan(10))
+    expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'unpin_queued', error: '' })
+    expect(ipfs.pinned.size).toBe(1)
+
+    statuses.set(CAROL, 'pinned')
+    await becomes(pinOf('a'), 'remote')
+    expect(ipfs.pinned.size).toBe(0)
+  })
+
+  it('still waits after a restart, and while an allocated peer does not answer', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    statuses.set(BOB, 'pinned')
+    rpc.respond(CAROL, CHECK, () => Promise.reject(new Error('carol is down')))
+    consensus.put(held('a', BOB, CAROL))
+    await stopTracker()
+    const before = asked()
+    await start()
+    await eventually(() => expect(asked()).toBeGreaterThan(before + 10))
+    expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'unpin_queued' })
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
+  it('does not say that it has a pin that its IPFS node has lost, and pins it again', async () => {
+    const pin = held('a', SELF, BOB)
+    consensus.put(pin)
+    await becomes(pin, 'pinned')
+    ipfs.pinned.clear()
+    expect(await responseFor(pin)).toMatchObject({ status: 'pinned' })
+    const { cid } = pin
+    const { records } = await consensus.find([cid])
+    const { signal } = new AbortController()
+    const responses = await tracker.check([{ cid, record: records[0] }], signal)
+    expect(responses).toMatchObject([{ status: 'pin_queued' }])
+    await eventually(() => expect(ipfs.pinned.size).toBe(1))
+  })
+
+  it('unpins at once when the pin is removed, and stays an allocated peer when the pin comes back', async () => {
+    for (const text of ['removed', 'back']) {
+      consensus.put(held(text, SELF, BOB))
+      await becomes(pinOf(text), 'pinned')
+      consensus.put(held(text, BOB, CAROL))
+    }
+    await eventually(() => expect(asked()).toBeGreaterThan(10))
+    consensus.remove(pinOf('removed').cid)
+    consensus.put(held('back', SELF, BOB))
+    await becomes(pinOf('removed'), 'unpinned')
+    await becomes(pinOf('back'), 'pinned')
+    expect([...ipfs.pinned.keys()]).toEqual([pinOf('back').cid.toString()])
+  })
+
+  it('does not remove the copy of an allocated peer that uses the same IPFS node', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    const { id } = await ipfs.id()
+    rpc.respond(BOB, CHECK, async (cids) =>
+      cids.map(() => ({
+        status: 'pinned',
+        timestampMs: 0,
+        error: '',
+        attemptCount: 0,
+        ipfsPeerId: id,
+        ipfsAddresses: [],
+      })),
+    )
+    consensus.put(held('a', BOB, CAROL))
+    await becomes(pinOf('a'), 'remote')
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
+  it('does nothing about a new pin that other peers hold, and counts it as remote', async () => {
+    const asking = vi.spyOn(ipfs, 'statuses')
+    consensus.put(held('a', BOB, CAROL))
+    consensus.put(held('b', SELF, CAROL))
+    expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'remote' })
+    await becomes(pinOf('b'), 'pinned')
+    expect(tracker.counts(1, 1).byStatus).toEqual({ pinned: 1, remote: 1 })
+    expect(asking).not.toHaveBeenCalledWith([pinOf('a').cid], expect.anything())
+  })
+
+  it('counts the pins that this peer holds, also while it works on added content for other peers', async () => {
+    consensus.put(held('mine', SELF, CAROL))
+    await becomes(pinOf('mine'), 'pinned')
+    const { cid } = pinOf('theirs')
+    ipfs.immediate = false
+    tracker.added(cid)
+    consensus.put(held('theirs', BOB, CAROL))
+    await becomes({ cid }, 'pinning')
+    expect(tracker.counts(1, 1).byStatus).toEqual({ pinned: 1, pinning: 1, remote: 1 })
+  })
+
+  it('keeps added content until the allocated peers have it', async () => {
+    const { cid } = pinOf('a')
+    tracker.added(cid)
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(() => expect(asked()).toBeGreaterThan(10))
+    expect(await responseFor({ cid })).toMatchObject({ status: 'unpin_queued' })
+    expect(ipfs.pinned.size).toBe(1)
+    statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
+    await becomes({ cid }, 'remote')
+    expect(ipfs.pinned.size).toBe(0)
+  })
+
+  it('asks for many pins at once, never for pins that it does not have, and does not delay other work', async () => {
+    const texts = Array.from({ length: 600 }, (_, n) => `p ${n}`)
+    for (const text of texts) consensus.put(held(`other ${text}`, BOB, CAROL))
+    await becomes(pinOf('other p 599'), 'remote')
+    for (const text of texts) consensus.put(held(text, SELF, BOB))
+    await eventually(() => expect(ipfs.pinned.size).toBe(600))
+    expect(asked()).toBe(0)
+
+    for (const text of texts) consensus.put(held(text, BOB, CAROL))
+    await eventually(() => expect(asked()).toBeGreaterThan(0))
+    consensus.put(held('new', SELF, BOB))
+    await becomes(pinOf('new'), 'pinned')
+    consensus.remove(pinOf('new').cid)
+    await becomes(pinOf('new'), 'unpinned')
+    expect(ipfs.pinned.size).toBe(600)
+
+    const before = asked()
+    statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
+    await eventually(() => expect(ipfs.pinned.size).toBe(0))
+    expect(asked() - before).toBeLessThan(60)
+  })
+})
+
+/** A peer that applies the log when the test says so. */
+class LaggingPeer {
+  readonly ipfs = new FakeIpfs()
+  readonly #consensus = new FakeConsensus()
+  readonly #watch = new IpfsWatch({ ipfs: this.ipfs, logger: silentLogger })
+  readonly #tracker: PinTracker
+  #applied = 0
+
+  constructor(peerId: PeerId, rpc: FakeRpc) {
+    vi.spyOn(this.ipfs, 'id').mockResolvedValue({ id: `node of ${peerId}`, addresses: [] })
+    this.#tracker = new PinTracker(
+      {
+        consensus: this.#consensus,
+        ipfs: this.ipfs,
+        watch: this.#watch,
+        rpc,
+        environment: new MemoryDisk().mount(),
+        logger: silentLogger,
+      },
+      {
+        concurrency: 2,
+        isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
+        retryDelayMs: 1,
+        maxRetryDelayMs: 1,
+        writePauseMs: 1,
+      },
+    )
+    rpc.respond(peerId, CHECK, async (cids) => {
+      const { records } = await this.#consensus.find(cids)
+      const responses = await this.#tracker.statuses(cids.map((cid, at) => ({ cid, record: records[at] })))
+      return responses.map((response) => ({ ...response, ipfsPeerId: `node of ${peerId}` }))
+    })
+  }
+
+  async start(): Promise<void> {
+    await this.#watch.start()
+    await this.#tracker.start()
+  }
+
+  async stop(): Promise<void> {
+    await this.#tracker.stop()
+    await this.#watch.stop()
+  }
+
+  apply(log: readonly Pin[], count = log.length): void {
+    for (const pin of log.slice(this.#applied, this.#applied + count)) this.#consensus.put(pin)
+    this.#applied = Math.min(log.length, this.#applied + count)
+  }
+}
+
+it('a pin always has its minimum of copies, whatever moves and whoever lags behind', async () => {
+  const everybody = [SELF, BOB, CAROL, DAVE]
+  const step = fc.oneof(
+    fc.record({ move: fc.shuffledSubarray(everybody, { minLength: 2, maxLength: 3 }) }),
+    fc.record({ apply: fc.nat(3), count: fc.integer({ min: 1, max: 3 }) }),
+    fc.constant('wait' as const),
+  )
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 60 }), async (steps) => {
+      const network = new FakeRpc()
+      const peers = everybody.map((peerId) => new LaggingPeer(peerId, network))
+      const log = [held('a', SELF, BOB)]
+      const copies = (): number => peers.filter(({ ipfs: { pinned } }) => pinned.size > 0).length
+      await Promise.all(peers.map((peer) => peer.start()))
+      try {
+        for (const peer of peers) peer.apply(log)
+        await eventually(() => expect(copies()).toBe(2))
+        let fewest = 2
+        for (const { ipfs: node } of peers) {
+          const unpin = node.unpin.bind(node)
+          vi.spyOn(node, 'unpin').mockImplementation(async (cid) => {
+            await unpin(cid)
+            fewest = Math.min(fewest, copies())
+          })
+        }
+        for (const each of steps) {
+          if (each === 'wait') await new Promise((resolve) => setTimeout(resolve, 3))
+          else if ('move' in each) log.push(held('a', ...each.move))
+          else peers[each.apply]?.apply(log, each.count)
+        }
+        for (const peer of peers) peer.apply(log)
+        const allocatedPeers = log.at(-1)?.allocations ?? []
+        await eventually(() =>
+          expect(peers.map(({ ipfs: { pinned } }) => pinned.size)).toEqual(
+            everybody.map((peerId) => (allocatedPeers.includes(peerId) ? 1 : 0)),
+          ),
+        )
+        expect(fewest).toBe(2)
+      } finally {
+        await Promise.all(peers.map((peer) => peer.stop()))
+      }
+    }),
+    { numRuns: 40, endOnFailure: true },
+  )
+})

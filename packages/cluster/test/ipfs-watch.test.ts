@@ -1,0 +1,50 @@
+import { type IpfsStorage, silentLogger } from '@pinset/interface'
+import { afterEach, describe, expect, it, vi } from 'vitest'
+
+import { IpfsWatch, type IpfsWatchInit } from '../src/monitor/ipfs-watch.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
+
+/** Tests decide when the node tells its storage. */
+class MeasuredIpfs extends FakeIpfs {
+  measure = (): Promise<IpfsStorage> => Promise.reject(new Error('not known'))
+
+  override storage(): Promise<IpfsStorage> {
+    return this.measure()
+  }
+}
+
+describe('IpfsWatch', () => {
+  const ipfs = new MeasuredIpfs()
+  let watch: IpfsWatch
+
+  async function start(init: IpfsWatchInit): Promise<void> {
+    watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 1, ...init })
+    await watch.start()
+  }
+
+  afterEach(() => watch.stop())
+
+  it.each([
+    ['keeps the last known storage', 60_000, { usedBytes: 1, freeBytes: 2 }],
+    ['forgets the storage after a while', 20, null],
+  ])('%s when the node does not tell it any more', async (_, storageMs, expected) => {
+    ipfs.measure = async () => ({ usedBytes: 1, freeBytes: 2 })
+    await start({ storageMs })
+    await vi.waitFor(() => expect(watch.storage).not.toBeNull())
+    let failures = 0
+    ipfs.measure = () => {
+      failures += 1
+      return Promise.reject(new Error('busy'))
+    }
+    await vi.waitFor(() => expect([failures > 1, watch.storage]).toEqual([true, expected]))
+  })
+
+  it('health() does not wait for the storage', async () => {
+    const slow = Promise.withResolvers<IpfsStorage>()
+    ipfs.measure = () => slow.promise
+    await start({})
+    expect(await watch.health()).toMatchObject({ error: '' })
+    expect(watch.storage).toBeNull()
+    slow.reject(new Error('stopped'))
+  })
+})

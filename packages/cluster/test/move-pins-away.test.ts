@@ -1,0 +1,158 @@
+import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset/interface'
+import { beforeEach, describe, expect, it } from 'vitest'
+
+import { movePinsAway } from '../src/allocator/move-pins-away.ts'
+import { INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { PinStatusReader } from '../src/status/pin-status.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { toResponse, cidOf, memberOf, pinOf } from './fakes/samples.ts'
+
+const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]
+
+/** The leader can be lost. */
+class ElectingConsensus extends FakeConsensus {
+  leaders: (PeerId | null)[] = []
+
+  override leader(): PeerId | null {
+    return this.leaders.length > 0 ? (this.leaders.shift() ?? null) : super.leader()
+  }
+}
+
+describe('movePinsAway', () => {
+  let consensus: ElectingConsensus
+  let rpc: FakeRpc
+  const nothing = { pins: 0, revision: 1, problem: '' }
+
+  beforeEach(() => {
+    consensus = new ElectingConsensus()
+    consensus.members.push(leader, leaving)
+    rpc = new FakeRpc()
+    rpc.respond(leader.peerId, LEAVE, () => nothing)
+    rpc.respond(leaving.peerId, INFO, () => toResponse())
+  })
+
+  async function move(): Promise<readonly RemovalProgress[]> {
+    const statuses = new PinStatusReader({ consensus, rpc }, { ownPeerId: leader.peerId })
+    const progress: RemovalProgress[] = []
+    for await (const left of movePinsAway({ consensus, rpc, statuses }, leaving.peerId, {})) progress.push(left)
+    return progress
+  }
+
+  it('waits for the next leader when there is none, or when the leader fails', async () => {
+    consensus.leaders = [null]
+    const responses = [() => Promise.reject(new PeerUnreachableError('gone', leader.peerId)), () => nothing]
+    rpc.respond(leader.peerId, LEAVE, () => responses.shift()?.() ?? nothing)
+    await move()
+    expect(rpc.calls.filter((call) => call.includes(LEAVE.name))).toHaveLength(2)
+  })
+
+  function statusOf(status: PinInfoResponse['status'], attemptCount = 0): PinInfoResponse[] {
+    return [{ status, timestampMs: 1, error: '', attemptCount, ipfsPeerId: '', ipfsAddresses: [] }]
+  }
+
+  it('waits for the copies of a peer that misses one answer', async () => {
+    const keeps = toResponse({ pins: { byStatus: { unpin_queued: 1 }, arrivingBytes: 0 } })
+    const responses = [null, keeps, toResponse()]
+    rpc.respond(leaving.peerId, INFO, () => responses.shift() ?? Promise.reject(new Error('busy')))
+    expect(await move()).toEqual([
+      { pins: 0, copies: 0 },
+      { pins: 0, copies: 1 },
+    ])
+  })
+
+  describe('a dead peer', () => {
+    let here: PinInfoResponse['status']
+
+    beforeEach(() => {
+      rpc.respond(leaving.peerId, INFO, () => Promise.reject(new Error('off')))
+      rpc.respond(leader.peerId, INFO, () => toResponse(here === 'pin_error' ? { ipfs: null, ipfsError: 'off' } : {}))
+      rpc.respond(leader.peerId, UNFINISHED, () =>
+        here === 'pinning' || here === 'unpin_queued' ? [cidOf('films')] : [],
+      )
+      rpc.respond(leader.peerId, STATUS, (cids) => cids.flatMap(() => statusOf(here)))
+      rpc.respond(leader.peerId, NEVER_FOUND, () => [])
+      // Nobody else can hold the pins of the dead peer.
+      rpc.respond(leader.peerId, LEAVE, () => ({ pins: 1, revision: 1, problem: 'there are too few peers' }))
+    })
+
+    it('leaves at once if another peer has the content of its pins', async () => {
+      consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId] }))
+      here = 'pinned'
+      await expect(move()).resolves.toHaveLength(2)
+    })
+
+    it.each<readonly [string, readonly PeerId[]]>([
+      ['all peers hold', []],
+      ['it also held', [leader.peerId, leaving.peerId]],
+      ['only another peer holds', [leader.peerId]],
+    ])('leaves if nobody ever had the content of a pin that %s', async (_, allocations) => {
+      consensus.put(pinOf('films', { allocations }))
+      here = 'pinning'
+      rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
+      await expect(move()).resolves.toHaveLength(2)
+    })
+
+    it('leaves if a former holder still has the content', async () => {
+      consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
+      here = 'unpin_queued'
+      await expect(move()).rejects.toThrow('only copy')
+      rpc.respond(leader.peerId, STATUS, () => statusOf('unpin_queued', 1))
+      await expect(move()).resolves.toHaveLength(2)
+    })
+
+    it.each<readonly [string, PinInfoResponse['status'], readonly PeerId[]]>([
+      ['all peers hold', 'pinning', []],
+      ['another peer was copying', 'pinning', [leader.peerId]],
+      ['only the dead peer held', 'remote', [leaving.peerId]],
+      ['a peer without a working IPFS node also held', 'pin_error', [leader.peerId, leaving.peerId]],
+    ])(
+      'stays if it may have the only copy of a pin that %s, and the message names the pin',
+      async (_, status, allocations) => {
+        consensus.put(pinOf('films', { name: 'films', allocations }))
+        here = status
+        await expect(move()).rejects.toThrow(
+          /leaving was not removed: it does not answer, and it may have the only copy of this pin: films\. Start leaving again.*--force/,
+        )
+      },
+    )
+  })
+
+  describe('a running peer, and a pin that has failed on all peers', () => {
+    beforeEach(() => {
+      consensus.put(pinOf('films', { name: 'films' }))
+      for (const { peerId } of [leader, leaving]) {
+        rpc.respond(peerId, UNFINISHED, () => [cidOf('films')])
+        rpc.respond(peerId, STATUS, () => statusOf('pin_error'))
+      }
+    })
+
+    it('leaves if it does not have the content', async () => {
+      expect(await move()).toEqual([])
+    })
+
+    it('waits if it had completed the pin before its IPFS node failed', async () => {
+      rpc.respond(leaving.peerId, UNFINISHED, () => [])
+      const others = [statusOf('pinning')]
+      rpc.respond(leader.peerId, STATUS, () => others.shift() ?? statusOf('pinned'))
+      expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+    })
+  })
+
+  it('waits until a peer has pinned what was added there', async () => {
+    const responses = [toResponse({ addedPins: 1 }), toResponse()]
+    rpc.respond(leaving.peerId, INFO, () => responses.shift() ?? toResponse())
+    expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+  })
+
+  it('waits until another peer has each pin that all peers hold', async () => {
+    const pin = pinOf('everywhere')
+    consensus.put(pin)
+    rpc.respond(leaving.peerId, UNFINISHED, () => [])
+    rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
+    const unfinished = [[pin.cid], []]
+    rpc.respond(leader.peerId, UNFINISHED, () => unfinished.shift() ?? [])
+    rpc.respond(leader.peerId, STATUS, () => statusOf('pinning'))
+    expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+  })
+})

@@ -1,0 +1,111 @@
+import type { Pin } from '@pinset/interface'
+import { beforeEach, describe, expect, it } from 'vitest'
+
+import { memberOf, pinOf } from './fakes/samples.ts'
+import { becomes, consensus, eventually, ipfs, startTracker, stopTracker, tracker } from './tracker-fixture.ts'
+
+describe('PinTracker.neverFound', () => {
+  const pin = pinOf('a')
+  const key = pin.cid.toString()
+  const isAllocatedHere = ({ allocations }: Pin): boolean => allocations.length === 0
+
+  beforeEach(() => {
+    ipfs.immediate = false
+    consensus.members.push(memberOf('other'))
+  })
+
+  async function start(): Promise<void> {
+    await startTracker({ isAllocatedHere, retryDelayMs: 600_000 })
+    await eventually(() => expect(tracker.isBehind).toBe(false))
+  }
+
+  /** The response once the IPFS node searches for the content. */
+  async function isNeverFound(): Promise<boolean> {
+    await eventually(() => expect(ipfs.fetching.get(key)?.options.signal?.aborted).toBe(false))
+    return (await tracker.neverFound([pin.cid])).length > 0
+  }
+
+  it('names a new pin for which no data has come, also after a restart and a change of its options', async () => {
+    await start()
+    consensus.put(pin)
+    expect(await isNeverFound()).toBe(true)
+    ipfs.fetching.get(key)?.fail(new Error('nothing came'))
+    await becomes(pin, 'pin_error')
+    await stopTracker()
+    await start()
+    consensus.put({ ...pin, name: 'renamed' })
+    expect(await isNeverFound()).toBe(true)
+    await stopTracker()
+    await start()
+    expect(await isNeverFound()).toBe(true)
+  })
+
+  it('does not name a pin after data has come, also after a restart', async () => {
+    await start()
+    consensus.put(pin)
+    await isNeverFound()
+    ipfs.fetching.get(key)?.options.onProgress?.({ blocks: 1, bytes: 100 })
+    expect(await isNeverFound()).toBe(false)
+    await stopTracker()
+    await start()
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it.each([
+    ['new', false],
+    ['pinned by CID before', true],
+  ])('does not name an upload that is %s', async (_, isPinned) => {
+    await start()
+    if (isPinned) {
+      consensus.put(pin)
+      await isNeverFound()
+    }
+    consensus.put(pin, { isUpload: true })
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it('does not name a pin after a change that this peer has missed', async () => {
+    await start()
+    consensus.put(pin)
+    await isNeverFound()
+    consensus.putSilently(pin)
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it('does not name a pin that other peers held first', async () => {
+    await start()
+    consensus.put({ ...pin, allocations: [memberOf('other').peerId] })
+    consensus.put(pin)
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it('does not name a pin that this peer sees while it catches up', async () => {
+    const caughtUp = Promise.withResolvers<void>()
+    consensus.caughtUp = caughtUp.promise
+    await start()
+    consensus.put(pin)
+    caughtUp.resolve()
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it('does not name a pin that this peer once had', async () => {
+    await start()
+    consensus.put(pin)
+    await isNeverFound()
+    ipfs.fetching.get(key)?.finish()
+    await becomes(pin, 'pinned')
+    ipfs.pinned.clear()
+    tracker.recover(pin.cid)
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it.each([
+    ['at once', 0, true],
+    ['late', 60_000, false],
+  ])('counts a search while a member is away only if it begins at once: %s', async (_, ageMs, expected) => {
+    consensus.isReachable = false
+    await start()
+    consensus.put({ ...pin, timestampMs: Date.now() - ageMs })
+    expect(await isNeverFound()).toBe(expected)
+  })
+})

@@ -1,0 +1,167 @@
+import { setImmediate as turn } from 'node:timers/promises'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+
+import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
+import { PeerReports } from '../src/allocator/peer-reports.ts'
+import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { toResponse, memberOf } from './fakes/samples.ts'
+
+const [a, b] = [memberOf('a'), memberOf('b')]
+
+describe('PeerReports', () => {
+  let clock: VirtualClock
+  let consensus: FakeConsensus
+  let rpc: FakeRpc
+  let reports: PeerReports
+  let leadership: AbortController
+  let following: Promise<void>
+
+  function lead(): void {
+    leadership = new AbortController()
+    following = reports.follow(leadership.signal)
+  }
+
+  async function stopLeading(): Promise<void> {
+    leadership.abort()
+    await following
+  }
+
+  async function pass(seconds: number): Promise<void> {
+    await turn()
+    for (let second = 0; second < seconds; second++) {
+      clock.advance(1000)
+      await turn()
+    }
+  }
+
+  function responseB(response: PeerResponse): void {
+    rpc.respond(b.peerId, INFO, () => response)
+  }
+
+  function silenceB(): void {
+    rpc.respond(b.peerId, INFO, () => Promise.reject(new Error('peer-b cannot be reached')))
+  }
+
+  function problemOfB(): string | null | undefined {
+    return reports.candidates(clock.nowMs())[1]?.problem
+  }
+
+  function goneB(): number {
+    return reports.goneMs(b.peerId, clock.nowMs())
+  }
+
+  beforeEach(() => {
+    clock = new VirtualClock()
+    consensus = new FakeConsensus()
+    consensus.members.push(a, b)
+    rpc = new FakeRpc()
+    rpc.respond(a.peerId, INFO, () => toResponse())
+    responseB(toResponse({ tags: { site: 'berlin' }, storage: { usedBytes: 5, freeBytes: 10 ** 9 } }))
+    reports = new PeerReports({ consensus, rpc, clock }, { maxIdleMs: 30_000 })
+  })
+
+  afterEach(async () => {
+    await stopLeading()
+    expect(clock.timerCount, 'no timer is left').toBe(0)
+  })
+
+  it('candidates() returns the tags and the free space of every member, once they have answered', async () => {
+    lead()
+    expect(reports.isReady).toBe(false)
+    expect(reports.candidates(clock.nowMs())[1]).toMatchObject({ name: 'b', tags: {}, freeBytes: null, problem: null })
+    await pass(0)
+    expect(reports.isReady).toBe(true)
+    expect(reports.candidates(clock.nowMs())).toEqual([
+      { peerId: a.peerId, name: 'a', tags: {}, freeBytes: 10 ** 11, problem: null },
+      { peerId: b.peerId, name: 'b', tags: { site: 'berlin' }, freeBytes: 10 ** 9, problem: null },
+    ])
+  })
+
+  it('asks every member again after 10 s, and a new member within a second', async () => {
+    consensus.members.pop()
+    lead()
+    await pass(9)
+    expect(rpc.calls).toEqual([`${a.peerId} ${INFO.name}`])
+    consensus.members.push(b)
+    await pass(1)
+    expect(rpc.calls.slice(1)).toEqual([`${a.peerId} ${INFO.name}`, `${b.peerId} ${INFO.name}`])
+    expect(reports.isReady).toBe(true)
+  })
+
+  it.each([
+    ['its IPFS node does not answer', { ipfs: null }],
+    ['its disk is full', { storage: { usedBytes: 0, freeBytes: 99_999_999 } }],
+    ['its disk is full', { storage: { usedBytes: 99_100_000_000, freeBytes: 900_000_000 } }],
+    [null, { storage: { usedBytes: 98_900_000_000, freeBytes: 1_100_000_000 } }],
+    [null, { storage: null }],
+  ])('candidates() says %j for a peer with %j', async (problem, changes) => {
+    responseB(toResponse(changes))
+    lead()
+    await pass(0)
+    expect(problemOfB()).toBe(problem)
+  })
+
+  it('candidates() has a problem for a peer without a vote, so that its pins do not move when it is switched off and on', async () => {
+    consensus.members[1] = { ...b, suffrage: 'learner', wanted: 'learner' }
+    lead()
+    await pass(0)
+    expect(problemOfB()).toMatch(/has no vote/)
+  })
+
+  it('a peer may be silent for 30 s, then candidates() and goneMs() say for how long, until it answers again', async () => {
+    lead()
+    await pass(0)
+    silenceB()
+    await pass(30)
+    expect([problemOfB(), goneB()]).toEqual([null, 0])
+    await pass(1)
+    expect([problemOfB(), goneB()]).toEqual(['no answer for 31 s', 31_000])
+    await pass(169)
+    expect([problemOfB(), goneB()]).toEqual(['no answer for 3 min', 200_000])
+    responseB(toResponse())
+    await pass(1)
+    expect([problemOfB(), goneB()]).toEqual([null, 0])
+  })
+
+  it('goneMs() counts the time without a working IPFS node', async () => {
+    lead()
+    await pass(5)
+    responseB(toResponse({ ipfs: null }))
+    await pass(55)
+    expect(goneB()).toBe(60_000)
+  })
+
+  it('a new leader waits only a second for a member that does not answer, and does not use it then', async () => {
+    rpc.respond(b.peerId, INFO, () => new Promise(() => {}))
+    lead()
+    await pass(0)
+    expect([reports.isReady, problemOfB()]).toEqual([false, null])
+    await pass(1)
+    expect([reports.isReady, problemOfB(), goneB()]).toEqual([true, 'no answer for 1 s', 1_000])
+  })
+
+  it('does not blame a member when this process was suspended', async () => {
+    lead()
+    await pass(0)
+    const { promise, reject } = Promise.withResolvers<PeerResponse>()
+    rpc.respond(b.peerId, INFO, () => promise)
+    await pass(10)
+    clock.stall(600_000)
+    reject(new Error('no answer in time'))
+    await turn()
+    expect([problemOfB(), goneB()]).toEqual([null, 0])
+  })
+
+  it('forgets all answers when this peer stops to lead', async () => {
+    lead()
+    await pass(0)
+    await stopLeading()
+    expect(reports.isReady).toBe(false)
+    silenceB()
+    lead()
+    await pass(0)
+    expect([reports.isReady, problemOfB()]).toEqual([true, 'no answer for 1 s'])
+  })
+})

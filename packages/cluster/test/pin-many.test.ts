@@ -1,0 +1,363 @@
+import {
+  type Committed,
+  DEFAULT_PIN_OPTIONS,
+  type FoundPins,
+  NoLeaderError,
+  PIN_MANY_LIMITS,
+  RefusedError,
+  type PeerId,
+  type PinManyOutcome,
+  type PinManyProgress,
+  type PinRequest,
+  type RefusedOutcome,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { describe, expect, it } from 'vitest'
+
+import { pinMany } from '../src/pins/pin-many.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+
+function requestOf(number: number, changes: Partial<PinRequest> = {}): PinRequest {
+  const digest = new Uint8Array(32)
+  new DataView(digest.buffer).setUint32(0, number)
+  return { ...DEFAULT_PIN_OPTIONS, cid: CID.createV1(0x55, createDigest(0x12, digest)), ...changes }
+}
+
+async function* listOf(requests: Iterable<PinRequest>, failure?: Error): AsyncGenerator<PinRequest> {
+  yield* requests
+  if (failure !== undefined) throw failure
+}
+
+/** Does not answer an operation before the test does. */
+class SlowConsensus extends FakeConsensus {
+  readonly operations: { pins: readonly PinRequest[]; respond: () => void; fail: (error: Error) => void }[] = []
+
+  override logPins(...args: Parameters<FakeConsensus['logPins']>): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
+    return new Promise((resolve, reject) => {
+      this.operations.push({ pins: args[0], respond: () => resolve(super.logPins(...args)), fail: reject })
+    })
+  }
+
+  /** Resolves when this number of operations was requested. */
+  async asked(count: number): Promise<void> {
+    while (this.operations.length < count) await new Promise((turn) => setImmediate(turn))
+  }
+}
+
+/** Answers at once, and records the sizes and conditions of the operations. */
+class CountingConsensus extends FakeConsensus {
+  readonly sizes: number[] = []
+  readonly conditions: (number | undefined)[] = []
+
+  override logPins(...args: Parameters<FakeConsensus['logPins']>): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
+    this.sizes.push(args[0].length)
+    this.conditions.push(args[1]?.ifUnchangedSince)
+    return super.logPins(...args)
+  }
+}
+
+async function reportsOf(progress: AsyncIterable<PinManyProgress>): Promise<{
+  readonly reports: readonly PinManyProgress[]
+  readonly error: unknown
+}> {
+  const reports: PinManyProgress[] = []
+  try {
+    for await (const report of progress) reports.push(report)
+    return { reports, error: null }
+  } catch (error) {
+    return { reports, error }
+  }
+}
+
+describe('pins that exist already', () => {
+  it('stay as they are if the list does not say otherwise, unless they would expire', async () => {
+    const consensus = new FakeConsensus()
+    const expiring = requestOf(2, { name: 'film', metadata: { a: '1' }, expireAtMs: 1 })
+    const [named, absent] = [requestOf(1, { name: 'photos' }), requestOf(3)]
+    for (const request of [named, expiring]) consensus.putSilently({ ...request, allocations: [], timestampMs: 1 })
+    const bare = [named, expiring, absent].map(({ cid }) => ({ ...DEFAULT_PIN_OPTIONS, cid, onlyIfAbsent: true }))
+    const { reports } = await reportsOf(pinMany(consensus, listOf(bare)))
+
+    expect(reports.at(-1)?.recorded).toBe(3)
+    expect((await consensus.all()).map(({ name, metadata, expireAtMs }) => [name, metadata, expireAtMs])).toEqual([
+      ['photos', {}, null],
+      ['film', { a: '1' }, null],
+      ['', {}, null],
+    ])
+  })
+
+  it.each([{ unchangedSince: 1 }, { replace: true }])(
+    'keep the requests of the Pinning Service if the list has only the CID, with %o',
+    async (options) => {
+      const consensus = new FakeConsensus()
+      const metadata = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}' }
+      consensus.putSilently({ ...requestOf(1, { metadata }), allocations: [], timestampMs: 1 })
+      const bare = { ...requestOf(1), onlyIfAbsent: true }
+      await reportsOf(pinMany(consensus, listOf([bare]), options))
+      expect((await consensus.all())[0]?.metadata).toEqual({ ...metadata, 'pinset.keep': 'always' })
+    },
+  )
+})
+
+describe('a list that is repeated', () => {
+  it('writes only what is different, and keeps the requests of the Pinning Service', async () => {
+    const consensus = new CountingConsensus()
+    const service = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}', 'pinset.keep': 'always' }
+    consensus.putSilently({ ...requestOf(1, { metadata: service }), allocations: [], timestampMs: 1 })
+    const requests = [requestOf(1), requestOf(2, { metadata: { a: '1', b: '2' } }), requestOf(3, { name: 'film' })]
+    const recordedAndChanged = async (list: readonly PinRequest[]): Promise<unknown> =>
+      (await reportsOf(pinMany(consensus, listOf(list)))).reports.map(({ recorded, changed }) => [recorded, changed])
+
+    expect(await recordedAndChanged(requests)).toEqual([[3, 2]])
+    const everywhere = { replicationFactorMin: -1, replicationFactorMax: -1 }
+    const same = [
+      requestOf(1),
+      requestOf(2, { metadata: { b: '2', a: '1' } }),
+      requestOf(3, { name: 'film', ...everywhere }),
+    ]
+    expect(await recordedAndChanged(same)).toEqual([[3, 0]])
+    expect(await recordedAndChanged([requestOf(3, { name: 'other' })])).toEqual([[1, 1]])
+    expect(consensus.sizes).toEqual([2, 1])
+  })
+
+  it('leaves pins alone that somebody has changed meanwhile', async () => {
+    const consensus = new FakeConsensus()
+    for (const name of ['a', 'b'])
+      consensus.putSilently({ ...requestOf(name === 'a' ? 1 : 2), name, allocations: [], timestampMs: 1 })
+    const requests = [requestOf(1, { name: 'old' }), requestOf(2, { name: 'old' }), requestOf(3)]
+    const { reports } = await reportsOf(pinMany(consensus, listOf(requests), { unchangedSince: 1 }))
+
+    expect(reports).toMatchObject([
+      { recorded: 2, changed: 2, refused: [{ request: requests[1], reason: 'changed meanwhile' }] },
+    ])
+    expect((await consensus.all()).map(({ name }) => name)).toEqual(['old', 'b', ''])
+  })
+})
+
+describe('a peer that is behind', () => {
+  it('pins again what was removed before the list came', async () => {
+    class BehindConsensus extends FakeConsensus {
+      #isBehind = true
+
+      override async find(...[cids, options]: Parameters<FakeConsensus['find']>): Promise<FoundPins> {
+        if (options?.consistency === 'linearizable') this.#isBehind = false
+        if (!this.#isBehind) return await super.find(cids, options)
+        const record = { pin: { ...requestOf(1), allocations: [], timestampMs: 1 }, modifiedIndex: 1 }
+        return { revision: 1, records: cids.map(() => record) }
+      }
+    }
+    const consensus = new BehindConsensus()
+    consensus.putSilently({ ...requestOf(1), allocations: [], timestampMs: 1 })
+    consensus.remove(requestOf(1).cid)
+    await reportsOf(pinMany(consensus, listOf([requestOf(1)])))
+
+    expect(await consensus.all()).toHaveLength(1)
+  })
+})
+
+describe('a list that replaces the pinset', () => {
+  const named = (number: number, name: string): PinRequest => requestOf(number, { name })
+  const before = [named(1, 'same'), named(2, 'old'), ...Array.from({ length: 600 }, (_, n) => named(1000 + n, 'other'))]
+  const list = [named(1, 'same'), named(2, 'new'), named(3, 'added'), named(3, 'twice')]
+
+  async function pinned(): Promise<CountingConsensus> {
+    const consensus = new CountingConsensus()
+    for (const request of before) consensus.putSilently({ ...request, allocations: [], timestampMs: 1 })
+    return consensus
+  }
+
+  it('unpins the others, and first says what would change', async () => {
+    const consensus = await pinned()
+    const dry = await reportsOf(pinMany(consensus, listOf(list), { replace: true, dryRun: true }))
+    const changes = dry.reports.flatMap((report) => report.changes ?? [])
+    expect(changes.slice(0, 3).map(({ change, name }) => change + name)).toEqual(['+added', '~new', '-other'])
+    expect(changes).toHaveLength(602)
+    expect([await consensus.all(), consensus.sizes, consensus.openViews]).toMatchObject([before, [], 0])
+
+    const revision = dry.reports.at(-1)?.revision
+    const { reports } = await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: revision }))
+    expect(reports.at(-1)).toMatchObject({ recorded: 603, changed: 602, refused: [] })
+    expect((await consensus.all()).map(({ name }) => name)).toEqual(['same', 'new', 'added'])
+  })
+
+  it('shows what a list would change without replacing the pinset, where the last request counts', async () => {
+    const { reports } = await reportsOf(pinMany(await pinned(), listOf(list), { dryRun: true }))
+    const changes = reports.flatMap((report) => report.changes ?? [])
+    expect(changes.map(({ change, name }) => change + name)).toEqual(['+added', '~new', '+twice'])
+  })
+
+  it('leaves what somebody has pinned or changed meanwhile', async () => {
+    const consensus = await pinned()
+    consensus.putSilently({ ...named(1000, 'changed'), allocations: [], timestampMs: 1 })
+    consensus.putSilently({ ...named(9, 'somebody else'), allocations: [], timestampMs: 1 })
+    await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: before.length }))
+    expect((await consensus.all()).map(({ name }) => name).sort()).toEqual(
+      ['added', 'changed', 'new', 'same', 'somebody else'].sort(),
+    )
+  })
+
+  it.each([
+    ['is empty', [], undefined, /no pins/],
+    ['breaks off', list, new Error('the connection is gone'), /the connection is gone/],
+    ['has a pin that is refused', [...list, named(4, 'a\nb')], undefined, /1 pin of the list could not be recorded/],
+  ])('unpins nothing if the list %s', async (_what, requests, failure, message) => {
+    const consensus = await pinned()
+    const { error } = await reportsOf(pinMany(consensus, listOf(requests, failure), { replace: true }))
+    expect((error as Error).message).toMatch(message)
+    expect((await consensus.all()).length).toBeGreaterThanOrEqual(before.length)
+  })
+
+  it('takes the requests of the Pinning Service from the list', async () => {
+    const consensus = await pinned()
+    const service = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}' }
+    consensus.putSilently({ ...requestOf(5, { metadata: service }), allocations: [], timestampMs: 1 })
+    await reportsOf(pinMany(consensus, listOf([requestOf(5)]), { replace: true }))
+    expect(await consensus.all()).toMatchObject([{ metadata: {} }])
+    // Without a condition, the log would keep the requests.
+    expect(consensus.conditions).toEqual([before.length + 1])
+  })
+})
+
+describe('pinMany()', () => {
+  it('puts neighbours into one operation, within its limits', async () => {
+    const consensus = new CountingConsensus()
+    const longName = { name: 'n'.repeat(255) }
+    const requests = [
+      ...Array.from({ length: PIN_MANY_LIMITS.maxPins + 1 }, (_, n) => requestOf(n, { metadata: { a: '1' } })),
+      requestOf(1000, { metadata: { a: '2' } }),
+      requestOf(1001, { mode: 'direct' }),
+      requestOf(1002, { mode: 'direct', name: 'other name' }),
+      ...Array.from({ length: 100 }, (_, n) => requestOf(2000 + n, longName)),
+    ]
+    const { reports, error } = await reportsOf(pinMany(consensus, listOf(requests)))
+
+    expect(error).toBeNull()
+    expect(consensus.sizes).toEqual([PIN_MANY_LIMITS.maxPins, 69, 35])
+    expect(reports.at(-1)).toMatchObject({ recorded: requests.length, revision: requests.length, refused: [] })
+    expect(await consensus.all()).toHaveLength(requests.length)
+  })
+
+  it('gives no pin the options of its neighbours', async () => {
+    const consensus = new CountingConsensus()
+    const allocatedPeer = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo' as PeerId
+    const changes: readonly Partial<PinRequest>[] = [
+      { expireAtMs: Date.UTC(9000, 1) },
+      { replicationFactorMin: 1, replicationFactorMax: 2 },
+      { userAllocations: [allocatedPeer] },
+      { origins: [`/ip4/10.0.0.1/tcp/4001/p2p/${allocatedPeer}`] },
+      { pinUpdate: requestOf(0).cid },
+      { metadata: { a: '1' } },
+      { mode: 'direct' },
+    ]
+    const requests = changes.flatMap((change, n) => [requestOf(2 * n + 1, change), requestOf(2 * n + 2)])
+    await reportsOf(pinMany(consensus, listOf(requests)))
+    expect(await consensus.all()).toMatchObject(requests)
+  })
+
+  it('refuses pins that too few peers could hold, and records the others', async () => {
+    class SmallConsensus extends FakeConsensus {
+      override async logPins(...args: Parameters<FakeConsensus['logPins']>): ReturnType<FakeConsensus['logPins']> {
+        if (args[0].some(({ replicationFactorMin }) => replicationFactorMin > 3))
+          throw new RefusedError('not enough peers')
+        return super.logPins(...args)
+      }
+    }
+    const consensus = new SmallConsensus()
+    const requests = [requestOf(1), requestOf(2, { replicationFactorMin: 5, replicationFactorMax: 5 }), requestOf(3)]
+    const { reports, error } = await reportsOf(pinMany(consensus, listOf(requests)))
+
+    expect(error).toBeNull()
+    expect(reports.flatMap(({ refused }) => refused)).toEqual([{ request: requests[1], reason: 'not enough peers' }])
+    expect(await consensus.all()).toHaveLength(2)
+  })
+
+  it('uses the last request if a CID occurs twice, even in different operations', async () => {
+    const consensus = new SlowConsensus()
+    const requests = ['first', 'first', 'second', 'third'].map((name) => requestOf(1, { name }))
+    const done = reportsOf(pinMany(consensus, listOf(requests)))
+    for (const count of [1, 2, 3]) {
+      await consensus.asked(count)
+      for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
+      expect(consensus.operations).toHaveLength(count)
+      consensus.operations[count - 1]?.respond()
+    }
+
+    expect((await done).reports.map(({ recorded }) => recorded)).toEqual([2, 3, 4])
+    expect((await consensus.all()).map(({ name }) => name)).toEqual(['third'])
+  })
+
+  it('refuses single pins with the reason, and records the others', async () => {
+    const wrong = requestOf(2, { name: 'a\nb' })
+    const { reports, error } = await reportsOf(
+      pinMany(new FakeConsensus(), listOf([requestOf(1), wrong, requestOf(3)])),
+    )
+
+    expect(error).toBeNull()
+    expect(reports).toMatchObject([
+      { recorded: 2, revision: 2, refused: [{ request: wrong, reason: expect.stringContaining('U+000A') }] },
+    ])
+  })
+
+  it('reads more requests only when an operation is recorded', async () => {
+    const consensus = new SlowConsensus()
+    let read = 0
+    const requests = async function* (): AsyncGenerator<PinRequest> {
+      for (; read < 100_000; read += 1) yield requestOf(read)
+    }
+    const progress = pinMany(consensus, requests())
+    const first = progress.next()
+    await consensus.asked(4)
+    for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
+    expect(read).toBe(5 * PIN_MANY_LIMITS.maxPins)
+    consensus.operations[0]?.respond()
+
+    expect(await first).toMatchObject({ value: { recorded: PIN_MANY_LIMITS.maxPins } })
+    expect(read).toBe(5 * PIN_MANY_LIMITS.maxPins)
+    await progress.return()
+  })
+
+  it('reports the recorded pins before it throws the error of the list', async () => {
+    const failure = new Error('the disk is on fire')
+    const requests = Array.from({ length: PIN_MANY_LIMITS.maxPins + 1 }, (_, n) => requestOf(n))
+    const { reports, error } = await reportsOf(pinMany(new FakeConsensus(), listOf(requests, failure)))
+
+    expect(error).toBe(failure)
+    expect(reports.map(({ recorded }) => recorded)).toEqual([PIN_MANY_LIMITS.maxPins])
+  })
+
+  it('waits for the running operations when one fails, and then throws its error', async () => {
+    const consensus = new SlowConsensus()
+    const requests = Array.from({ length: 10 * PIN_MANY_LIMITS.maxPins }, (_, n) => requestOf(n))
+    const done = reportsOf(pinMany(consensus, listOf(requests)))
+    await consensus.asked(4)
+    const failure = new NoLeaderError('no leader')
+    consensus.operations[1]?.fail(failure)
+    for (const place of [0, 2, 3]) consensus.operations[place]?.respond()
+    // The response to the first operation has made room for this one.
+    await consensus.asked(5)
+    consensus.operations[4]?.respond()
+    const { reports, error } = await done
+
+    expect(error).toBe(failure)
+    expect(reports.at(-1)?.recorded).toBe(4 * PIN_MANY_LIMITS.maxPins)
+    expect(consensus.operations).toHaveLength(5)
+  })
+
+  it('throws at once when nothing was recorded, so that the API can answer with the status of the error', async () => {
+    const consensus = new SlowConsensus()
+    const reading = reportsOf(pinMany(consensus, listOf([requestOf(1)])))
+    await consensus.asked(1)
+    const failure = new NoLeaderError('no leader')
+    consensus.operations[0]?.fail(failure)
+    expect(await reading).toEqual({ reports: [], error: failure })
+  })
+
+  it('ends when its signal is aborted', async () => {
+    const controller = new AbortController()
+    const progress = pinMany(new FakeConsensus(), listOf([requestOf(1)]), { signal: controller.signal })
+    controller.abort()
+
+    expect(await reportsOf(progress)).toEqual({ reports: [], error: controller.signal.reason })
+  })
+})

@@ -1,0 +1,202 @@
+import { type PinStatus, silentLogger } from '@pinset/interface'
+import { diskError } from '@pinset/storage/testing'
+import type { CID } from 'multiformats/cid'
+import { describe, expect, it, vi } from 'vitest'
+
+import { cidOf, pinOf } from './fakes/samples.ts'
+import {
+  responseFor,
+  becomes,
+  consensus,
+  environment,
+  eventually,
+  ipfs,
+  pinSome,
+  startTracker,
+  tracker,
+} from './tracker-fixture.ts'
+
+describe('PinTracker: reports', () => {
+  it('does not report a pin as complete before it has read its table, nor after it has stopped', async () => {
+    ipfs.immediate = false
+    const pin = pinOf('a')
+    consensus.put(pin)
+    const check = async (): Promise<void> => {
+      await expect(responseFor(pin)).rejects.toThrow('starting or stopping')
+      await expect(tracker.unfinished(new Set(['pin_queued']), null, 1)).rejects.toThrow('starting or stopping')
+      expect(() => tracker.counts(1)).toThrow('starting or stopping')
+    }
+
+    await check()
+    await startTracker()
+    await becomes(pin, 'pinning')
+    await tracker.stop()
+    await check()
+  })
+
+  it('does not report a pin as complete while it does not know the newest change of the pin', async () => {
+    await startTracker()
+    const pin = pinOf('a')
+    consensus.put(pin)
+    await becomes(pin, 'pinned')
+    consensus.putSilently(pinOf('a', { name: 'changed' }))
+    expect(await responseFor(pin)).toMatchObject({ status: 'pin_queued' })
+  })
+
+  it('says what to do if no data arrives for a while, even if the other lines are empty', async () => {
+    ipfs.immediate = false
+    await startTracker({ silentMs: 50 })
+    const pin = pinOf('a')
+    consensus.put(pin)
+    await eventually(async () =>
+      expect(await responseFor(pin)).toMatchObject({
+        status: 'pinning',
+        error: expect.stringContaining('no data has come yet; maybe no IPFS node that can be reached has the content'),
+      }),
+    )
+  })
+
+  describe('reports failures', () => {
+    it('reports in every status that its disk has failed, and does not disturb the rest of the peer', async () => {
+      const open = environment.open.bind(environment)
+      vi.spyOn(environment, 'open').mockImplementation(async (...request) => {
+        const store = await open(...request)
+        vi.spyOn(store, 'batch').mockRejectedValue(diskError('ENOSPC'))
+        return store
+      })
+      const pins = Array.from({ length: 3_000 }, (_, n) => pinOf(`p ${n}`))
+      for (const pin of pins) consensus.putSilently(pin)
+      await startTracker()
+      await eventually(async () =>
+        expect(await responseFor(pinOf('p 0'))).toMatchObject({
+          status: 'pin_error',
+          error: expect.stringContaining('no space left on device') as string,
+        }),
+      )
+      await eventually(() => expect(consensus.listenerCount()).toBe(0))
+      expect(tracker.isDiskFull, 'so the peer starts a new tracker when there is room').toBe(true)
+    })
+
+    it('shows why a pin has failed and how often, even during the next attempt', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('a')
+      const key = pin.cid.toString()
+      consensus.put(pin)
+      for (const attempt of [1, 2, 3]) {
+        await eventually(() => expect(ipfs.fetching.size).toBe(1))
+        ipfs.fetching.get(key)?.fail(new Error(`nobody has it (${attempt})`))
+        await eventually(() => expect(ipfs.calls).toHaveLength(attempt + 1))
+        await eventually(() => expect(ipfs.fetching.size).toBe(1))
+        ipfs.fetching.get(key)?.options.onProgress?.({ blocks: attempt, bytes: 1 })
+        expect(await responseFor(pin)).toMatchObject({
+          status: 'pin_error',
+          error: `nobody has it (${attempt})`,
+          attemptCount: attempt,
+          progress: { blocks: attempt },
+        })
+      }
+      ipfs.fetching.get(key)?.finish()
+      await becomes(pin, 'pinned')
+    })
+
+    it('lets pins wait while the IPFS node does not answer, and reports this', async () => {
+      await startTracker()
+      const done = pinOf('done')
+      consensus.put(done)
+      await becomes(done, 'pinned')
+      ipfs.broken = new Error('connection refused')
+      const pin = pinOf('a')
+      consensus.put(pin)
+      for (const each of [pin, done]) {
+        await eventually(async () =>
+          expect(await responseFor(each)).toMatchObject({
+            status: 'pin_error',
+            error: 'the IPFS node does not answer: connection refused',
+            attemptCount: 0,
+          }),
+        )
+      }
+      ipfs.broken = undefined
+      await becomes(pin, 'pinned')
+    })
+
+    it('names at most 10 failed pins per hour in the log', async () => {
+      const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now())
+      const warnings: string[] = []
+      const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
+      await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 }, logger)
+      for (let n = 0; n < 1000; n++) ipfs.failing.add(cidOf(`dead ${n}`).toString())
+      pinSome(1000, 'dead')
+      await eventually(() => expect(tracker.counts(1000).byStatus).toEqual({ pin_error: 1000 }))
+      expect(warnings).toHaveLength(10)
+      expect(warnings[0]).toContain('`pinset status --filter error`')
+
+      clock.mockReturnValue(Date.now() + 3_600_000)
+      ipfs.failing.add(cidOf('later 0').toString())
+      pinSome(1, 'later')
+      await eventually(() => expect(warnings[10]).toContain(cidOf('later 0').toString()))
+      clock.mockRestore()
+    })
+
+    it('tries a recovered pin again at once', async () => {
+      ipfs.immediate = false
+      await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 })
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      ipfs.fetching.get(pin.cid.toString())?.fail(new Error('nobody has it'))
+      await becomes(pin, 'pin_error')
+      ipfs.immediate = true
+      tracker.recover(pin.cid)
+      await becomes(pin, 'pinned')
+    })
+
+    it('tries a failed pin again soon after the clock of the machine was set back', async () => {
+      const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 365 * 24 * 3_600_000)
+      const failing = vi.spyOn(ipfs, 'pin').mockRejectedValue(new Error('no data'))
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'pin_error')
+      clock.mockRestore()
+      failing.mockRestore()
+      await eventually(() => expect(ipfs.pinned.size).toBe(1))
+    })
+
+    it('lists and counts unfinished pins', async () => {
+      ipfs.immediate = false
+      await startTracker({ concurrency: 1 })
+      const pins = pinSome(3, 'p')
+      await eventually(() =>
+        expect(tracker.counts(10)).toEqual({ byStatus: { pinned: 7, pin_queued: 2, pinning: 1 }, arrivingBytes: 0 }),
+      )
+      const sorted = pins.map(({ cid }) => cid).toSorted((a, b) => Buffer.compare(a.bytes, b.bytes))
+      const all = new Set<PinStatus>(['pin_queued', 'pinning'])
+      expect((await tracker.unfinished(all, null, 10)).map(String)).toEqual(sorted.map(String))
+      expect((await tracker.unfinished(all, sorted[0] ?? null, 1)).map(String)).toEqual([String(sorted[1])])
+      expect(await tracker.unfinished(new Set(['pinning']), null, 10)).toHaveLength(1)
+      expect(await tracker.unfinished(new Set(['unpin_error']), null, 10)).toEqual([])
+      expect(await responseFor({ cid: cidOf('never heard of') })).toMatchObject({ status: 'unpinned' })
+    })
+
+    it('lists each unfinished pin once, page by page, from memory and from disk', async () => {
+      ipfs.immediate = false
+      await startTracker({ capacity: 50, newSliceMs: 3_600_000 })
+      const pins = pinSome(600, 'dead')
+      await eventually(() => expect(tracker.counts(600).byStatus).toEqual({ pin_queued: 598, pinning: 2 }))
+      for (const [statuses, count] of [
+        [['pin_queued', 'pinning'], 600],
+        [['pin_queued'], 598],
+      ] as const) {
+        const listed: CID[] = []
+        for (let page: readonly CID[] = []; listed.length === 0 || page.length === 25; listed.push(...page))
+          page = await tracker.unfinished(new Set(statuses), listed.at(-1) ?? null, 25)
+        const sorted = pins.map(({ cid }) => cid).toSorted((a, b) => Buffer.compare(a.bytes, b.bytes))
+        const isListed = new Set(listed.map(String))
+        expect(listed).toHaveLength(count)
+        expect(listed.map(String)).toEqual(sorted.map(String).filter((cid) => isListed.has(cid)))
+      }
+    })
+  })
+})

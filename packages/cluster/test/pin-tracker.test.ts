@@ -1,0 +1,353 @@
+import { OverloadedError, silentLogger } from '@pinset/interface'
+import * as fc from 'fast-check'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { describe, expect, it, vi } from 'vitest'
+
+import { cidOf, pinOf } from './fakes/samples.ts'
+import {
+  responseFor,
+  becomes,
+  consensus,
+  directory,
+  eventually,
+  ipfs,
+  pinSome,
+  startTracker,
+  stopTracker,
+  tracker,
+} from './tracker-fixture.ts'
+
+describe('PinTracker', () => {
+  describe('follows the pinset', () => {
+    it('pins added pins and unpins removed pins', async () => {
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      consensus.remove(pin.cid)
+      await becomes(pin, 'unpinned')
+      expect(ipfs.pinned.size).toBe(0)
+    })
+
+    it('stops fetching when the pin is removed, and leaves no pin on the node', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      consensus.remove(pin.cid)
+      await eventually(() => expect(ipfs.calls.at(-1)).toBe(`unpin ${pin.cid.toString()}`))
+      await becomes(pin, 'unpinned')
+      expect(ipfs.pinned.size).toBe(0)
+    })
+
+    it('pins a CID that is added again while it is being unpinned', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      consensus.remove(pin.cid)
+      consensus.put(pin)
+      ipfs.immediate = true
+      for (const fetch of ipfs.fetching.values()) fetch.finish()
+      await becomes(pin, 'pinned')
+      expect(ipfs.pinned.size).toBe(1)
+    })
+
+    it('fetches a direct pin again when it becomes recursive', async () => {
+      await startTracker()
+      const direct = pinOf('a', { mode: 'direct' })
+      consensus.put(direct)
+      await becomes(direct, 'pinned')
+      consensus.put(pinOf('a', { mode: 'recursive' }))
+      await eventually(() => expect(ipfs.pinned.get(direct.cid.toString())?.mode).toBe('recursive'))
+    })
+
+    it('searches again at once when a pin gets an origin', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      const origins = ['/ip4/10.0.0.1/tcp/4001']
+      consensus.put(pinOf('a', { origins }))
+      await eventually(() => expect(ipfs.fetching.get(pin.cid.toString())?.options.origins).toEqual(origins))
+    })
+
+    it('does not fetch a pin that belongs to other peers', async () => {
+      const before = pinOf('before the start')
+      consensus.putSilently(before)
+      await startTracker({ isAllocatedHere: ({ cid }) => cid.equals(cidOf('mine')) })
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'remote')
+      await becomes(before, 'remote')
+      consensus.put(pinOf('mine'))
+      await becomes(pinOf('mine'), 'pinned')
+      expect(ipfs.pinned.size).toBe(1)
+    })
+
+    it('pins at once, but removes nothing before the peer has caught up', async () => {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      consensus.caughtUp = promise
+      const [old, removed, missing] = [pinOf('only in the newest pinset'), pinOf('removed'), pinOf('missing')]
+      for (const { cid } of [old, removed])
+        ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true, isUpload: false })
+      consensus.putSilently(removed)
+      await startTracker()
+      consensus.remove(removed.cid)
+      consensus.put(missing)
+      await eventually(() => expect(ipfs.pinned.size).toBe(3))
+      expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
+
+      consensus.put(old)
+      resolve()
+      await eventually(() => expect(ipfs.pinned.size).toBe(2))
+      expect(ipfs.pinned.has(removed.cid.toString())).toBe(false)
+    })
+  })
+
+  describe('finds missed changes', () => {
+    it('finds differences that arose while the peer was stopped', async () => {
+      const missing = pinOf('missing')
+      const surplus = pinOf('surplus')
+      consensus.putSilently(missing)
+      ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive', isOwn: true, isUpload: false })
+      await startTracker()
+      await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([missing.cid.toString()]))
+    })
+
+    it("does not remove a user's own pins from the IPFS node", async () => {
+      const { cid } = pinOf('of the user')
+      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false, isUpload: false })
+      const surplus = pinOf('surplus').cid
+      ipfs.pinned.set(surplus.toString(), { cid: surplus, mode: 'recursive', isOwn: true, isUpload: false })
+      await startTracker()
+      await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([cid.toString()]))
+      expect(ipfs.calls).toEqual([`unpin ${surplus.toString()}`])
+    })
+
+    it('keeps a new pin on the node for a while if it is not in the pinset, because it may be an upload', async () => {
+      const { cid } = pinOf('uploaded')
+      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true, isUpload: true })
+      await startTracker()
+      await becomes({ cid }, 'unpin_queued')
+      const later = pinOf('later')
+      consensus.put(later)
+      await becomes(later, 'pinned')
+      expect(ipfs.pinned.has(cid.toString())).toBe(true)
+    })
+
+    it('pins what a snapshot has added', async () => {
+      await startTracker()
+      const pin = pinOf('from the snapshot')
+      consensus.putSilently(pin)
+      consensus.emit('snapshot:install', { revision: 1 })
+      await becomes(pin, 'pinned')
+      expect(ipfs.pinned.has(pin.cid.toString())).toBe(true)
+    })
+
+    it('pins a CID again that is missing on the IPFS node', async () => {
+      await startTracker({ reconcileIntervalMs: 5 })
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      ipfs.pinned.clear()
+      await eventually(() => expect(ipfs.pinned.size).toBe(1))
+    })
+
+    it('does not ask the IPFS node about pins that the tracker already works on', async () => {
+      const asking = vi.spyOn(ipfs, 'statuses')
+      const [here, missing] = [pinOf('here'), pinOf('missing')]
+      ipfs.immediate = false
+      ipfs.local.add(here.cid.toString())
+      await startTracker({ reconcileIntervalMs: 5 })
+      for (const pin of [here, missing]) consensus.put(pin)
+      await becomes(here, 'pinned')
+      asking.mockClear()
+      await eventually(() => expect(asking.mock.calls.length).toBeGreaterThan(3))
+      expect(new Set(asking.mock.calls.flatMap(([cids]) => cids.map(String)))).toEqual(new Set([here.cid.toString()]))
+    })
+
+    it('checks a pin again when it is recovered, even if it seemed complete', async () => {
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      ipfs.pinned.clear()
+      tracker.recover(pin.cid)
+      await becomes(pin, 'pinned')
+      expect(ipfs.pinned.size).toBe(1)
+    })
+  })
+
+  describe('content without data does not delay other pins', () => {
+    it('pins a new CID at once although hundreds of others have no data', async () => {
+      ipfs.immediate = false
+      await startTracker({ newSliceMs: 1, capacity: 50 })
+      pinSome(500, 'dead')
+      await eventually(() => expect(ipfs.fetching.size).toBeGreaterThan(0))
+      const living = pinOf('living')
+      ipfs.local.add(living.cid.toString())
+      consensus.put(living)
+      await becomes(living, 'pinned')
+      expect(ipfs.pinned.size).toBe(1)
+    })
+
+    it('continues to fetch slow content while others begin', async () => {
+      ipfs.immediate = false
+      await startTracker({ concurrency: 1, newSliceMs: 1 })
+      const slow = pinOf('slow')
+      consensus.put(slow)
+      await eventually(() => expect(ipfs.fetching.size).toBe(1))
+      ipfs.fetching.get(slow.cid.toString())?.options.onProgress?.({ blocks: 1, bytes: 10 })
+      const quick = pinOf('quick')
+      consensus.put(quick)
+      await eventually(() => expect(ipfs.fetching.size).toBe(2))
+      expect(tracker.counts(2)).toEqual({ byStatus: { pinning: 2 }, arrivingBytes: 10 })
+      for (const fetch of ipfs.fetching.values()) fetch.finish()
+      await becomes(slow, 'pinned')
+      await becomes(quick, 'pinned')
+      expect(ipfs.calls).toHaveLength(2)
+    })
+
+    it('fetches no more pins at the same time than configured', async () => {
+      ipfs.immediate = false
+      await startTracker({ concurrency: 3 })
+      const pins = pinSome(10, 'p')
+      await eventually(() => expect(ipfs.fetching.size).toBe(3))
+      while (ipfs.pinned.size < pins.length) {
+        for (const fetch of ipfs.fetching.values()) fetch.finish()
+        await new Promise(setImmediate)
+      }
+      expect(ipfs.mostFetching).toBe(3)
+    })
+
+    it('handles more changes than fit into its memory', async () => {
+      await startTracker({ capacity: 4, concurrency: 1 })
+      const pins = pinSome(300, 'p')
+      await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
+      await eventually(() => expect(tracker.counts(300)).toEqual({ byStatus: { pinned: 300 }, arrivingBytes: 0 }))
+    })
+  })
+
+  describe('remembers', () => {
+    it('continues with the same jobs after a restart, without comparing everything', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      pinSome(1_000, 'queued')
+      await eventually(() => expect(tracker.counts(1_000).byStatus).toEqual({ pin_queued: 998, pinning: 2 }))
+      await stopTracker()
+
+      ipfs.immediate = true
+      vi.spyOn(ipfs, 'statuses').mockRejectedValue(new Error('no comparison'))
+      await startTracker()
+      await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
+    })
+
+    it('continues after a moment in which the pinset was not readable', async () => {
+      ipfs.immediate = false
+      await startTracker()
+      pinSome(10, 'queued')
+      await eventually(() => expect(tracker.counts(10).byStatus).toMatchObject({ pinning: 2 }))
+      await stopTracker()
+
+      ipfs.immediate = true
+      const reading = vi.spyOn(consensus, 'state').mockRejectedValue(new OverloadedError('too many views are open'))
+      await startTracker()
+      await eventually(() => expect(reading.mock.calls.length).toBeGreaterThan(1))
+      reading.mockRestore()
+      await eventually(() => expect(ipfs.pinned.size).toBe(10))
+    })
+
+    it('shows a pin as queued, not as pinned, if it was applied right before a crash', async () => {
+      await startTracker()
+      const pin = pinOf('a')
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      await stopTracker()
+      const late = pinOf('late')
+      consensus.putSilently(late)
+      ipfs.immediate = false
+      await startTracker()
+      expect(await responseFor(late)).toMatchObject({ status: 'pin_queued' })
+      expect(await responseFor(pin)).toMatchObject({ status: 'pinned' })
+      await eventually(() => expect(ipfs.fetching.has(late.cid.toString())).toBe(true))
+      ipfs.fetching.get(late.cid.toString())?.finish()
+      await becomes(late, 'pinned')
+    })
+
+    it('starts again with an empty table if its file is damaged', async () => {
+      await startTracker()
+      consensus.put(pinOf('a'))
+      await becomes(pinOf('a'), 'pinned')
+      await stopTracker()
+      await rm(join(directory, 'tracker', 'CURRENT'))
+      ipfs.pinned.clear()
+      await startTracker()
+      await eventually(() => expect(ipfs.pinned.size).toBe(1))
+    })
+  })
+
+  it('the IPFS node has exactly the pins of the pinset after any changes, failures, snapshots and restarts', async () => {
+    const step = fc.record({
+      what: fc.constantFrom('put', 'put', 'put', 'remove', 'snapshot', 'break', 'restart', 'wait'),
+      name: fc.nat(30),
+    })
+    await startTracker()
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {
+        for (const { what, name } of steps) {
+          const pin = pinOf(`${name}`)
+          if (what === 'put') consensus.put(pin)
+          else if (what === 'remove') consensus.remove(pin.cid)
+          else if (what === 'snapshot') {
+            consensus.putSilently(pin)
+            consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
+          } else if (what === 'break') ipfs.failing.add(pin.cid.toString())
+          else if (what === 'wait') await new Promise(setImmediate)
+          else {
+            await stopTracker()
+            await startTracker({ capacity: 4 })
+          }
+        }
+        await eventually(async () => {
+          const wanted = await consensus.all()
+          expect([...ipfs.pinned.keys()].toSorted()).toEqual(wanted.map(({ cid }) => cid.toString()).toSorted())
+          expect(tracker.counts(wanted.length).byStatus).toEqual(wanted.length === 0 ? {} : { pinned: wanted.length })
+        })
+      }),
+      { numRuns: 30, endOnFailure: true },
+    )
+  })
+
+  it('stop() while the pinset is being read is not reported as a failure', async () => {
+    ipfs.immediate = false
+    await startTracker()
+    pinSome(10, 'queued')
+    await eventually(() => expect(tracker.counts(10).byStatus).toMatchObject({ pinning: 2 }))
+    await stopTracker()
+
+    const errors: string[] = []
+    const reading = vi.spyOn(consensus, 'find').mockImplementation(async (_, { signal } = {}) => {
+      const { promise, reject } = Promise.withResolvers<never>()
+      signal?.addEventListener('abort', () => reject(signal.reason as Error))
+      return await promise
+    })
+    await startTracker({}, { ...silentLogger, error: (message) => void errors.push(message) })
+    await eventually(() => expect(reading).toHaveBeenCalledTimes(2))
+    await stopTracker()
+    expect(errors).toEqual([])
+  })
+
+  it('stop() ends a fetch that would never end', async () => {
+    ipfs.immediate = false
+    await startTracker()
+    consensus.put(pinOf('a'))
+    await eventually(() => expect(ipfs.fetching.size).toBe(1))
+    await tracker.stop()
+    expect(ipfs.fetching.size).toBe(0)
+  })
+})

@@ -1,0 +1,80 @@
+/** A pin tracker with a real disk, a fake pinset and a fake IPFS node. Each test gets new ones. */
+import { type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
+import { LevelEnvironment } from '@pinset/storage'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, vi } from 'vitest'
+
+import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import type { PinInfoResponse } from '../src/rpc/methods.ts'
+import { PinTracker, type PinTrackerInit } from '../src/tracker/pin-tracker.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeIpfs } from './fakes/fake-ipfs.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { pinOf } from './fakes/samples.ts'
+
+export let directory: string
+export let environment: LevelEnvironment
+export let consensus: FakeConsensus
+export let ipfs: FakeIpfs
+export let rpc: FakeRpc
+export let tracker: PinTracker
+let watch: IpfsWatch
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
+  environment = new LevelEnvironment(directory)
+  consensus = new FakeConsensus()
+  ipfs = new FakeIpfs()
+  rpc = new FakeRpc()
+  createTracker()
+})
+
+afterEach(async () => {
+  await stopTracker()
+  await rm(directory, { recursive: true })
+  expect(consensus.openViews, 'every view is closed').toBe(0)
+  expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+})
+
+function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
+  watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 5 })
+  tracker = new PinTracker(
+    { consensus, ipfs, watch, rpc, environment, logger },
+    { concurrency: 2, retryDelayMs: 1, writePauseMs: 1, isAllocatedHere: () => true, ...init },
+  )
+}
+
+export async function startTracker(init?: Partial<PinTrackerInit>, logger?: Logger): Promise<void> {
+  createTracker(init, logger)
+  await watch.start()
+  await tracker.start()
+}
+
+export async function stopTracker(): Promise<void> {
+  await tracker.stop()
+  await watch.stop()
+}
+
+export async function responseFor({ cid }: Pick<Pin, 'cid'>): Promise<PinInfoResponse> {
+  const { records } = await consensus.find([cid])
+  const [response] = await tracker.statuses([{ cid, record: records[0] }])
+  if (response === undefined) throw new Error('no answer')
+  return response
+}
+
+export async function becomes(pin: Pick<Pin, 'cid'>, status: PinStatus): Promise<void> {
+  await eventually(async () => expect(await responseFor(pin)).toMatchObject({ status }))
+}
+
+export function pinSome(count: number, name: string): readonly Pin[] {
+  const pins = Array.from({ length: count }, (_, n) => pinOf(`${name} ${n}`))
+  for (const pin of pins) consensus.put(pin)
+  return pins
+}
+
+/** Waits until the check succeeds. The limit only decides how long a failing test takes. */
+export async function eventually(check: () => void | Promise<void>): Promise<void> {
+  await vi.waitFor(check, { timeout: 10_000, interval: 2 })
+}

@@ -1,0 +1,66 @@
+/** Reads and writes small files as a whole, and explains the errors of the system. */
+import { InvalidRequestError } from '@pinset/interface'
+import { open, readFile, rename, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+
+/**
+ * Writes a temporary file, syncs it, and renames it. So a reader sees the complete old or the complete new file. The file has this `mode` from the
+ * beginning.
+ */
+export async function writeFileAtomic(path: string, text: string, mode = 0o644): Promise<void> {
+  const beside = `${path}.new`
+  await rm(beside, { force: true })
+  const handle = await open(beside, 'wx', mode)
+  try {
+    await handle.writeFile(text)
+    await handle.sync()
+  } finally {
+    await handle.close()
+  }
+  await rename(beside, path)
+  await syncDirectory(dirname(path))
+}
+
+/** After this, a power cut cannot undo a rename in the directory. */
+export async function syncDirectory(path: string): Promise<void> {
+  const handle = await open(path, 'r')
+  try {
+    await handle.sync()
+  } finally {
+    await handle.close()
+  }
+}
+
+/** @returns undefined if the file does not exist. */
+export async function tryReadFile(path: string): Promise<string | undefined> {
+  try {
+    return await readFile(path, 'utf8')
+  } catch (error) {
+    if (isErrno(error, 'ENOENT')) return undefined
+    const advice = isErrno(error, 'EACCES', 'EPERM') ? '; run the command as the user who owns it' : ''
+    throw new InvalidRequestError(`cannot read ${path}: ${describeErrno(error)}${advice}`, { cause: error })
+  }
+}
+
+export function isErrno(error: unknown, ...codes: readonly string[]): boolean {
+  return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
+}
+
+const ERRNO_WORDS: Readonly<Record<string, string>> = {
+  EACCES: 'permission denied',
+  EPERM: 'operation not permitted',
+  EROFS: 'the file system is read-only',
+  ENOSPC: 'the disk is full',
+  ENOENT: 'no directory can be created there',
+  ENOTDIR: 'a part of the path is not a directory',
+  EEXIST: 'a file of that name is in the way',
+  EADDRINUSE: 'the address is in use',
+  EADDRNOTAVAIL: 'this machine does not have that address',
+}
+
+/** Explains a system error, without the path that Node adds to its message. */
+export function describeErrno(error: unknown): string {
+  if (!(error instanceof Error)) return String(error)
+  const code = 'code' in error && typeof error.code === 'string' ? error.code : ''
+  return ERRNO_WORDS[code] ?? error.message
+}

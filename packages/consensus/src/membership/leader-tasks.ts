@@ -1,0 +1,166 @@
+/** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
+import type { LeaderTask, MembershipAt, PeerId } from '@pinset/interface'
+
+import { OPERATION_VERSION } from '../codec/limits.ts'
+import type { PinsetConsensusComponents } from '../ports.ts'
+import type { Replica } from '../replica.ts'
+import type { PinsetConsensusInit } from '../settings.ts'
+import { delay, toError } from '../waiting.ts'
+import type { Requests } from '../writes/requests.ts'
+import type { MembershipChanges } from './changes.ts'
+import { type MembershipChange, type Newcomer } from './membership-change.ts'
+import { sameMember } from './next-membership.ts'
+import { whyNeeded } from './quorum.ts'
+
+/**
+ * A leader task of the leader: promotes learners that have caught up, demotes voters that should be learners, and removes an old secret that no member needs
+ * any more. Makes one change at a time.
+ */
+export function promotions(replica: Replica, changes: MembershipChanges, requests: Requests): LeaderTask {
+  const { clock, logger, peerset, timing } = replica
+  return async ({ signal }) => {
+    const watch = new PromotionWatch(timing.electionTimeoutMs)
+    for (;;) {
+      await delay(clock, timing.electionTimeoutMs / 10, signal)
+      const status = replica.status()
+      const matches = new Map(status.progress.map(({ id, matchIndex }) => [id, matchIndex]))
+      const change = watch.observe({
+        nowMs: clock.nowMs(),
+        newest: peerset.newest,
+        membershipCommitted: status.membership?.committed === true,
+        lastIndex: status.lastId.index,
+        matchIndex: (peer) => (peer === status.id ? status.durableIndex : (matches.get(peer) ?? null)),
+        isReachable: (peer) => replica.isReachable(peer),
+      })
+      if (change === null || !changes.isIdle) continue
+      logger.info('Changing the members of the cluster', { ...change })
+      await requests.ask({ change }, signal)
+    }
+  }
+}
+
+/** A learner has caught up when it lacks at most this many entries. */
+export const CAUGHT_UP_ENTRIES = 64
+
+export interface LeaderView {
+  readonly nowMs: number
+  readonly newest: MembershipAt
+  readonly membershipCommitted: boolean
+  readonly lastIndex: number
+  /** Null when not known. */
+  readonly matchIndex: (peer: PeerId) => number | null
+  /**
+   * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a learner needs for its promotion.
+   */
+  readonly isReachable: (peer: PeerId) => boolean
+}
+
+/**
+ * Decides when to promote a learner or to demote a voter.
+ *
+ * A learner is promoted after it was close to the end of the log, and answered, for two election timeouts. Its responses matter: in an idle cluster, a
+ * stopped learner has all entries too. A voter is demoted only if the others can write without it.
+ */
+export class PromotionWatch {
+  readonly #stableMs: number
+  /** When each learner caught up, by peer and database. */
+  #since = new Map<string, number>()
+
+  /** @param electionTimeoutMs - the shortest one. */
+  constructor(electionTimeoutMs: number) {
+    this.#stableMs = 2 * electionTimeoutMs
+  }
+
+  /** Call this often. Returns the change to propose now, if there is one. */
+  observe(view: LeaderView): MembershipChange | null {
+    const since = new Map<string, number>()
+    for (const { peerId, storageId, suffrage, wanted } of view.newest.membership.members) {
+      if (suffrage !== 'learner' || wanted !== 'voter') continue
+      const match = view.matchIndex(peerId)
+      // In a short log, a learner without any entry is near the end too.
+      if (match === null || match === 0 || match < view.lastIndex - CAUGHT_UP_ENTRIES || !view.isReachable(peerId))
+        continue
+      const key = `${peerId} ${storageId}`
+      since.set(key, this.#since.get(key) ?? view.nowMs)
+    }
+    this.#since = since
+    return view.membershipCommitted ? this.#due(view) : null
+  }
+
+  #due({ nowMs, newest, matchIndex, isReachable }: LeaderView): MembershipChange | null {
+    const { members, secrets } = newest.membership
+    // This also waits for peers without a vote that are off for weeks. Otherwise they could never come back. The operator can remove them.
+    const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
+    if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
+    const voters = members.filter((member) => member.suffrage === 'voter')
+    for (const { peerId, storageId, suffrage, wanted } of members) {
+      const sinceMs = this.#since.get(`${peerId} ${storageId}`)
+      if (sinceMs !== undefined && nowMs - sinceMs >= this.#stableMs) return { kind: 'promote-peer', peerId, storageId }
+      const isUnwanted = suffrage === 'voter' && wanted === 'learner' && voters.length > 1
+      if (isUnwanted && whyNeeded(members, peerId, isReachable) === null) return { kind: 'demote-peer', peerId }
+    }
+    return null
+  }
+}
+
+/** What this peer reports about itself now. */
+export function describeSelf(
+  { storage, dialer }: Pick<PinsetConsensusComponents, 'storage' | 'dialer'>,
+  { peerId, name, addresses = dialer.listenAddresses() }: PinsetConsensusInit,
+): Newcomer {
+  const { storageId } = storage.identity
+  return { peerId, storageId, name, addresses, supportedVersion: OPERATION_VERSION }
+}
+
+/** Keeps the record of this peer in the membership up to date: name, addresses and version. */
+export class SelfRecord {
+  readonly #replica: Replica
+  readonly #self: () => Newcomer
+  readonly #requests: Requests
+  readonly #stopping = new AbortController()
+  #updating: Promise<void> | null = null
+  #notBeforeMs = 0
+
+  /** @param self - what this peer is now. */
+  constructor(replica: Replica, self: () => Newcomer, requests: Requests) {
+    this.#replica = replica
+    this.#self = self
+    this.#requests = requests
+  }
+
+  /** Ask for an update if the record is not up to date. @param nowMs - of `clock.nowMs()`. */
+  check(nowMs: number): void {
+    const { peerset, leader } = this.#replica
+    if (this.#updating !== null || nowMs < this.#notBeforeMs || this.#stopping.signal.aborted) return
+    const said = peerset.relation === 'member' ? peerset.self : undefined
+    if (said === undefined || leader === null) return
+    const self = this.#self()
+    // Keep the known addresses if this peer does not know its own.
+    const now = self.addresses.length > 0 ? self : { ...self, addresses: said.addresses }
+    if (!sameMember(said, { ...said, ...now })) this.#updating = this.#update(now)
+  }
+
+  /** Ask for no more updates. */
+  close(cause: Error): void {
+    this.#stopping.abort(cause)
+  }
+
+  /** Resolves once the last update has ended. */
+  async settled(): Promise<void> {
+    await this.#updating
+  }
+
+  async #update(self: Newcomer): Promise<void> {
+    const { clock, logger, timing } = this.#replica
+    try {
+      await this.#requests.ask({ change: { kind: 'update-peer', newcomer: self } }, this.#stopping.signal)
+    } catch (err) {
+      if (!this.#stopping.signal.aborted) {
+        logger.warn('the member record of this peer could not be updated; trying again', { err: toError(err) })
+      }
+    } finally {
+      this.#updating = null
+      this.#notBeforeMs = clock.nowMs() + 5 * timing.electionTimeoutMs
+    }
+  }
+}

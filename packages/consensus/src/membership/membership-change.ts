@@ -1,0 +1,32 @@
+/** The changes of the membership that somebody can ask for. */
+import type { MultiaddrText, PeerId, SettingsChange, Suffrage } from '@pinset/interface'
+
+/** What a peer reports about itself. */
+export interface Newcomer {
+  readonly peerId: PeerId
+  readonly storageId: string
+  readonly name: string
+  readonly addresses: readonly MultiaddrText[]
+  readonly supportedVersion: number
+}
+
+export interface AddPeer {
+  readonly kind: 'add-peer'
+  readonly newcomer: Newcomer
+  readonly wanted: Suffrage
+  /** The peer asks for itself, with the ticket of an invitation. Empty: it has none. Null: a member adds the peer. */
+  readonly ticket: Uint8Array | null
+}
+
+export type MembershipChange =
+  | AddPeer
+  /** `force`: remove the peer even if the remaining voters have no quorum. */
+  | { readonly kind: 'rm-peer'; readonly peerId: PeerId; readonly force: boolean }
+  /** Only the leader asks for this, when the learner has caught up. */
+  | { readonly kind: 'promote-peer'; readonly peerId: PeerId; readonly storageId: string }
+  | { readonly kind: 'demote-peer'; readonly peerId: PeerId }
+  /** This learner becomes a voter once it has caught up. */
+  | { readonly kind: 'give-vote'; readonly peerId: PeerId }
+  /** The name, the addresses or the version of a member has changed. */
+  | { readonly kind: 'update-peer'; readonly newcomer: Newcomer }
+  | SettingsChange

@@ -1,0 +1,110 @@
+/**
+ * The endpoints of the IPFS Pinning Service API 1.0.0 (https://ipfs.github.io/pinning-services-api-spec). `ipfs pin remote` uses them.
+ */
+import { InvalidRequestError } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { EMPTY, get, json, post, remove } from '../declare.ts'
+import { cid, integer, list, object, oneOf, optional, text, textRecord, texts } from '../json.ts'
+import { CID_TEXT, number, parameter, TEXT, values, word } from '../parameter.ts'
+
+/** What a user wants to be pinned. */
+export interface WantedPin {
+  readonly cid: CID
+  readonly name: string
+  /** Addresses of IPFS nodes that have the content. */
+  readonly origins: readonly string[]
+  readonly meta: Readonly<Record<string, string>>
+}
+
+export const REQUEST_STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
+export type RequestStatus = (typeof REQUEST_STATUSES)[number]
+
+export interface RequestResult {
+  readonly requestid: string
+  readonly status: RequestStatus
+  /** A time with nanoseconds. No two requests have the same. */
+  readonly created: string
+  readonly pin: WantedPin
+  /** Addresses of the IPFS nodes that will hold the pin. The client connects to them to send its content. */
+  readonly delegates: readonly string[]
+  readonly info: Readonly<Record<string, string>>
+}
+
+export interface RequestPage {
+  /** The number of all requests that fit the query. */
+  readonly count: number
+  readonly results: readonly RequestResult[]
+}
+
+const WANTED_PIN = object<WantedPin>({
+  cid,
+  name: optional('name', text, ''),
+  origins: optional('origins', texts, []),
+  meta: optional('meta', textRecord, {}),
+})
+
+const RESULT = object<RequestResult>({
+  requestid: text,
+  status: oneOf(REQUEST_STATUSES),
+  created: text,
+  pin: WANTED_PIN,
+  delegates: texts,
+  info: textRecord,
+})
+
+const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9})\d*)?(Z|[+-]\d\d:\d\d)$/u
+const LATEST = 2n ** 64n - 1n
+
+/** Unix nanoseconds. */
+const NANOSECONDS = parameter<bigint>({ type: 'string', format: 'date-time' }, (given) => {
+  // A client that does not escape "+" in the URL sends a space.
+  const [, seconds = '', fraction = '', zone = ''] = RFC3339.exec(given.replace(' ', '+')) ?? []
+  const timeMs = Date.parse(`${seconds}${zone}`)
+  if (Number.isNaN(timeMs))
+    throw new InvalidRequestError(`${JSON.stringify(given.slice(0, 80))} is not a time such as 2030-01-31T12:00:00Z`)
+  const time = BigInt(Math.max(0, timeMs)) * 1_000_000n + BigInt(fraction.padEnd(9, '0'))
+  return time > LATEST ? LATEST : time
+})
+
+/** A JSON object with texts. */
+const META = parameter<Readonly<Record<string, string>>>(
+  { type: 'string', examples: ['{"app":"photos"}'] },
+  (given) => {
+    try {
+      return textRecord.read(JSON.parse(given))
+    } catch (error) {
+      throw new InvalidRequestError('it takes a JSON object whose values are texts', { cause: error })
+    }
+  },
+  JSON.stringify,
+)
+
+export const PINNING_SERVICE = {
+  requests: get({
+    path: '/pins',
+    summary: 'Requests of the user, the newest first',
+    scope: 'read',
+    query: {
+      cid: values(CID_TEXT, 10),
+      name: TEXT,
+      match: word(['exact', 'iexact', 'partial', 'ipartial']),
+      status: values(word(REQUEST_STATUSES)),
+      before: NANOSECONDS,
+      after: NANOSECONDS,
+      limit: number(1, 1000),
+      meta: META,
+    },
+    response: json(object<RequestPage>({ count: integer, results: list(RESULT) })),
+  }),
+  addRequest: post({ path: '/pins', summary: 'Pin a CID', scope: 'pin', body: WANTED_PIN, response: json(RESULT) }),
+  request: get({ path: '/pins/:id', summary: 'One request', scope: 'read', response: json(RESULT) }),
+  replaceRequest: post({
+    path: '/pins/:id',
+    summary: 'Pin another CID instead',
+    scope: 'pin',
+    body: WANTED_PIN,
+    response: json(RESULT),
+  }),
+  removeRequest: remove({ path: '/pins/:id', summary: 'Delete a request', scope: 'pin', response: EMPTY }),
+}

@@ -1,0 +1,242 @@
+/** The endpoints for peers, their cluster and its users. */
+import type { PeerId } from '@pinset/interface'
+
+import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare.ts'
+import { ALERT, CONNECT_GRAPH, COPY_COUNTS, MONITOR_METRIC, PEER, PINSET_AGREEMENT, TRAFFIC } from '../formats.ts'
+import { anyObject, boolean, list, object, orNull, peerId, text, texts } from '../json.ts'
+import {
+  ADDED_USER,
+  CLUSTER_STATUS,
+  CREATED_INVITATION,
+  EVENT,
+  INVITATION,
+  ME,
+  NEW_INVITATION,
+  NEW_USER,
+  PEER_IDENTITY,
+  REBALANCE_PLAN,
+  REMOVAL_PROGRESS,
+  REPLICATION,
+  USER,
+} from '../own-formats.ts'
+import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
+
+export const PEERS = {
+  id: get({ path: '/id', summary: 'This peer', scope: 'read', response: json(PEER) }),
+  version: get({
+    path: '/version',
+    summary: 'The version of this peer',
+    scope: 'read',
+    response: json(object<{ readonly version: string }>({ version: text })),
+  }),
+  peers: get({
+    path: '/peers',
+    summary: 'Every peer of the cluster, asked in parallel',
+    scope: 'read',
+    response: lines(PEER),
+  }),
+  identify: get({
+    path: '/peers/identify',
+    summary: 'Who answers at a multiaddr',
+    scope: 'admin',
+    query: { address: about('The address of a peer, such as `/ip4/10.0.0.4/tcp/9096/p2p/12D3KooW…`', TEXT) },
+    response: json(PEER_IDENTITY),
+  }),
+  invitations: get({
+    path: '/invitations',
+    summary: 'Invitations that still work',
+    scope: 'admin',
+    response: lines(INVITATION),
+  }),
+  invite: post({
+    path: '/invitations',
+    summary: 'Create the ticket of an invitation. `pinset invite` adds the secret, which no API returns',
+    scope: 'admin',
+    body: NEW_INVITATION,
+    response: json(CREATED_INVITATION),
+  }),
+  rmInvitation: remove({
+    path: '/invitations/:name',
+    summary: 'Take back the invitations with this name or id',
+    scope: 'admin',
+    response: EMPTY,
+  }),
+  addPeer: post({
+    path: '/peers',
+    summary: 'Admit the peer that answers at a multiaddr',
+    scope: 'admin',
+    body: object<{ readonly address: string; readonly peer_id: string }>({ address: text, peer_id: text }),
+    response: json(PEER),
+  }),
+  rmPeer: remove({
+    path: '/peers/:peer',
+    summary: 'Remove a peer, after others have its pins',
+    scope: 'admin',
+    deadline: 'none',
+    query: {
+      force: about('Do not wait until other peers have the pins', FLAG),
+      progress: about('Answer with lines that tell what is left', FLAG),
+    },
+    response: lines(REMOVAL_PROGRESS),
+  }),
+  giveVote: post({
+    path: '/peers/:peer/vote',
+    summary: 'Let a peer vote as soon as it has caught up',
+    scope: 'admin',
+    response: EMPTY,
+  }),
+  takeVote: remove({
+    path: '/peers/:peer/vote',
+    summary: 'Take the vote of a peer. It still holds pins',
+    scope: 'admin',
+    response: EMPTY,
+  }),
+  rebalance: post({
+    path: '/rebalance',
+    summary: 'Give pins to the peers that a new allocation would choose',
+    scope: 'admin',
+    deadline: 'none',
+    query: { 'dry-run': about('Only tell the plan', FLAG) },
+    response: json(REBALANCE_PLAN),
+  }),
+}
+
+export const CLUSTER = {
+  cluster: get({
+    path: '/cluster',
+    summary: 'The state of the cluster as this peer sees it',
+    scope: 'read',
+    response: json(CLUSTER_STATUS),
+  }),
+  verify: get({
+    path: '/cluster/verify',
+    summary: 'Whether all members have the same pinset',
+    scope: 'read',
+    response: json(PINSET_AGREEMENT),
+  }),
+  copies: get({
+    path: '/cluster/copies',
+    summary: 'How many pins lack copies, and how many have no copy that can be reached',
+    scope: 'read',
+    response: json(COPY_COUNTS),
+  }),
+  setReplication: post({
+    path: '/cluster/replication',
+    summary: 'Set how many peers hold new pins that have no replication factors of their own',
+    scope: 'admin',
+    query: {
+      min: about('The smallest number of peers for each new pin. -1: all', FACTOR),
+      max: about('The largest number of peers for each new pin', FACTOR),
+    },
+    response: json(REPLICATION),
+  }),
+  transferLeadership: post({
+    path: '/cluster/leader',
+    summary: 'Let another peer lead',
+    scope: 'admin',
+    query: { to: about('The peer that should lead. Default: the one with the newest log', PEER_ID) },
+    response: json(object<{ readonly leader: PeerId | null }>({ leader: orNull(peerId) })),
+  }),
+  newSecret: post({
+    path: '/cluster/secret',
+    summary: 'Give the cluster a new secret. The old one works until all members have the new one',
+    scope: 'admin',
+    response: EMPTY,
+  }),
+  metrics: get({
+    path: '/metrics',
+    summary: 'The metrics of this peer, for Prometheus',
+    scope: 'read',
+    response: bytes('text/plain'),
+  }),
+  events: get({
+    path: '/events',
+    summary: 'Everything that happens in the cluster',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'event-stream',
+    query: { after: about('For `GET /events`: begin with the first change after this revision', REVISION) },
+    response: events(EVENT),
+  }),
+  health: get({ path: '/health', summary: 'The process answers', scope: 'open', response: EMPTY }),
+  ready: get({
+    path: '/ready',
+    summary: 'The peer is a member, has a leader and has applied what was committed',
+    scope: 'read',
+    response: json(object<{ readonly ready: boolean }>({ ready: boolean })),
+  }),
+  description: get({
+    path: '/openapi.json',
+    summary: 'A description of all endpoints in OpenAPI 3.1',
+    scope: 'open',
+    response: json(anyObject),
+  }),
+}
+
+/** What `ipfs-cluster-ctl health` asks for. */
+export const HEALTH = {
+  graph: get({
+    path: '/health/graph',
+    summary: 'Which peers and IPFS nodes are connected',
+    scope: 'read',
+    response: json(CONNECT_GRAPH),
+  }),
+  alerts: get({
+    path: '/health/alerts',
+    summary: 'When other peers stopped answering, or could not exchange content',
+    scope: 'read',
+    response: json(list(ALERT)),
+  }),
+  bandwidth: get({
+    path: '/health/bandwidth',
+    summary: 'How much this peer has received and sent, by protocol',
+    scope: 'read',
+    response: json(TRAFFIC),
+  }),
+  monitorNames: get({
+    path: '/monitor/metrics',
+    summary: 'The names of the metrics below. `GET /metrics` has many more',
+    scope: 'read',
+    response: json(texts),
+  }),
+  monitorMetric: get({
+    path: '/monitor/metrics/:name',
+    summary: 'One metric of all peers: `ping` or `freespace`',
+    scope: 'read',
+    response: json(list(MONITOR_METRIC)),
+  }),
+}
+
+export const USERS = {
+  users: get({ path: '/users', summary: 'Everybody who has a token', scope: 'admin', response: lines(USER) }),
+  addUser: post({
+    path: '/users',
+    summary: 'Add a user. Only this answer contains the token',
+    scope: 'admin',
+    body: NEW_USER,
+    response: json(ADDED_USER),
+  }),
+  me: get({ path: '/users/me', summary: 'Who you are, and what you may do', scope: 'read', response: json(ME) }),
+  rmUser: remove({ path: '/users/:name', summary: 'Remove a user and its token', scope: 'admin', response: EMPTY }),
+  token: post({
+    path: '/token',
+    summary: 'The token with which this request is made, for clients that begin with basic authentication',
+    scope: 'read',
+    response: json(object<{ readonly token: string }>({ token: text })),
+  }),
+}
+
+export const PAGE = {
+  page: get({
+    path: '/',
+    summary: 'The web page; for programs, a list of the endpoints',
+    scope: 'open',
+    response: bytes('text/html'),
+  }),
+  pageFile: get({
+    path: '/assets/:name',
+    summary: 'A script, a style sheet or a picture of the web page',
+    scope: 'open',
+    response: bytes('*/*'),
+  }),
+}

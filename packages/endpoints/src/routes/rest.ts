@@ -1,0 +1,260 @@
+/**
+ * The endpoints of the REST API. Paths, options and answers are those of IPFS Cluster.
+ */
+import { ADD_OPTIONS } from '../add-options.ts'
+import { bytes, get, json, lines, post, remove } from '../declare.ts'
+import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
+import { integer, object } from '../json.ts'
+import { PIN_LIST_PROGRESS } from '../own-formats.ts'
+import { about, CID_TEXT, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
+import { PIN_OPTIONS } from '../pin-options.ts'
+import { STATUS_FILTER } from '../status-filter.ts'
+import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
+
+const READ_OPTIONS = {
+  'min-revision': about(
+    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier answer',
+    REVISION,
+  ),
+  consistency: about('`linearizable`: see every write that was answered before', word(['local', 'linearizable'])),
+}
+const WRITE_OPTIONS = {
+  'if-modified-index': about(
+    'Change the pin only if it still has this `X-Pinset-Modified-Index`. 0: only if it does not exist',
+    REVISION,
+  ),
+}
+const LOCAL = { local: about('Ask only this peer', FLAG) }
+
+const PIN_QUERY = { ...PIN_OPTIONS, ...WRITE_OPTIONS }
+
+const PIN_TYPES = about(
+  'For `GET /allocations`: types of pins. Pinset has only `pin`',
+  values(word(['all', 'pin', 'meta-pin', 'clusterdag-pin', 'shard-pin'])),
+)
+const PIN_LIMIT = about('The largest number of pins', number(1, 1_000_000))
+
+/** Options that select pins. */
+export const PIN_FILTERS = {
+  name: about('Only pins with exactly this name. Quick in any pinset', TEXT),
+  search: about('Only pins whose name contains this text, or whose CID begins with it', TEXT),
+  allocation: about('Only pins that this peer has to keep', PEER_ID),
+  'meta-*': about('Only pins with this metadata', TEXT),
+  after: about('Only pins after this CID', CID_TEXT),
+}
+
+export const PINS = {
+  pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'pin', query: PIN_QUERY, response: json(PIN) }),
+  pinIpfsPath: post({
+    path: '/pins/ipfs/*',
+    summary: 'Pin what is at an IPFS path now',
+    scope: 'pin',
+    query: PIN_QUERY,
+    response: json(PIN),
+  }),
+  pinIpnsPath: post({
+    path: '/pins/ipns/*',
+    summary: 'Pin what is at an IPNS path now',
+    scope: 'pin',
+    query: PIN_QUERY,
+    response: json(PIN),
+  }),
+  pinIpldPath: post({
+    path: '/pins/ipld/*',
+    summary: 'Pin what is at a path of linked data',
+    scope: 'pin',
+    query: PIN_QUERY,
+    response: json(PIN),
+  }),
+  pinMany: post({
+    path: '/pins',
+    summary: 'Pin a list that has one CID or pin per line',
+    scope: 'pin',
+    deadline: 'none',
+    stream: 'upload',
+    query: {
+      ...PIN_OPTIONS,
+      'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
+      replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
+      'dry-run': about('Only answer what would change', FLAG),
+    },
+    body: 'upload',
+    response: lines(PIN_LIST_PROGRESS),
+  }),
+  unpin: remove({
+    path: '/pins/:cid',
+    summary: 'Unpin a CID',
+    scope: 'pin',
+    query: WRITE_OPTIONS,
+    response: json(PIN),
+  }),
+  unpinIpfsPath: remove({
+    path: '/pins/ipfs/*',
+    summary: 'Unpin what is at an IPFS path now',
+    scope: 'pin',
+    query: WRITE_OPTIONS,
+    response: json(PIN),
+  }),
+  unpinIpnsPath: remove({
+    path: '/pins/ipns/*',
+    summary: 'Unpin what is at an IPNS path now',
+    scope: 'pin',
+    query: WRITE_OPTIONS,
+    response: json(PIN),
+  }),
+  unpinIpldPath: remove({
+    path: '/pins/ipld/*',
+    summary: 'Unpin what is at a path of linked data',
+    scope: 'pin',
+    query: WRITE_OPTIONS,
+    response: json(PIN),
+  }),
+  pins: get({
+    path: '/allocations',
+    summary: 'The pinset, in the order of its CIDs',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'list',
+    query: { ...READ_OPTIONS, ...PIN_FILTERS, filter: PIN_TYPES, limit: PIN_LIMIT },
+    response: lines(PIN),
+  }),
+  countPins: get({
+    path: '/allocations/count',
+    summary: 'How many pins there are',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'list',
+    query: { ...READ_OPTIONS, ...PIN_FILTERS },
+    response: json(object<{ readonly count: number }>({ count: integer })),
+  }),
+  getPin: get({
+    path: '/allocations/:cid',
+    summary: 'One pin of the pinset',
+    scope: 'read',
+    query: READ_OPTIONS,
+    response: json(PIN),
+  }),
+}
+
+export const STATUS = {
+  statusAll: get({
+    path: '/pins',
+    summary: 'The status of every pin on every peer',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'list',
+    query: {
+      ...READ_OPTIONS,
+      ...LOCAL,
+      filter: about('For `GET /pins`: only pins with one of these statuses on at least one peer', STATUS_FILTER),
+      cids: about('Only these pins', values(CID_TEXT, 1000)),
+      ...PIN_FILTERS,
+      limit: PIN_LIMIT,
+    },
+    response: lines(PIN_STATUS),
+  }),
+  status: get({
+    path: '/pins/:cid',
+    summary: 'The status of one pin on every peer',
+    scope: 'read',
+    query: { ...READ_OPTIONS, ...LOCAL },
+    response: json(PIN_STATUS),
+  }),
+  recover: post({
+    path: '/pins/:cid/recover',
+    summary: 'Try a failed pin again',
+    scope: 'pin',
+    query: LOCAL,
+    response: json(PIN_STATUS),
+  }),
+  recoverAll: post({
+    path: '/pins/recover',
+    summary: 'Try every failed pin again',
+    scope: 'pin',
+    deadline: 'none',
+    stream: 'list',
+    query: LOCAL,
+    response: lines(PIN_STATUS),
+  }),
+}
+
+const FILE_QUERY = {
+  format: about(
+    'An archive of files (`tar`) or blocks (`car`), or the first block (`raw`)',
+    word(['raw', 'car', 'tar']),
+  ),
+  filename: about('The name for a download', TEXT),
+  download: about('Let the browser save the file', FLAG),
+}
+
+export const CONTENT = {
+  add: post({
+    path: '/add',
+    summary: 'Add files and directories (multipart), then pin what was added',
+    scope: 'pin',
+    deadline: 'none',
+    stream: 'upload',
+    query: { ...PIN_OPTIONS, ...ADD_OPTIONS },
+    body: 'upload',
+    response: lines(ADDED),
+  }),
+  file: get({
+    path: '/ipfs/*',
+    summary: 'A file, a directory or a web page; also as an archive',
+    scope: 'read',
+    deadline: 'content',
+    stream: 'file',
+    forPages: true,
+    query: FILE_QUERY,
+    response: bytes('*/*'),
+  }),
+  signedFile: get({
+    path: '/signed/:signature/ipfs/*',
+    summary: 'The same for whoever has the link, without a token',
+    scope: 'link',
+    deadline: 'content',
+    stream: 'file',
+    forPages: true,
+    query: FILE_QUERY,
+    response: bytes('*/*'),
+  }),
+  list: get({
+    path: '/ls/*',
+    summary: 'The entries of a directory; a file is its own only entry',
+    scope: 'read',
+    deadline: 'content',
+    stream: 'list',
+    response: lines(LINK),
+  }),
+  collectGarbage: post({
+    path: '/ipfs/gc',
+    summary: 'Delete what no pin needs from the IPFS nodes',
+    scope: 'admin',
+    deadline: 'none',
+    query: LOCAL,
+    response: lines(GARBAGE),
+  }),
+  verifyContent: post({
+    path: '/ipfs/verify',
+    summary: 'Compare the content on all disks with its hashes, and fetch damaged blocks from other peers',
+    scope: 'admin',
+    deadline: 'none',
+    query: { cids: about('Only these pins', values(CID_TEXT, 100)) },
+    response: lines(VERIFICATION),
+  }),
+}
+
+/** The endpoints in the order of the documentation. */
+export const SECTIONS = {
+  Pins: PINS,
+  Status: STATUS,
+  'Files and folders': CONTENT,
+  Peers: PEERS,
+  Cluster: CLUSTER,
+  Health: HEALTH,
+  Users: USERS,
+  'Web page': PAGE,
+}
+
+/** All endpoints by name. */
+export const REST = { ...PINS, ...STATUS, ...CONTENT, ...PEERS, ...CLUSTER, ...HEALTH, ...USERS, ...PAGE }

@@ -1,0 +1,48 @@
+/** The identity of this peer, and which other peers may connect. */
+import type { MultiaddrText, PeerId } from '../peer.ts'
+
+/** Each stream begins with this identity, after the protocol version. */
+export interface StreamIdentity {
+  /** In hex. Null: this peer does not belong to a cluster yet. */
+  readonly clusterId: string | null
+  /** 1 for a new cluster. It increases when a cluster is recovered without its quorum. */
+  readonly epoch: number
+  readonly storageId: string
+}
+
+/** The transport asks these questions for every stream. */
+export interface Admission {
+  /** The current identity of this peer. */
+  identity(): StreamIdentity
+  /** Why this authenticated peer, with this storage id, may not open Raft and snapshot streams. Null: it may. */
+  refusal(peer: PeerId, storageId: string): string | null
+  /** Whether this peer knows the other peer as a member. Only members may call RPC methods with the policy `member`. */
+  isMember(peer: PeerId): boolean
+  /**
+   * Called when this peer does not belong to a cluster, and `by` opens a Raft or snapshot stream to it. This peer should ask `by` who the members are.
+   */
+  contacted(by: PeerId): void
+  /** Called when `by` reports that another process uses a copy of this peer's data directory. */
+  duplicated(by: PeerId): void
+}
+
+/** The addresses of a peer to stay connected to. */
+export interface PeerAddresses {
+  readonly peerId: PeerId
+  readonly addresses: readonly MultiaddrText[]
+}
+
+/** Keeps connections to peers. Never stops dialling, with growing pauses. */
+export interface Dialer {
+  /** Sets the peers to stay connected to, without this peer. Replaces the earlier list. */
+  setPeers(peers: readonly PeerAddresses[]): void
+  /** Sets the secrets with which peers can connect. Connections of peers that are not members end. */
+  setSecrets(secrets: readonly Uint8Array[]): void
+  /**
+   * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not connected. Other calls do not count,
+   * because a halted peer still answers them.
+   */
+  sinceHeardMs(peer: PeerId): number | null
+  /** Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no others. */
+  listenAddresses(): readonly MultiaddrText[]
+}

@@ -1,0 +1,294 @@
+/** A running peer, for the HTTP API and other programs. */
+import type { CID } from 'multiformats/cid'
+
+import type { AddSource } from '../add-source.ts'
+import type { ClusterEvent, WatchOptions } from '../events.ts'
+import type { Invitations } from '../invitation.ts'
+import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../options.ts'
+import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
+import type { PinOptions, PinRequest } from '../pin.ts'
+import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
+import type { Users } from '../user.ts'
+import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
+import type {
+  AddedEntry,
+  AddOptions,
+  IpfsContent,
+  IpfsGarbage,
+  IpfsIdentity,
+  IpfsStorage,
+  IpfsVerification,
+} from './ipfs-connector.ts'
+
+export interface PeerInfo {
+  readonly id: PeerId
+  readonly name: string
+  readonly addresses: readonly MultiaddrText[]
+  readonly version: string
+  readonly rpcProtocol: string
+  readonly clusterPeers: readonly PeerId[]
+  readonly clusterPeersAddresses: readonly MultiaddrText[]
+  /** Null if the IPFS node did not answer. `ipfsError` then has the reason. */
+  readonly ipfs: IpfsIdentity | null
+  readonly ipfsError: string
+  /** Null if it is not known. */
+  readonly storage: IpfsStorage | null
+  /** Properties that the operator has given to this peer, such as `site: berlin`. */
+  readonly tags: Readonly<Record<string, string>>
+  /** Null if the peer did not answer. */
+  readonly pins: PinCounts | null
+  /** Why this peer did not answer. Empty if it did. */
+  readonly error: string
+}
+
+/** Who answers at an address. */
+export interface PeerIdentity {
+  readonly peerId: PeerId
+  readonly name: string
+  /** In hex. Null: the peer belongs to no cluster yet. */
+  readonly clusterId: string | null
+}
+
+/** The connections of one member. */
+export interface PeerLinks {
+  readonly peerId: PeerId
+  readonly name: string
+  /** The id of its IPFS node. Empty: not known. */
+  readonly ipfsId: string
+  /** Members that it hears. */
+  readonly members: readonly PeerId[]
+  /** Ids of IPFS nodes to which its IPFS node is connected. */
+  readonly ipfsNodes: readonly string[]
+}
+
+/** A member has stopped answering this peer, or cannot exchange content with another member. */
+export interface Alert {
+  readonly peerId: PeerId
+  readonly triggeredMs: number
+  /** Only for an `IpfsDisconnection`. */
+  readonly message?: string
+}
+
+/** What is left to do before a peer can be removed. */
+export interface RemovalProgress {
+  /** Pins that need another allocated peer. */
+  readonly pins: number
+  /** Pins whose content the newly allocated peers do not have yet. */
+  readonly copies: number
+}
+
+/** The difference between the present allocated peers of all pins and a new allocation. */
+export interface RebalancePlan {
+  /** Pins that get other allocated peers. */
+  readonly pins: number
+  /** Copies that peers have to make. */
+  readonly copies: number
+  /** The size of these copies, estimated from the average size of all pins. Null: not known. */
+  readonly bytes: number | null
+  /** How many pins each peer gets (or loses, if negative). */
+  readonly changes: readonly { readonly peerId: PeerId; readonly pins: number }[]
+}
+
+/** The garbage collection of one peer. */
+export interface PeerGarbage extends IpfsGarbage {
+  readonly peerId: PeerId
+  readonly peerName: string
+  /** Why the garbage collection failed. Empty if it did not. */
+  readonly error: string
+}
+
+/** The check of the content on one peer. */
+export interface PeerVerification extends IpfsVerification {
+  readonly peerId: PeerId
+  readonly peerName: string
+  /** Why the check failed. Empty if it did not. */
+  readonly error: string
+}
+
+/** Whether the members have the same pinset. */
+export interface PinsetAgreement {
+  /** The revision at which the pinsets were compared. */
+  readonly revision: number
+  readonly pins: number
+  readonly members: readonly {
+    readonly peerId: PeerId
+    readonly peerName: string
+    /**
+     * `same`: as most members. `different`: other pins at the same revision. `behind`: the peer has not applied the log up to this revision.
+     * `unreachable`: the peer does not answer.
+     */
+    readonly pinset: 'same' | 'different' | 'behind' | 'unreachable'
+  }[]
+}
+
+/** A pin in a list. */
+export interface ListedPin extends PinRequest {
+  /** Leave a pin as it is if it keeps this content for ever already. */
+  readonly onlyIfAbsent?: boolean
+}
+
+export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
+  /** Refuse to change pins that somebody has changed after this revision. */
+  readonly unchangedSince?: number | undefined
+  /**
+   * Unpin what is not in the list, unless somebody has changed it meanwhile. If a pin of the list is refused, unpin nothing. If a CID comes twice, only
+   * the first request counts.
+   */
+  readonly replace?: boolean | undefined
+  /** Only report what would change. */
+  readonly dryRun?: boolean | undefined
+}
+
+/** What a list would change: `+` a new pin, `~` other options, `-` no pin any more. */
+export interface ListedChange {
+  readonly change: '+' | '~' | '-'
+  readonly cid: CID
+  readonly name: string
+}
+
+/** The progress of recording a list of pins. */
+export interface PinManyProgress<Request extends ListedPin = ListedPin> {
+  /** Number of all pins recorded and unpinned so far. */
+  readonly recorded: number
+  /** How many of them the list has changed. The others were already as in the list. */
+  readonly changed: number
+  /** A read with this `minRevision` sees these pins. With `dryRun`: use this as `unchangedSince` when you record the list. */
+  readonly revision: number
+  /** Requests that were refused since the last report. */
+  readonly refused: readonly { readonly request: Request; readonly reason: string }[]
+  /** Only with `dryRun`: the changes since the last report. */
+  readonly changes?: readonly ListedChange[]
+}
+
+/** The same progress in the HTTP API, where a list has one pin per line. */
+export interface PinListProgress extends Pick<PinManyProgress, 'recorded' | 'changed' | 'revision' | 'changes'> {
+  /** Number of all lines so far that need no pin: their pin has expired, or belongs to a shard of IPFS Cluster. */
+  readonly skipped: number
+  /** `cid` is missing if the line has no CID. */
+  readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]
+}
+
+export interface StatusFilter extends ReadOptions {
+  /** Ask only this peer. */
+  readonly local?: boolean
+  /** Only pins that have one of these statuses on at least one peer. */
+  readonly statuses?: readonly PinStatus[]
+  readonly cids?: readonly CID[]
+}
+
+/** What a peer has received and sent over one protocol since its start. It does not contain what encryption and TCP add. */
+export interface Traffic {
+  readonly receivedBytes: number
+  readonly sentBytes: number
+  /** In the last 10 seconds or so. */
+  readonly receivedBytesPerSecond: number
+  readonly sentBytesPerSecond: number
+}
+
+/** The peers of a cluster. */
+export interface ClusterPeers {
+  id(options?: AbortOptions): Promise<PeerInfo>
+  /** Asks all members in parallel. A member that does not answer is in the list, with its error. */
+  peers(options?: AbortOptions): AsyncIterable<PeerInfo>
+  /** The connections of all members. */
+  links(options?: AbortOptions): Promise<readonly PeerLinks[]>
+  /** Asks the peer at this address who it is. It need not be a member. @throws {PeerUnreachableError} with the reason. */
+  identify(address: MultiaddrText, options?: AbortOptions): Promise<PeerIdentity>
+  addPeer(address: MultiaddrText, options?: AbortOptions): Promise<PeerInfo>
+  /**
+   * Removes a peer, after other peers have got its pins and their content. With `force`, it does not wait for that. Ends when the peer is removed.
+   *
+   * @throws {RefusedError} when too few of the other voters would be left to write, or too few peers to hold some pins.
+   */
+  rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
+  /** As `Consensus.changeVote`. */
+  changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, the leader begins to do it. */
+  rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
+  /**
+   * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows it.
+   *
+   * @throws {RefusedError} when that peer cannot lead now.
+   */
+  transferLeadership(to: PeerId | null, options?: AbortOptions): Promise<PeerId | null>
+}
+
+/** The pins of a cluster, and their content. */
+export interface ClusterPins {
+  /**
+   * Changes the replication factors of pins that have none of their own. Existing pins do not change.
+   *
+   * @throws {RefusedError} when the cluster has fewer peers than `min`.
+   */
+  setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
+  checkPinOptions(options: PinOptions): void
+  pin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
+  /**
+   * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
+   * refused and the others are recorded. If a CID comes twice, the last request wins. Nothing is written for a pin that already has these options and this
+   * date. An impossible date leaves the date of an existing pin as it is. A new pin gets the present time for a date in the future, and the oldest
+   * date for 0 or a date before 1970.
+   *
+   * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the number of recorded pins, and then
+   * the error is thrown. It is safe to repeat the whole list.
+   *
+   * @throws the same errors as `Consensus.logPin`.
+   */
+  pinMany<Request extends ListedPin>(
+    requests: AsyncIterable<Request>,
+    options?: PinListOptions,
+  ): AsyncIterable<PinManyProgress<Request>>
+  unpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
+  find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
+  state(options?: ReadOptions): Promise<PinsetView>
+  status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
+  recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+
+  /** Imports content into the IPFS node of this peer. Does not pin it. */
+  add(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
+  /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
+  readonly content: IpfsContent
+  /** Deletes unpinned content on every IPFS node. If a node fails, its error is in the list. May take hours. */
+  collectGarbage(options?: AbortOptions & { readonly local?: boolean }): Promise<readonly PeerGarbage[]>
+  /** Checks the content of these pins, or of all pins, on every IPFS node. Damaged content is fetched again. May take hours. */
+  verifyContent(cids: readonly CID[], options?: AbortOptions): Promise<readonly PeerVerification[]>
+  /** Asks all members whether they have the same pinset. */
+  verify(options?: AbortOptions): Promise<PinsetAgreement>
+  /** Counts the pins that lack copies. Asks all members that are reachable. */
+  copies(options?: AbortOptions): Promise<CopyCounts>
+}
+
+/** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */
+export interface Cluster extends ClusterPeers, ClusterPins {
+  readonly invitations: Invitations
+  readonly users: Users
+  version(): string
+  /** The latest alerts since this peer was started, the oldest first. */
+  alerts(): readonly Alert[]
+  /** What this peer has exchanged with the others, by the names of the libp2p protocols. */
+  traffic(): Readonly<Record<string, Traffic>>
+  /**
+   * Gives the cluster a new secret, for example because a machine was stolen. Old invitations do not work any more as soon as all members have it.
+   *
+   * @throws {RefusedError} when the last change is not complete, because a member is away.
+   */
+  newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
+  clusterStatus(): ClusterStatus
+  /** The metrics of this peer in the text format of Prometheus. */
+  metrics(options?: AbortOptions): Promise<string>
+  /**
+   * Follows everything that happens in the cluster, until the signal is aborted.
+   *
+   * To have all pins at any time, list them first, with `state` on any peer. Then call this with `after` = the revision of the list, on the same or
+   * another peer. No change is missing, and none comes twice.
+   *
+   * @throws {RevisionGoneError} when this peer does not know all changes since `after` any more, or when the caller reads too slowly. List the pins again.
+   * @throws {RevisionTimeoutError} when this peer did not reach `after` in time.
+   * @throws {StoppedError} when this peer stops.
+   */
+  watch(options?: WatchOptions): AsyncIterable<ClusterEvent>
+  /** Resolves when the peer has a leader and has applied all committed entries. */
+  ready(options?: AbortOptions): Promise<void>
+}

@@ -1,0 +1,285 @@
+import type { CID } from 'multiformats/cid'
+
+import type { PinsetChange } from '../events.ts'
+import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, WriteOptions } from '../options.ts'
+/** The replicated pinset, for the other parts of a peer. */
+import type { MemberStatus } from '../peer.ts'
+import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
+import type { Pin, PinRecord, PinRequest } from '../pin.ts'
+import type { IndexedRequest, RequestsOptions } from '../service-requests.ts'
+
+/** The operation changed nothing, because somebody else has changed the pin. */
+export interface ConflictOutcome {
+  readonly kind: 'conflict'
+  /** The current index of the pin. 0: the pin does not exist. */
+  readonly modifiedIndex: number
+}
+
+/** The idempotency key is so old that the cluster may have forgotten it. The operation changed nothing. */
+export interface ExpiredOutcome {
+  readonly kind: 'expired'
+}
+
+export interface RefusedOutcome {
+  readonly kind: 'refused'
+  readonly reason: string
+}
+
+export type PinOutcome =
+  | { readonly kind: 'pinned'; readonly pin: Pin; readonly modifiedIndex: number; readonly changed: boolean }
+  | RefusedOutcome
+  | ConflictOutcome
+  | ExpiredOutcome
+
+export type UnpinOutcome =
+  | { readonly kind: 'unpinned'; readonly pin: Pin }
+  | { readonly kind: 'not-pinned' }
+  | RefusedOutcome
+  | ConflictOutcome
+  | ExpiredOutcome
+
+/** All pins were recorded or removed, except the refused ones. */
+export interface PinManyOutcome {
+  readonly kind: 'pinned-many'
+  readonly refused: readonly { readonly cid: CID; readonly reason: string }[]
+}
+
+/** The result of a write that is certainly in the log. */
+export interface Committed<Outcome> {
+  readonly outcome: Outcome
+  /** The log index of the decision. A read with this `minRevision` sees it. */
+  readonly revision: number
+}
+
+/** The records of some CIDs at one revision. */
+export interface FoundPins {
+  readonly revision: number
+  /** In the order of the CIDs. Undefined: not pinned. */
+  readonly records: readonly (PinRecord | undefined)[]
+}
+
+export type PinSelection =
+  /** Pins that this peer has to hold, without the pins that all peers hold. Reads the whole pinset: 5 µs for each pin. */
+  | { readonly by: 'allocation'; readonly peerId: PeerId }
+  /** Pins that may contain this ASCII text, in small or capital letters. Leaves out most others, and reads the whole pinset. */
+  | { readonly by: 'text'; readonly text: string }
+  /** Pins with this name. Uses an index, so it reads no other pins. */
+  | { readonly by: 'name'; readonly name: string }
+  /** Pins that expire before this time, the earliest first. Uses an index too. `after` has no effect. */
+  | { readonly by: 'due'; readonly beforeMs: number }
+
+export interface PinsOptions extends AbortOptions {
+  readonly select?: PinSelection
+  /** Begin after this CID. */
+  readonly after?: CID
+  readonly limit?: number
+}
+
+/** A read-only view of the pinset at one revision. The caller must close it. */
+export interface PinsetView extends AsyncDisposable {
+  readonly revision: number
+  /** The number of pins. */
+  readonly count: number
+  /** All peers that are in the allocations of a pin. Some may have left the cluster. */
+  readonly allocatedPeers: readonly PeerId[]
+  /** How many pins this peer has to hold: pins that are allocated to it, and pins that all peers hold. */
+  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number }
+  /** Pins in the order of their CID bytes. */
+  pins(options?: PinsOptions): AsyncIterable<PinRecord>
+  /** The requests of the Pinning Service API that this user has made, the newest first. Reads only an index. */
+  requests(options: RequestsOptions): AsyncIterable<IndexedRequest>
+  close(): Promise<void>
+}
+
+export type PeerRelation =
+  /** This peer is in the newest membership of its log. */
+  | 'member'
+  /** This peer was a member, and knows that it was removed. */
+  | 'removed'
+  /** This peer has no membership yet. It waits to be added, or for the first snapshot or entries. */
+  | 'joining'
+
+export type ConsensusRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'halted'
+
+/** The state of consensus as this peer sees it. Reads only memory. */
+export interface ClusterStatus {
+  /** In hex. Null: this peer does not belong to a cluster yet. */
+  readonly clusterId: string | null
+  readonly epoch: number
+  readonly peerId: PeerId
+  readonly relation: PeerRelation
+  /** True if this peer has no leader, because another one has gone on alone with `pinset cluster recover`. */
+  readonly isLeftBehind: boolean
+  readonly role: ConsensusRole
+  readonly leader: PeerId | null
+  readonly term: number
+  readonly commitIndex: number
+  readonly appliedIndex: number
+  /** The head of the hash chain at `appliedIndex`, in hex. */
+  readonly head: string
+  /** The digest of the state at `appliedIndex`, in hex. */
+  readonly stateDigest: string
+  readonly membershipIndex: number
+  /** True if the newest membership in the log is not committed yet. */
+  readonly pending: boolean
+  readonly members: readonly MemberStatus[]
+  /** Numbers of voters: needed for a decision, reachable now, and how many of the reachable ones may fail. */
+  readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
+  /** For pins without factors of their own. */
+  readonly replication: ReplicationFactors
+  /** The secret was changed, and not all members have the new one yet. Until then, the old one works, too. */
+  readonly secretIsChanging: boolean
+  /** Why this peer has halted. Null: it takes part. */
+  readonly haltedReason: string | null
+  /** Missing if this peer writes no backups. */
+  readonly backup?: BackupStatus
+  /** Missing if there are none. */
+  readonly ipfsDisconnections?: readonly IpfsDisconnection[]
+}
+
+/** Two members whose IPFS nodes run, but cannot connect. So they cannot exchange content. */
+export interface IpfsDisconnection {
+  /** The two members. */
+  readonly peerIds: readonly PeerId[]
+  /** Names the machines and their ports, and says what to do. */
+  readonly message: string
+}
+
+/** The backups that this peer writes of the pinset. */
+export interface BackupStatus {
+  /** When the newest backup was written, in Unix milliseconds. Null: there is none. */
+  readonly lastMs: number | null
+  /** Why the last attempt has failed. Null: it has not. */
+  readonly failure: string | null
+}
+
+/**
+ * Work that exactly one peer has to do. Runs on the leader. `signal` is aborted when this peer stops to lead in this term. A leader task that throws is
+ * started again after a pause.
+ */
+export type LeaderTask = (leading: { readonly term: number; readonly signal: AbortSignal }) => Promise<void>
+
+export interface ConsensusEvents {
+  'leader:change': { readonly leader: PeerId | null; readonly term: number }
+  'membership:change': MembershipAt
+  /** The settings at the applied revision, after any of them or a member has changed. */
+  'settings:change': Omit<Membership, 'members'>
+  /**
+   * Pins that one batch of log entries has changed, as they are after the batch. Listeners may miss events, so they also have to compare with the
+   * pinset.
+   */
+  'pin:apply': {
+    readonly revision: number
+    /** New pins, and pins with other options or allocated peers. */
+    readonly pinned: readonly Pin[]
+    /** The pins in `pinned` that had other allocated peers before. */
+    readonly moved: readonly Pin[]
+    readonly unpinned: readonly CID[]
+    /** Every single change, also those that a later change of the same batch has replaced. */
+    readonly changes: readonly PinsetChange[]
+  }
+  /** A snapshot at this revision has replaced the whole state. */
+  'snapshot:install': { readonly revision: number }
+  'status:change': ClusterStatus
+  /**
+   * The database of this peer must not be used again, because it has lost data that this peer had confirmed. Restart the peer. It then joins the
+   * cluster with a new database.
+   */
+  'database:abandon': { readonly reason: string }
+}
+
+/** Typed events. Listeners are called synchronously, after the new state is readable. They must not throw. */
+export interface Emitter<Events> {
+  on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void
+}
+
+/** The replicated pinset. Every method works on every peer. Followers forward writes to the leader. */
+export interface Consensus extends Startable {
+  readonly events: Emitter<ConsensusEvents>
+
+  /**
+   * Records a pin in the replicated pinset. Resolves when it is applied on this peer. An equal pin changes nothing.
+   *
+   * @param request - already validated. The leader adds allocations and time.
+   * @param options.signal - ends the waiting, not the operation, which may still be committed.
+   * @throws {NoLeaderError} when there was no leader in time. Nothing was proposed.
+   * @throws {OverloadedError} when too many writes wait, here or on the leader. Nothing was proposed.
+   * @throws {InvalidRequestError} when the pin cannot be recorded. Nothing was proposed.
+   * @throws {RefusedError} when this peer was removed. Nothing was proposed.
+   * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown. Repeat the call with the same idempotency key.
+   */
+  logPin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
+  /**
+   * Records many pins of different CIDs as one operation, with much less work than single calls. If one of them cannot be recorded, throws the same
+   * errors as `logPin`, and records none.
+   *
+   * @param pins - within `PIN_MANY_LIMITS`.
+   */
+  logPins(pins: readonly PinRequest[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  /** Removes a pin from the replicated pinset. Throws the same errors as `logPin`. */
+  logUnpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
+  /** Removes many pins as one operation. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws the same errors. */
+  logUnpins(cids: readonly CID[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  /**
+   * Adds the peer at this address as a learner. It becomes a voter when it has caught up. It is safe to repeat the call.
+   *
+   * @throws {PeerUnreachableError} when no peer answers at the address.
+   * @throws {InvalidRequestError} when another peer answers at the address.
+   * @throws {RefusedError} when the peer belongs to another cluster, or still takes part with another database.
+   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   */
+  addPeer(
+    address: MultiaddrText,
+    options?: AbortOptions,
+  ): Promise<{ readonly peerId: PeerId; readonly revision: number }>
+  /**
+   * Removes a peer from the membership. Resolves when this is committed.
+   *
+   * @throws {NotFoundError} when the peer is not a member.
+   * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable. Nothing was proposed.
+   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   */
+  rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<{ readonly revision: number }>
+  /**
+   * Gives a member a vote, or takes it away. Resolves when this is committed. A member gets its vote as soon as it has caught up.
+   *
+   * @throws the same errors as `rmPeer`.
+   */
+  changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
+
+  /**
+   * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication factors do not change existing
+   * pins. A new user replaces all users whose tokens have expired.
+   *
+   * @throws {NotFoundError} when there is no user with this name.
+   * @throws {RefusedError} when another user has this name, or there are too many users.
+   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   */
+  changeSettings(change: SettingsChange, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** The settings at the applied revision. Reads only memory. */
+  settings(): Omit<Membership, 'members'>
+
+  /**
+   * On the leader: lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if it is known.
+   *
+   * @throws {RefusedError} when that peer cannot lead now.
+   */
+  transferLeadership(to: PeerId | null): Promise<PeerId | null>
+  /** Runs this leader task whenever this peer leads. Writes of a leader task must use its signal. Then only the leader of the current term makes them. */
+  whileLeading(leaderTask: LeaderTask): void
+  leader(): PeerId | null
+  /** Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of the call. */
+  ready(options?: AbortOptions): Promise<void>
+  /** Reads the pins of these CIDs, as new as the options require. @throws the same errors as `state`. */
+  find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
+  /**
+   * Opens a view of the pinset, as new as the options require. The caller must close it.
+   *
+   * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
+   * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
+   * @throws {OverloadedError} when too many views are open.
+   */
+  state(options?: ReadOptions): Promise<PinsetView>
+  peers(): MembershipAt
+  status(): ClusterStatus
+}

@@ -1,0 +1,254 @@
+/** The interface between a peer and its IPFS node. */
+import type { CID } from 'multiformats/cid'
+
+import type { AbortOptions } from '../options.ts'
+import type { MultiaddrText } from '../peer.ts'
+import type { PinMode } from '../pin.ts'
+import type { PinProgress } from '../status.ts'
+
+export interface IpfsIdentity {
+  readonly id: string
+  /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
+  readonly addresses: readonly MultiaddrText[]
+}
+
+export interface IpfsPinOptions extends AbortOptions {
+  readonly mode: PinMode
+  readonly name?: string
+  /** Addresses of IPFS nodes that are likely to have the content. */
+  readonly origins?: readonly MultiaddrText[]
+  /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. The old pin stays. */
+  readonly oldVersion?: CID | null
+  readonly onProgress?: (progress: PinProgress) => void
+  /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
+  readonly onSearch?: (found: string) => void
+}
+
+/**
+ * How one CID is pinned. `isOwn` is true if this cluster made the pin. Other pins belong to people or programs that use the same IPFS node, and are
+ * never removed.
+ */
+export type IpfsPinState =
+  | { readonly kind: 'pinned'; readonly mode: PinMode; readonly isOwn: boolean }
+  | { readonly kind: 'unpinned' }
+
+export interface IpfsPin {
+  readonly cid: CID
+  readonly mode: PinMode
+  readonly isOwn: boolean
+  /** True for the temporary pin of an upload. */
+  readonly isUpload: boolean
+}
+
+/** A file or directory to add. Directories come before their content. Paths are relative, with `/` between names. */
+export interface AddEntry {
+  readonly path: string
+  /** Missing for a directory. */
+  readonly content?: AsyncIterable<Uint8Array>
+  readonly attributes?: FileAttributes | undefined
+}
+
+/** Stored only with the options `preserveMtime` and `preserveMode`. */
+export interface FileAttributes {
+  /** When the file was changed. Stored in whole seconds. */
+  readonly mtimeMs: number
+  /** The permissions, such as 0o600. @default 0o644 for a file, 0o755 for a directory */
+  readonly mode?: number | undefined
+}
+
+/** Hash functions that all IPFS nodes know. */
+export const HASH_NAMES = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blake2b-256', 'blake3'] as const
+export type HashName = (typeof HASH_NAMES)[number]
+
+export interface AddOptions extends AbortOptions {
+  /**
+   * `car`: each file is an archive of blocks with one root, and its blocks are imported. The options below apply only to `unixfs`.
+   *
+   * @default 'unixfs'
+   */
+  readonly format?: 'unixfs' | 'car' | undefined
+  /** Put everything into one new directory. @default false */
+  readonly wrapWithDirectory?: boolean | undefined
+  /** @default 0, like `ipfs-cluster-ctl add` */
+  readonly cidVersion?: 0 | 1 | undefined
+  /** @default true if `cidVersion` is 1 and no dates or permissions are stored */
+  readonly rawLeaves?: boolean | undefined
+  /** How files are cut into blocks: `size-N`, `rabin-MIN-AVG-MAX`, `rabin-AVG` or `buzhash`. @default 'size-262144' */
+  readonly chunker?: string | undefined
+  /** The tree of the blocks of a file. `trickle` is for reading from the beginning to the end. @default 'balanced' */
+  readonly layout?: 'balanced' | 'trickle' | undefined
+  /** The hash function of the CIDs. All except `sha2-256` need `cidVersion` 1, which is then the default. @default 'sha2-256' */
+  readonly hash?: HashName | undefined
+  /** Store the dates of files and directories. The same file with another date then has another CID. Excludes `rawLeaves`. @default false */
+  readonly preserveMtime?: boolean | undefined
+  /** Store the permissions of files and directories. Excludes `rawLeaves`. @default false */
+  readonly preserveMode?: boolean | undefined
+  /** Called during the upload, with the number of bytes that the IPFS node has read of this file. */
+  readonly onProgress?: (path: string, bytes: number) => void
+}
+
+export interface AddedEntry {
+  readonly path: string
+  readonly cid: CID
+  /** The size of the file. 0 for a directory and for an archive. */
+  readonly contentBytes: number
+  /** Bytes of all blocks of the entry. */
+  readonly dagBytes: number
+}
+
+/** `path` leads from the CID to an entry below it, such as `album/one.jpg`. Without `path`, the CID itself is used. */
+export interface ContentOptions extends AbortOptions {
+  readonly path?: string
+}
+
+/** The range of bytes to read. The default is the whole file. */
+export interface CatOptions extends ContentOptions {
+  readonly offset?: number
+  readonly length?: number
+}
+
+export interface GetOptions extends ContentOptions {
+  /**
+   * `tar`: files and directories. `car`: all blocks, with their CIDs. `raw`: the first block only.
+   *
+   * @default 'tar'
+   */
+  readonly format?: 'tar' | 'car' | 'raw'
+}
+
+export interface IpfsStat {
+  readonly cid: CID
+  readonly kind: 'file' | 'directory'
+  /** The size of the file. 0 for a directory. */
+  readonly contentBytes: number
+  /** Bytes of all blocks of the entry. */
+  readonly dagBytes: number
+}
+
+export interface IpfsLink {
+  readonly name: string
+  readonly cid: CID
+  readonly kind: 'file' | 'directory' | 'symlink' | 'unknown'
+  /** The size of a file. 0 for other entries. */
+  readonly contentBytes: number
+}
+
+/** The result of a garbage collection. */
+export interface IpfsGarbage {
+  readonly blocks: number
+  /** Some of the deleted blocks, at most `MAX_GARBAGE_LISTED`. */
+  readonly cids: readonly CID[]
+  /** Null if the node does not tell. */
+  readonly freedBytes: number | null
+}
+
+export const MAX_GARBAGE_LISTED = 1000
+
+/** What a check of stored blocks has found. */
+export interface IpfsVerification {
+  /** Blocks that were read. */
+  readonly blocks: number
+  /** Damaged or missing blocks that came again from other nodes. */
+  readonly repaired: number
+  /** Damaged or missing blocks that no other node has, at most `MAX_GARBAGE_LISTED`. */
+  readonly lost: readonly CID[]
+}
+export const MAX_NEIGHBOURS_LISTED = 1000
+
+/** The advice in the error of a pin whose content does not arrive. */
+export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
+
+export interface IpfsStorage {
+  readonly usedBytes: number
+  /** Bytes that the node can still store. */
+  readonly freeBytes: number
+}
+
+/** Reads content, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
+export interface IpfsContent {
+  /** @throws {IpfsError} when the content is neither a file nor a directory. */
+  stat(cid: CID, options?: ContentOptions): Promise<IpfsStat>
+  /** The bytes of a file. @throws {InvalidRequestError} when the content is not a file. */
+  cat(cid: CID, options?: CatOptions): AsyncIterable<Uint8Array>
+  /** A file or a whole directory as one archive. */
+  get(cid: CID, options?: GetOptions): AsyncIterable<Uint8Array>
+  /** The entries of a directory. Empty for a file. */
+  list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
+  /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. */
+  resolve(path: string, options?: AbortOptions): Promise<CID>
+}
+
+/** A request for the RPC API of the IPFS node, as a client has sent it. */
+export interface IpfsCall extends AbortOptions {
+  /** The command and its options, such as `cat?arg=CID`. */
+  readonly command: string
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: AsyncIterable<Uint8Array>
+}
+
+/** The response of the IPFS node, which may be an error. */
+export interface IpfsResponse {
+  readonly status: number
+  readonly headers: Readonly<Record<string, string>>
+  /** Read only as fast as the caller reads. Throws when the response breaks off. */
+  readonly bytes: AsyncIterable<Uint8Array>
+  /** Known after the last byte. */
+  readonly trailers: () => Readonly<Record<string, string>>
+}
+
+/** Direct access to the RPC API of the IPFS node, for clients of Kubo. */
+export interface IpfsRpc {
+  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not answer. */
+  call(request: IpfsCall): Promise<IpfsResponse>
+  /** Protects content of the node from garbage collection until the cluster has pinned it, like the content of `IpfsConnector.add`. */
+  keep(cid: CID, options?: AbortOptions): Promise<void>
+}
+
+/**
+ * Controls one IPFS node, which may also have other users.
+ *
+ * Every call ends when its signal is aborted, and with an error when the node is silent for too long. Every call may throw `StoppedError`, and
+ * `IpfsError` if the node fails, is unreachable or cannot find the content. The message says what to do.
+ */
+export interface IpfsConnector extends IpfsContent {
+  /** Ends all calls. */
+  stop(): Promise<void>
+  id(options?: AbortOptions): Promise<IpfsIdentity>
+
+  /**
+   * Resolves when all blocks are on the node and pinned (for `direct`, only the first block).
+   *
+   * Does nothing if anybody has already pinned the CID in this mode or recursively. A direct pin becomes recursive and keeps its owner.
+   */
+  pin(cid: CID, options: IpfsPinOptions): Promise<void>
+  /** Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin. */
+  unpin(cid: CID, options?: AbortOptions): Promise<void>
+  /** One state for each CID, in order. Ask for a few hundred at a time. */
+  statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]>
+  /** All direct and recursive pins of the node, in any order. */
+  pins(options?: AbortOptions): AsyncIterable<IpfsPin>
+
+  /**
+   * Imports content. A directory comes after its content, and the root comes last.
+   *
+   * A temporary pin protects the content from garbage collection. It is removed when all added roots are pinned. Until then it is in `pins()` with
+   * `isOwn`, but not in the pinset.
+   */
+  add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncIterable<AddedEntry>
+  storage(options?: AbortOptions): Promise<IpfsStorage>
+  /** Deletes unpinned blocks. May take hours. */
+  collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
+  /**
+   * Reads the blocks of these pins again, compares them with their hashes, and fetches damaged ones from other nodes. May take hours.
+   *
+   * @param cids - empty: all pins. Kubo can only check everything that it stores.
+   */
+  verify(cids: readonly CID[], options?: AbortOptions): Promise<IpfsVerification>
+
+  /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
+  neighbours(options?: AbortOptions): Promise<readonly string[]>
+  /** Connects to another IPFS node once. */
+  connect(address: MultiaddrText, options?: AbortOptions): Promise<void>
+  /** Sets the addresses of the IPFS nodes of all other peers. The node stays connected to them. */
+  setSiblings(addresses: readonly MultiaddrText[], options?: AbortOptions): Promise<void>
+}

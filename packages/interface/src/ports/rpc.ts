@@ -1,0 +1,56 @@
+/** Calls between peers. Each method is declared once, as data. Client and server both use this declaration. */
+import type { AbortOptions } from '../options.ts'
+import type { MultiaddrText, PeerId } from '../peer.ts'
+
+/** Who may call a method. `open`: every peer with the cluster's secret. `member`: members of the newest membership. `self`: only this process. */
+export type RpcPolicy = 'open' | 'member' | 'self'
+
+export interface Codec<Value> {
+  encode(value: Value): Uint8Array
+  /** @throws when the bytes are invalid. The request is then refused. */
+  decode(bytes: Uint8Array): Value
+}
+
+/** The declaration of a method: its name, its policy, its codecs and its limits. */
+export interface RpcMethod<Request, Response> {
+  /** `<part>.<verb>`, such as `consensus.propose`. */
+  readonly name: string
+  readonly policy: RpcPolicy
+  readonly request: Codec<Request>
+  readonly response: Codec<Response>
+  /** How long the caller waits, unless its signal is aborted earlier. */
+  readonly timeoutMs: number
+}
+
+export interface RpcContext {
+  /** The authenticated peer that calls. For a call to oneself, this peer. */
+  readonly from: PeerId
+  /** Aborted when the caller disconnects or stops waiting. */
+  readonly signal: AbortSignal
+}
+
+export type RpcHandler<Request, Response> = (request: Request, context: RpcContext) => Promise<Response>
+
+/**
+ * Calls methods of other peers, and answers their calls.
+ *
+ * If a handler throws an error of this package, the caller gets an error of the same class, otherwise a `RemoteError`. After a
+ * `PeerUnreachableError`, the handler may have run or not.
+ */
+export interface Rpc {
+  call<Request, Response>(
+    peer: PeerId,
+    method: RpcMethod<Request, Response>,
+    request: Request,
+    options?: AbortOptions,
+  ): Promise<Response>
+  /** Calls a peer that is not known yet, at an address that ends with `/p2p/<peerId>`. */
+  callAddress<Request, Response>(
+    address: MultiaddrText,
+    method: RpcMethod<Request, Response>,
+    request: Request,
+    options?: AbortOptions,
+  ): Promise<Response>
+  /** Registers the handler of a method. Each name may have only one handler. @returns a function that removes the handler. */
+  handle<Request, Response>(method: RpcMethod<Request, Response>, handler: RpcHandler<Request, Response>): () => void
+}

@@ -1,0 +1,138 @@
+/**
+ * The replicated state on disk, as rows of bytes. `consensus` defines the content of the rows, and `storage` writes them to disk.
+ *
+ * The rows of a table are sorted by the bytes of their keys.
+ */
+import type { AbortOptions } from '../options.ts'
+import type { PeerId } from '../peer.ts'
+
+/** The tables of the state. All their rows are part of the state digest and of snapshots. */
+export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry'] as const
+export type StateTable = (typeof STATE_TABLES)[number]
+
+export interface RowKey {
+  readonly table: StateTable
+  /** At most 1 KiB. */
+  readonly key: Uint8Array
+}
+
+export interface Row extends RowKey {
+  /** At most 64 KiB. */
+  readonly value: Uint8Array
+}
+
+/**
+ * Sorted lists of keys beside the tables, to find rows quickly. Each peer computes them by itself. They are not part of the state digest and of
+ * snapshots.
+ */
+export const STATE_INDEXES = ['version', 'due', 'name', 'service-request'] as const
+export type StateIndex = (typeof STATE_INDEXES)[number]
+
+export interface IndexKey {
+  readonly index: StateIndex
+  /** At most 1 KiB. */
+  readonly key: Uint8Array
+}
+
+export interface IndexRange extends AbortOptions {
+  readonly index: StateIndex
+  /** Only keys that begin with these bytes. */
+  readonly prefix?: Uint8Array
+  /** Only keys after this one. */
+  readonly after?: Uint8Array
+  /** Only keys before this one. */
+  readonly before?: Uint8Array
+  readonly limit?: number
+}
+
+/** Everything about the state at one applied index except the rows. Written in the same batch as the rows. */
+export interface StateMeta {
+  readonly appliedIndex: number
+  readonly appliedTerm: number
+  /** The head of the hash chain at `appliedIndex`, 32 bytes. */
+  readonly head: Uint8Array
+  /** The sum of the SHA-256 hashes of all rows, modulo 2²⁵⁶, 32 bytes big endian. */
+  readonly digest: Uint8Array
+  /** The membership at `appliedIndex`, encoded as in its log entry. Empty: none. */
+  readonly membership: Uint8Array
+  readonly membershipIndex: number
+  /** The time of the last entries, as their leader knew it, in Unix milliseconds. It can go back after a wrong clock was corrected. */
+  readonly committedTimeMs: number
+  /** The version of the newest operation that was applied. A peer that does not support this version must not open the state. */
+  readonly operationVersion: number
+  /** The number of pins, so that nobody has to count them. */
+  readonly pinCount: number
+  /** The number of pins that only some peers hold. */
+  readonly allocatedPins: number
+  /** How many of these pins each peer has to hold, sorted by `peerId`. */
+  readonly allocatedPeers: readonly { readonly peerId: PeerId; readonly pins: number }[]
+}
+
+/** The meta data of an empty state. */
+export const EMPTY_STATE_META: StateMeta = Object.freeze({
+  appliedIndex: 0,
+  appliedTerm: 0,
+  head: new Uint8Array(32),
+  digest: new Uint8Array(32),
+  membership: new Uint8Array(0),
+  membershipIndex: 0,
+  committedTimeMs: 0,
+  operationVersion: 0,
+  pinCount: 0,
+  allocatedPins: 0,
+  allocatedPeers: [],
+})
+
+export interface StateWrite {
+  readonly puts: readonly Row[]
+  readonly deletes: readonly RowKey[]
+  readonly index?: { readonly puts: readonly IndexKey[]; readonly deletes: readonly IndexKey[] }
+  readonly meta: StateMeta
+}
+
+export interface RowRange extends AbortOptions {
+  readonly table?: StateTable
+  /** Read the rows after this key. */
+  readonly after?: RowKey
+  readonly limit?: number
+}
+
+/** The state at one moment. It uses disk space until it is closed. */
+export interface StateSnapshot extends AsyncDisposable {
+  readonly meta: StateMeta
+  /** Chunks of rows in order. Each chunk has at most 256 rows and about 64 KiB. At most one chunk is read ahead. */
+  rows(range?: RowRange): AsyncIterable<readonly Row[]>
+  /** Chunks of index keys in order. */
+  indexKeys(range: IndexRange): AsyncIterable<readonly Uint8Array[]>
+  getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
+  close(): Promise<void>
+}
+
+export interface RowsAt {
+  readonly appliedIndex: number
+  readonly values: readonly (Uint8Array | undefined)[]
+}
+
+/** The current state. It has one writer, and applies writes in the order of the calls. */
+export interface StateStore {
+  /** The meta data of the last write that has begun. Reads may not see the running writes yet. */
+  readonly meta: StateMeta
+  getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
+  /** Does the same as `getMany`, and returns the applied index of these values. */
+  getManyAt(keys: readonly RowKey[]): Promise<RowsAt>
+  /** Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves. */
+  write(write: StateWrite, options: { readonly sync: boolean }): Promise<void>
+  snapshot(): Promise<StateSnapshot>
+}
+
+/** Receives a new state while the old state is still in use. The log store later switches to the new state. */
+export interface StateReceiver {
+  /** The number of the new state database. */
+  readonly stateNumber: number
+  /** Writes rows, and the index keys that belong to them. */
+  write(rows: readonly Row[], index?: readonly IndexKey[]): Promise<void>
+  /** Writes the meta data and syncs everything to disk. */
+  finish(meta: StateMeta): Promise<void>
+  /** Deletes the received rows. May be called several times. */
+  abort(): Promise<void>
+}

@@ -1,0 +1,160 @@
+/**
+ * Exchanges blocks with all connected nodes that support Bitswap 1.2.0.
+ *
+ * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
+ */
+import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
+import type { Logger } from '@pinset/interface'
+import * as lengthPrefixed from 'it-length-prefixed'
+import type { CID } from 'multiformats/cid'
+
+import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
+import { checkHash, multihashOf } from '../blockstore/codecs.ts'
+import { NodeError, toError } from '../errors.ts'
+import { readHashCode } from './keys.ts'
+import { type BitswapMessage, bitswapMessage } from './messages.ts'
+import { HAVE, PROTOCOL, RemotePeer } from './remote-peer.ts'
+import { Wants } from './wants.ts'
+import type { Search, Session } from './wants.ts'
+
+const MAX_MESSAGE_BYTES = 4 << 20
+/** Other implementations open a new stream for each message. */
+const MAX_STREAMS = 1024
+/** Small blocks in flight for all sessions together, in addition to the slots of each session. Kubo ignores all but 1024 requests of a node. */
+const EXTRA_SLOTS = 256
+const CONNECTION_EVENTS = ['connection:open', 'connection:close'] as const
+
+interface GetOptions {
+  readonly transfer: Transfer
+  readonly session: Session
+  readonly signal: AbortSignal | undefined
+}
+
+export interface BitswapComponents {
+  readonly libp2p: Libp2p
+  readonly store: BlockStore
+  readonly logger: Logger
+}
+
+export class Bitswap {
+  readonly #components: BitswapComponents
+  readonly #peers = new Map<string, RemotePeer>()
+  readonly #wants: Wants
+  #freeExtraSlots = EXTRA_SLOTS
+  #topology: string | undefined
+
+  constructor(components: BitswapComponents, init: { readonly search: Search }) {
+    this.#components = components
+    const { libp2p, logger } = components
+    this.#wants = new Wants(
+      { peers: this.#peers },
+      {
+        search: init.search,
+        onDead: ({ id }) => {
+          logger.info('An IPFS node no longer answers; the connection is closed.', { ipfsPeer: id.toString() })
+          for (const connection of libp2p.getConnections(id)) connection.abort(new Error('the peer does not answer'))
+        },
+      },
+    )
+  }
+
+  async start(): Promise<void> {
+    const { libp2p } = this.#components
+    await libp2p.handle(PROTOCOL, (stream, connection) => void this.#receive(stream, connection), {
+      maxInboundStreams: MAX_STREAMS,
+      maxOutboundStreams: MAX_STREAMS,
+    })
+    for (const event of CONNECTION_EVENTS) libp2p.addEventListener(event, this.#onConnectionChange)
+    this.#topology = await libp2p.register(PROTOCOL, {
+      onConnect: (id) => this.#connected(id),
+      onDisconnect: (id) => this.#disconnected(id),
+    })
+  }
+
+  async stop(reason: Error): Promise<void> {
+    const { libp2p } = this.#components
+    this.#wants.stop(reason)
+    if (this.#topology !== undefined) libp2p.unregister(this.#topology)
+    for (const event of CONNECTION_EVENTS) libp2p.removeEventListener(event, this.#onConnectionChange)
+    await libp2p.unhandle(PROTOCOL)
+    for (const peer of this.#peers.values()) peer.close()
+    this.#peers.clear()
+  }
+
+  /** Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is aborted. */
+  async get(cid: CID, options: GetOptions): Promise<Uint8Array> {
+    const { slots, smallBlocks } = options.session
+    if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await slots.use(() => this.#get(cid, options))
+    this.#freeExtraSlots -= 1
+    try {
+      return await this.#get(cid, options)
+    } finally {
+      this.#freeExtraSlots += 1
+    }
+  }
+
+  async #get(cid: CID, options: GetOptions): Promise<Uint8Array> {
+    options.signal?.throwIfAborted()
+    const here = await options.transfer.get(cid)
+    if (here !== undefined) return here
+    checkHash(cid)
+    const bytes = await this.#wants.get(cid, options.session, options.signal)
+    await options.transfer.put(cid, bytes, true)
+    return bytes
+  }
+
+  /** Sends a new block to the nodes that wait for it. */
+  offer(cid: CID): void {
+    for (const peer of this.#peers.values()) peer.offer(cid)
+  }
+
+  /** Call this when bytes from a node arrive. On a slow line, a whole message can take a minute. */
+  heard(id: PeerId): void {
+    this.#peers.get(id.toString())?.heard()
+  }
+
+  readonly #onConnectionChange = ({ detail }: CustomEvent<Connection>): void => {
+    const name = detail.remotePeer.toString()
+    if (this.#peers.get(name)?.useNewestConnection() === true) this.#wants.connected(name)
+  }
+
+  #connected(id: PeerId): void {
+    const name = id.toString()
+    if (this.#peers.has(name)) return
+    const peer = new RemotePeer(this.#components, id)
+    peer.useNewestConnection()
+    this.#peers.set(name, peer)
+    this.#wants.connected(name)
+  }
+
+  #disconnected(id: PeerId): void {
+    const name = id.toString()
+    this.#peers.get(name)?.close()
+    this.#peers.delete(name)
+    this.#wants.disconnected(name)
+  }
+
+  async #receive(stream: Stream, connection: Connection): Promise<void> {
+    const name = connection.remotePeer.toString()
+    this.#connected(connection.remotePeer) // the protocol `identify` may take longer than the first request
+    try {
+      for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES }))
+        this.#handle(name, bitswapMessage.decode(frame.subarray()))
+      await stream.close()
+    } catch (err) {
+      this.#components.logger.debug('A message of an IPFS node cannot be read.', { ipfsPeer: name, err })
+      stream.abort(toError(err))
+    }
+  }
+
+  #handle(name: string, message: BitswapMessage): void {
+    for (const { prefix, data } of message.blocks) {
+      const multihash = multihashOf(readHashCode(prefix), data)
+      if (multihash === undefined) throw new NodeError('a block has an unknown hash function')
+      this.#wants.receiveBlock(name, Buffer.from(multihash.bytes).toString('latin1'), data)
+    }
+    for (const { cid, kind } of message.presences) this.#wants.receivePresence(name, cid, kind === HAVE)
+    const { wantList } = message
+    if (wantList !== null) this.#peers.get(name)?.receive(wantList.entries, wantList.isFull)
+  }
+}

@@ -1,0 +1,35 @@
+/** How Bitswap identifies blocks. */
+import { varint } from 'multiformats'
+import type { CID } from 'multiformats/cid'
+
+/** A block has the same key with every codec and CID version. */
+export function blockKey(cid: CID): string {
+  return Buffer.from(cid.multihash.bytes).toString('latin1')
+}
+
+/** Bitswap sends this prefix with a block instead of the CID: the CID without the digest. */
+export function cidPrefix(cid: CID): Uint8Array<ArrayBuffer> {
+  return varints(cid.version, cid.code, cid.multihash.code, cid.multihash.digest.byteLength)
+}
+
+export function varints(...numbers: readonly number[]): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(numbers.reduce((sum, number) => sum + varint.encodingLength(number), 0))
+  let offset = 0
+  for (const number of numbers) {
+    varint.encodeTo(number, bytes, offset)
+    offset += varint.encodingLength(number)
+  }
+  return bytes
+}
+
+/** The code of the hash function in a prefix. */
+export function readHashCode(prefix: Uint8Array): number {
+  let offset = 0
+  let field = 0
+  for (let index = 0; index < 3; index += 1) {
+    const [value, length] = varint.decode(prefix, offset)
+    field = value
+    offset += length
+  }
+  return field
+}

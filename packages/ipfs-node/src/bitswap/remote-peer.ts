@@ -1,0 +1,291 @@
+/**
+ * A connected IPFS node: sends our requests to it, and the blocks that it requests.
+ *
+ * - At most `MAX_READS` blocks are read for a peer at the same time. At most `MAX_QUEUED_BYTES` and `MAX_PRESENCES` answers wait to be sent. So a
+ *   slow peer needs little memory.
+ * - Messages use the newest connection. After a change of address, older connections are dead but still open.
+ * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
+ */
+import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
+import type { Logger } from '@pinset/interface'
+import * as lengthPrefixed from 'it-length-prefixed'
+import type { CID } from 'multiformats/cid'
+import { Uint8ArrayList } from 'uint8arraylist'
+
+import type { BlockStore } from '../blockstore/block-store.ts'
+import { toError } from '../errors.ts'
+import { blockKey, cidPrefix, varints } from './keys.ts'
+import { type BitswapMessage, bitswapMessage, type Block, type Presence, type WantEntry } from './messages.ts'
+
+export const PROTOCOL = '/ipfs/bitswap/1.2.0'
+export const WANT_BLOCK = 0
+export const WANT_HAVE = 1
+export const HAVE = 0
+const DONT_HAVE = 1
+
+const MAX_READS = 8
+const MAX_QUEUED_BYTES = 4 << 20
+/** Limit of block bytes in one message. Other nodes accept 4 MiB, and a block has at most 2 MiB. */
+const MAX_MESSAGE_BYTES = 1 << 20
+const MAX_PRESENCES = 4096
+const MAX_REQUESTS = 4096
+const MAX_MISSING = 1024
+/** Limit of entries in one message. Each needs about 50 bytes. */
+const MAX_ENTRIES = 1024
+/** If a peer only asks whether a block is here, a block up to this size is sent at once. */
+const SMALL_BLOCK_BYTES = 1024
+const OPEN_TIMEOUT_MS = 30_000
+/** Long enough to send 1 MiB over a slow line. */
+const SEND_TIMEOUT_MS = 300_000
+
+/** Protobuf writes these tags before `blocks` of a message, and before `prefix` and `data` of a block: number of the field × 8 + 2. */
+const TAG_BLOCK = 26
+const TAG_PREFIX = 10
+const TAG_DATA = 18
+
+interface Request {
+  readonly cid: CID
+  readonly wantsBlock: boolean
+  readonly sendDontHave: boolean
+}
+
+export interface RemotePeerComponents {
+  readonly libp2p: Libp2p
+  readonly store: Pick<BlockStore, 'get' | 'size'>
+  readonly logger: Logger
+}
+
+export class RemotePeer {
+  readonly id: PeerId
+  /** Number of blocks that this node has requested from the peer and not received yet. */
+  pending = 0
+  heardAtMs = performance.now()
+  /** When the last requested block arrived, and when it was requested. */
+  lastBlock = { atMs: 0, askedAtMs: 0 }
+  /** The time of the first request after the last bytes from the peer. */
+  #askedAtMs: number | undefined
+  readonly #components: RemotePeerComponents
+  readonly #closed = new AbortController()
+  // requests to send
+  readonly #entries = new Map<string, WantEntry>()
+  #presences: Presence[] = []
+  #blocks: Block[] = []
+  #queuedBytes = 0
+  #isSending = false
+  #connection: Connection | undefined
+  /** Aborted when another connection replaces `#connection`. */
+  #replaced = new AbortController()
+  #stream: Stream | undefined
+  // requests of the peer
+  readonly #requests = new Map<string, Request>()
+  readonly #missing = new Map<string, Request>()
+  #reads = 0
+
+  constructor(components: RemotePeerComponents, id: PeerId) {
+    this.#components = components
+    this.id = id
+  }
+
+  /** How long the peer has not answered a request. */
+  get unansweredMs(): number {
+    return this.#askedAtMs === undefined ? 0 : performance.now() - this.#askedAtMs
+  }
+
+  /** Call this when bytes from the peer arrive. */
+  heard(): void {
+    this.heardAtMs = performance.now()
+    this.#askedAtMs = undefined
+  }
+
+  /** Call this at the start, and when a connection opens or closes. @returns true if earlier messages may be lost, and can be sent again. */
+  useNewestConnection(): boolean {
+    const newest = this.#components.libp2p.getConnections(this.id).findLast(({ status }) => status === 'open')
+    if (newest === this.#connection) return false
+    this.#connection = newest
+    this.#replaced.abort(new Error('there is a newer connection'))
+    this.#replaced = new AbortController()
+    // If the old connection works, it still delivers what the stream has buffered.
+    const old = this.#stream
+    this.#stream = undefined
+    old?.close({ signal: AbortSignal.timeout(SEND_TIMEOUT_MS) }).catch((err: unknown) => old.abort(toError(err)))
+    return newest !== undefined
+  }
+
+  /** Requests a block, or only asks whether the peer has it. */
+  want(cid: CID, kind: typeof WANT_BLOCK | typeof WANT_HAVE): void {
+    this.#askedAtMs ??= performance.now()
+    this.#queue({ cid, priority: 1, isCancelled: false, kind, sendDontHave: true })
+  }
+
+  cancel(cid: CID): void {
+    this.#queue({ cid, priority: 1, isCancelled: true, kind: WANT_BLOCK, sendDontHave: false })
+  }
+
+  /** Takes a list of requests from the peer. */
+  receive(entries: readonly WantEntry[], isFull: boolean): void {
+    if (isFull) {
+      this.#requests.clear()
+      this.#missing.clear()
+    }
+    for (const { cid, isCancelled, kind, sendDontHave } of entries) {
+      const key = blockKey(cid)
+      this.#missing.delete(key)
+      if (isCancelled) this.#requests.delete(key)
+      else if (this.#requests.size < MAX_REQUESTS)
+        this.#requests.set(key, { cid, wantsBlock: kind === WANT_BLOCK, sendDontHave })
+    }
+    this.#serve()
+  }
+
+  /** Call this when a new block has arrived at this node. */
+  offer(cid: CID): void {
+    const key = blockKey(cid)
+    const request = this.#missing.get(key)
+    if (request === undefined) return
+    this.#missing.delete(key)
+    this.#requests.set(key, request)
+    this.#serve()
+  }
+
+  close(): void {
+    this.#closed.abort(new Error('the connection has ended'))
+    this.#stream?.abort(new Error('the connection has ended'))
+    this.#requests.clear()
+    this.#missing.clear()
+  }
+
+  #queue(entry: WantEntry): void {
+    this.#entries.set(Buffer.from(entry.cid.bytes).toString('latin1'), entry)
+    this.#send()
+  }
+
+  #serve(): void {
+    for (const [key, request] of this.#requests) {
+      const isFull = this.#queuedBytes >= MAX_QUEUED_BYTES || this.#presences.length >= MAX_PRESENCES
+      if (isFull || this.#reads >= MAX_READS) return
+      this.#requests.delete(key)
+      this.#reads += 1
+      void this.#respond(key, request).finally(() => {
+        this.#reads -= 1
+        this.#serve()
+      })
+    }
+  }
+
+  async #respond(key: string, request: Request): Promise<void> {
+    const { cid } = request
+    const { store, logger } = this.#components
+    let bytes: Uint8Array | undefined
+    try {
+      const size = request.wantsBlock ? 0 : await store.size(cid)
+      if (size !== undefined && size > SMALL_BLOCK_BYTES) {
+        this.#presences.push({ cid, kind: HAVE })
+        this.#send()
+        return
+      }
+      bytes = size === undefined ? undefined : await store.get(cid)
+    } catch (err) {
+      logger.warn('A block that another node wants cannot be read.', { cid: cid.toString(), err })
+    }
+    if (bytes !== undefined) {
+      this.#blocks.push({ prefix: cidPrefix(cid), data: bytes })
+      this.#queuedBytes += bytes.byteLength
+    } else {
+      if (this.#missing.size < MAX_MISSING) this.#missing.set(key, request)
+      if (request.sendDontHave) this.#presences.push({ cid, kind: DONT_HAVE })
+    }
+    this.#send()
+  }
+
+  #send(): void {
+    if (this.#isSending || this.#closed.signal.aborted) return
+    this.#isSending = true
+    // Everything that is queued in this turn of the event loop is sent in one message.
+    setImmediate(() => {
+      void this.#sendAll().finally(() => {
+        this.#isSending = false
+        if (this.#hasMore()) this.#send() // added after the last message was taken
+      })
+    })
+  }
+
+  async #sendAll(): Promise<void> {
+    try {
+      for (let message = this.#take(); message !== undefined; message = this.#take()) {
+        await this.#write(lengthPrefixed.encode.single(encodeMessage(message)))
+        this.#serve()
+      }
+    } catch (err) {
+      // The peer requests the blocks again if it still wants them.
+      this.#stream?.abort(toError(err))
+      this.#components.logger.debug('An IPFS node did not accept a message.', { ipfsPeer: this.id.toString(), err })
+    }
+  }
+
+  #hasMore(): boolean {
+    return this.#entries.size > 0 || this.#presences.length > 0 || this.#blocks.length > 0
+  }
+
+  #take(): BitswapMessage | undefined {
+    if (!this.#hasMore()) return undefined
+    const entries = [...this.#entries].slice(0, MAX_ENTRIES)
+    for (const [key] of entries) this.#entries.delete(key)
+    const presences = this.#presences
+    this.#presences = []
+    let bytes = 0
+    let count = 0
+    for (const { data } of this.#blocks) {
+      if (count > 0 && bytes + data.byteLength > MAX_MESSAGE_BYTES) break
+      bytes += data.byteLength
+      count += 1
+    }
+    this.#queuedBytes -= bytes
+    const blocks = this.#blocks.splice(0, count)
+    return entries.length === 0
+      ? { wantList: null, blocks, presences }
+      : { wantList: { entries: entries.map(([, entry]) => entry), isFull: false }, blocks, presences }
+  }
+
+  async #write(frame: Parameters<Stream['send']>[0]): Promise<void> {
+    const limit = (ms: number): AbortSignal =>
+      AbortSignal.any([this.#closed.signal, this.#replaced.signal, AbortSignal.timeout(ms)])
+    while (this.#stream?.status !== 'open') {
+      const connection = this.#connection
+      if (connection === undefined) throw new Error('not connected')
+      try {
+        const opened = await connection.newStream(PROTOCOL, { signal: limit(OPEN_TIMEOUT_MS) })
+        if (connection !== this.#connection) opened.abort(new Error('there is a newer connection'))
+        else if (opened.status === 'open') this.#stream = opened
+        else throw new Error('the peer has closed the stream')
+      } catch (err) {
+        if (connection === this.#connection) throw err
+      }
+    }
+    const stream = this.#stream
+    if (stream.send(frame)) return
+    const signal = limit(SEND_TIMEOUT_MS)
+    await new Promise<void>((resolve, reject) => {
+      const finish = (): void => {
+        for (const event of ['drain', 'close'] as const) stream.removeEventListener(event, finish)
+        signal.removeEventListener('abort', finish)
+        if (signal.aborted) reject(toError(signal.reason))
+        else resolve()
+      }
+      for (const event of ['drain', 'close'] as const) stream.addEventListener(event, finish)
+      signal.addEventListener('abort', finish)
+    })
+  }
+}
+
+/** Does the same as `bitswapMessage.encode`, but does not copy the blocks. */
+function encodeMessage({ blocks, ...rest }: BitswapMessage): Uint8ArrayList {
+  const message = new Uint8ArrayList(bitswapMessage.encode({ ...rest, blocks: [] }))
+  for (const { prefix, data } of blocks) {
+    const dataHead = varints(TAG_DATA, data.byteLength)
+    const prefixHead = varints(TAG_PREFIX, prefix.byteLength)
+    const size = prefixHead.byteLength + prefix.byteLength + dataHead.byteLength + data.byteLength
+    const parts = [varints(TAG_BLOCK, size), prefixHead, prefix, dataHead, data]
+    message.append(...(parts as Uint8Array<ArrayBuffer>[]))
+  }
+  return message
+}

@@ -1,0 +1,264 @@
+/**
+ * Gets blocks from connected IPFS nodes.
+ *
+ * A session (one pin, one download) remembers the peers that have its content. Each block is requested from the least busy of them. If none of them
+ * has the block, all connected peers are asked whether they have it, and then the routing servers.
+ *
+ * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent while another peer has it.
+ * - A request is repeated only if it seems lost. A slow line alone never causes that, because the block would be sent twice.
+ * - At most `MAX_PENDING` blocks are requested from a peer at the same time. The other requests wait here.
+ * - When the last caller stops waiting for a block, all requests for it are cancelled.
+ */
+import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
+
+import { Semaphore } from '../blockstore/semaphore.ts'
+import { blockKey } from './keys.ts'
+import type { RemotePeer } from './remote-peer.ts'
+import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
+
+/** Blocks of any size that a session has in flight. This limits its memory. */
+const SESSION_SLOTS = 32
+
+/** One pin or download. */
+export class Session {
+  readonly slots = new Semaphore(SESSION_SLOTS)
+  /** Links that say that their block is small. */
+  readonly smallBlocks = new WeakSet<CID>()
+  /** The peers that have sent blocks. */
+  readonly havers = new Set<string>()
+  /** The result of the last search for nodes, as a sentence for people. */
+  searched = ''
+}
+
+interface Want {
+  readonly cid: CID
+  readonly session: Session
+  readonly block: PromiseWithResolvers<Uint8Array>
+  callers: number
+  /** The peer that should send the block, and the time of the request. */
+  asked: { readonly peer: string; readonly atMs: number } | undefined
+  /** Peers that were asked whether they have the block, or do not have it, with the time. */
+  readonly queried: Map<string, number>
+  /** When to search for more nodes. */
+  searchAtMs: number
+  search: AbortController | undefined
+}
+
+/** Finds other nodes that have a block, and connects to them. @returns the result as a sentence for people. */
+export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
+
+const TICK_MS = 500
+const MAX_PENDING = 256
+/** After this time without a byte from the asked peer, the other peers are asked whether they have the block. */
+const SILENT_MS = 3_000
+/** After this time without a byte from the asked peer, the request counts as lost. */
+const LOST_MS = 12_000
+/** A request also counts as lost if the peer sends no block for this time, or sends blocks that were requested this much later. */
+const LATE_MS = 120_000
+/** After this time without a byte, a peer counts as dead. Every peer is asked repeatedly, and has to answer even if it has no block. */
+const DEAD_MS = 30_000
+const QUERY_AGAIN_MS = 10_000
+/** Connected peers that work well have answered by then. */
+const FIRST_SEARCH_MS = 400
+const SEARCH_AGAIN_MS = 60_000
+
+export class Wants {
+  readonly #peers: ReadonlyMap<string, RemotePeer>
+  readonly #wants = new Map<string, Want>()
+  /** Requests for which every peer that has the block is busy. */
+  readonly #waiting = new Set<Want>()
+  readonly #search: Search
+  readonly #onDead: (peer: RemotePeer) => void
+  readonly #stopped = new AbortController()
+  #timer: ReturnType<typeof setInterval> | undefined
+
+  /** @param init.onDead - called when a peer was asked but has sent nothing for a long time. */
+  constructor(
+    components: { readonly peers: ReadonlyMap<string, RemotePeer> },
+    init: { readonly search: Search; readonly onDead: (peer: RemotePeer) => void },
+  ) {
+    this.#peers = components.peers
+    this.#search = init.search
+    this.#onDead = init.onDead
+  }
+
+  /** Waits until a node sends the block, or a signal is aborted. */
+  async get(cid: CID, session: Session, signal: AbortSignal | undefined): Promise<Uint8Array> {
+    signal?.throwIfAborted()
+    this.#stopped.signal.throwIfAborted()
+    const key = blockKey(cid)
+    let want = this.#wants.get(key)
+    if (want === undefined) {
+      want = {
+        cid,
+        session,
+        block: Promise.withResolvers(),
+        callers: 0,
+        asked: undefined,
+        queried: new Map(),
+        searchAtMs: performance.now() + FIRST_SEARCH_MS,
+        search: undefined,
+      }
+      want.block.promise.catch(() => {})
+      this.#wants.set(key, want)
+      this.#ask(want, performance.now())
+      this.#timer ??= setInterval(() => this.#tick(), TICK_MS)
+    }
+    want.callers += 1
+    try {
+      return await raceSignal(want.block.promise, signal)
+    } finally {
+      want.callers -= 1
+      if (want.callers === 0) this.#end(key, want)
+    }
+  }
+
+  /** @param bytes - already checked against the multihash in `key`. */
+  receiveBlock(peer: string, key: string, bytes: Uint8Array): void {
+    const want = this.#wants.get(key)
+    if (want === undefined) return
+    want.session.havers.add(peer)
+    const sender = this.#peers.get(peer)
+    if (sender !== undefined && want.asked?.peer === peer)
+      sender.lastBlock = { atMs: performance.now(), askedAtMs: want.asked.atMs }
+    this.#end(key, want, peer)
+    want.block.resolve(bytes)
+    for (const waiting of this.#waiting) {
+      this.#ask(waiting, performance.now())
+      if (this.#waiting.has(waiting)) break // all peers are still busy
+    }
+  }
+
+  receivePresence(peer: string, cid: CID, has: boolean): void {
+    const want = this.#wants.get(blockKey(cid))
+    if (want === undefined) return
+    if (has) {
+      want.session.havers.add(peer)
+      want.queried.delete(peer)
+      const nowMs = performance.now()
+      if (want.asked?.peer !== peer && this.#silentMs(want, nowMs) >= SILENT_MS) this.#withdraw(want, nowMs)
+    } else {
+      want.queried.set(peer, performance.now())
+      if (want.asked?.peer === peer) this.#release(want)
+    }
+    if (want.asked === undefined) this.#ask(want, performance.now())
+  }
+
+  /** There is a new connection to the peer. Requests on an older connection may be lost. */
+  connected(peer: string): void {
+    for (const want of this.#wants.values()) {
+      want.queried.delete(peer)
+      if (want.asked?.peer === peer) this.#release(want)
+      if (want.asked === undefined) this.#ask(want, performance.now())
+    }
+  }
+
+  disconnected(peer: string): void {
+    for (const want of this.#wants.values()) {
+      want.session.havers.delete(peer)
+      want.queried.delete(peer)
+      if (want.asked?.peer !== peer) continue
+      want.asked = undefined
+      this.#ask(want, performance.now())
+    }
+  }
+
+  stop(reason: Error): void {
+    this.#stopped.abort(reason)
+    clearInterval(this.#timer)
+    for (const want of this.#wants.values()) want.block.reject(reason)
+    this.#wants.clear()
+  }
+
+  #ask(want: Want, nowMs: number): void {
+    let best: [string, RemotePeer] | undefined
+    let isSomebodyBusy = false
+    for (const name of want.session.havers) {
+      const peer = this.#peers.get(name)
+      if (peer === undefined || nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
+      if (peer.pending >= MAX_PENDING) isSomebodyBusy = true
+      else if (best === undefined || peer.pending < best[1].pending) best = [name, peer]
+    }
+    this.#waiting.delete(want)
+    if (best !== undefined) {
+      const [name, peer] = best
+      want.asked = { peer: name, atMs: nowMs }
+      peer.pending += 1
+      peer.want(want.cid, WANT_BLOCK)
+    } else if (isSomebodyBusy) this.#waiting.add(want)
+    else this.#query(want, nowMs)
+  }
+
+  #query(want: Want, nowMs: number): void {
+    for (const [name, peer] of this.#peers) {
+      if (name === want.asked?.peer) continue
+      if (nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
+      want.queried.set(name, nowMs)
+      peer.want(want.cid, WANT_HAVE)
+    }
+  }
+
+  #tick(): void {
+    const nowMs = performance.now()
+    for (const want of this.#wants.values()) {
+      if (want.asked !== undefined && !this.#isLost(want, nowMs)) {
+        if (this.#silentMs(want, nowMs) >= SILENT_MS) this.#query(want, nowMs)
+        continue
+      }
+      this.#withdraw(want, nowMs)
+      this.#ask(want, nowMs)
+      if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) continue
+      void this.#searchFor(want)
+    }
+    for (const peer of this.#peers.values()) if (peer.unansweredMs >= DEAD_MS) this.#onDead(peer)
+    if (this.#wants.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  /** How long the asked peer has sent nothing since the request. 0 if no peer is asked. */
+  #silentMs({ asked }: Want, nowMs: number): number {
+    return asked === undefined ? 0 : nowMs - Math.max(asked.atMs, this.#peers.get(asked.peer)?.heardAtMs ?? 0)
+  }
+
+  #isLost(want: Want, nowMs: number): boolean {
+    const peer = want.asked && this.#peers.get(want.asked.peer)
+    if (want.asked === undefined || peer === undefined || this.#silentMs(want, nowMs) >= LOST_MS) return true
+    const { atMs, askedAtMs } = peer.lastBlock
+    return nowMs - Math.max(want.asked.atMs, atMs) >= LATE_MS || askedAtMs - want.asked.atMs >= LATE_MS
+  }
+
+  /** Cancels the request, and does not ask this peer again for a while. */
+  #withdraw(want: Want, nowMs: number): void {
+    if (want.asked === undefined) return
+    want.queried.set(want.asked.peer, nowMs)
+    this.#peers.get(want.asked.peer)?.cancel(want.cid)
+    this.#release(want)
+  }
+
+  async #searchFor(want: Want): Promise<void> {
+    want.searchAtMs = Number.POSITIVE_INFINITY
+    want.search = new AbortController()
+    want.session.searched = await this.#search(want.cid, want.search.signal)
+    want.searchAtMs = performance.now() + SEARCH_AGAIN_MS
+  }
+
+  #release(want: Want): void {
+    const peer = want.asked === undefined ? undefined : this.#peers.get(want.asked.peer)
+    if (peer !== undefined) peer.pending -= 1
+    want.asked = undefined
+  }
+
+  /** @param sender - the peer that sent the block. It does not need a cancel message. */
+  #end(key: string, want: Want, sender?: string): void {
+    if (this.#wants.get(key) !== want) return
+    this.#wants.delete(key)
+    this.#waiting.delete(want)
+    want.search?.abort(new Error('the block is no longer looked for'))
+    const asked = new Set(want.queried.keys())
+    if (want.asked !== undefined) asked.add(want.asked.peer)
+    this.#release(want)
+    for (const peer of asked) if (peer !== sender) this.#peers.get(peer)?.cancel(want.cid)
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Keeps connections to the given nodes, and never stops dialling them. (The keep-alive of libp2p stops after five attempts.)
+ *
+ * At its limit, libp2p refuses all new connections. So `Peering` makes room before: it closes the oldest connection of a foreign node.
+ */
+import type { Libp2p, PeerId } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddr } from '@multiformats/multiaddr'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { Logger } from '@pinset/interface'
+
+import { NodeError } from '../errors.ts'
+
+interface Target {
+  readonly id: PeerId
+  addresses: Multiaddr[]
+  /** The node has a new address, so an open connection may be dead. */
+  hasMoved: boolean
+  failures: number
+  timer: ReturnType<typeof setTimeout> | undefined
+}
+
+const MIN_REDIAL_MS = 500
+const MAX_REDIAL_MS = 30_000
+const DIAL_TIMEOUT_MS = 10_000
+const MAX_TARGETS = 1024
+/** Lower than the limit of libp2p. */
+const MAX_CONNECTIONS = 900
+
+export class Peering {
+  readonly #libp2p: Libp2p
+  readonly #logger: Logger
+  readonly #targets = new Map<string, Target>()
+  readonly #stopped = new AbortController()
+  readonly #maxConnections: number
+
+  constructor(
+    components: { readonly libp2p: Libp2p; readonly logger: Logger },
+    { maxConnections = MAX_CONNECTIONS }: { readonly maxConnections?: number } = {},
+  ) {
+    this.#libp2p = components.libp2p
+    this.#logger = components.logger
+    this.#maxConnections = maxConnections
+    this.#libp2p.addEventListener('peer:disconnect', this.#onDisconnect)
+    this.#libp2p.addEventListener('connection:open', this.#freeUpSpace)
+  }
+
+  /** The new addresses replace the known addresses. If one is new, the node is dialled even if it is connected. */
+  add(id: PeerId, addresses: Multiaddr[]): void {
+    const name = id.toString()
+    const known = this.#targets.get(name)
+    if (known === undefined && this.#targets.size >= MAX_TARGETS)
+      throw new NodeError(`there are ${MAX_TARGETS} peers already; remove one first`)
+    const target = known ?? { id, addresses, hasMoved: false, failures: 0, timer: undefined }
+    target.hasMoved ||= addresses.some((address) => !target.addresses.some((old) => old.equals(address)))
+    target.addresses = addresses
+    this.#targets.set(name, target)
+    this.#schedule(target, 0)
+  }
+
+  remove(name: string): void {
+    clearTimeout(this.#targets.get(name)?.timer)
+    this.#targets.delete(name)
+  }
+
+  list(): readonly { readonly id: PeerId; readonly addresses: readonly Multiaddr[] }[] {
+    return [...this.#targets.values()]
+  }
+
+  stop(): void {
+    this.#stopped.abort(new Error('the IPFS node is stopping'))
+    this.#libp2p.removeEventListener('peer:disconnect', this.#onDisconnect)
+    this.#libp2p.removeEventListener('connection:open', this.#freeUpSpace)
+    for (const { timer } of this.#targets.values()) clearTimeout(timer)
+    this.#targets.clear()
+  }
+
+  readonly #onDisconnect = (event: CustomEvent<PeerId>): void => {
+    const target = this.#targets.get(event.detail.toString())
+    if (target !== undefined) this.#schedule(target, MIN_REDIAL_MS)
+  }
+
+  readonly #freeUpSpace = (): void => {
+    const connections = this.#libp2p.getConnections()
+    if (connections.length <= this.#maxConnections) return
+    const [oldest] = connections
+      .filter(({ direction, remotePeer }) => direction === 'inbound' && !this.#targets.has(remotePeer.toString()))
+      .sort((a, b) => a.timeline.open - b.timeline.open)
+    oldest?.abort(new Error('there are too many connections'))
+  }
+
+  #schedule(target: Target, delayMs: number): void {
+    if (this.#stopped.signal.aborted) return
+    clearTimeout(target.timer)
+    target.timer = setTimeout(() => void this.#dial(target), delayMs)
+  }
+
+  async #dial(target: Target): Promise<void> {
+    const force = target.hasMoved
+    target.hasMoved = false
+    if (!force && this.#libp2p.getConnections(target.id).some(({ status }) => status === 'open')) return
+    try {
+      const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(DIAL_TIMEOUT_MS)])
+      await this.#libp2p.dial(target.addresses, { force, signal })
+      target.failures = 0
+    } catch (err) {
+      target.failures += 1
+      const delayMs = Math.min(MAX_REDIAL_MS, MIN_REDIAL_MS * 2 ** Math.min(target.failures, 10))
+      this.#logger.debug('An IPFS node cannot be reached; trying again later.', {
+        ipfsPeer: target.id.toString(),
+        delayMs,
+        err,
+      })
+      if (this.#targets.get(target.id.toString()) === target)
+        this.#schedule(target, delayMs * (0.75 + Math.random() * 0.25))
+    }
+  }
+}
+
+/** Splits an address that ends with the id of the peer. */
+export function parsePeerAddress(text: string): { readonly id: PeerId; readonly address: Multiaddr } {
+  let address: Multiaddr
+  try {
+    address = multiaddr(text)
+  } catch (cause) {
+    throw new NodeError(`failed to parse multiaddr "${text}": ${(cause as Error).message}`, { cause })
+  }
+  const last = address.getComponents().at(-1)
+  if (last?.name !== 'p2p' || last.value === undefined) throw new NodeError('invalid p2p multiaddr')
+  return { id: peerIdFromString(last.value), address }
+}

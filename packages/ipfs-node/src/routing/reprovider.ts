@@ -1,0 +1,59 @@
+/**
+ * Announces the pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements after two days, so they are
+ * repeated.
+ */
+import type { Libp2p } from '@libp2p/interface'
+import type { Logger } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
+
+import { Semaphore } from '../blockstore/semaphore.ts'
+import type { PinTable } from '../pins/pin-table.ts'
+
+const MAX_ANNOUNCED = 8
+const REPEAT_MS = 12 * 3_600_000
+/** Time after the start to find other DHT nodes. */
+const FIRST_MS = 60_000
+const TIMEOUT_MS = 120_000
+
+export class Reprovider {
+  readonly #libp2p: Libp2p
+  readonly #logger: Logger
+  readonly #table: PinTable
+  readonly #slots = new Semaphore(MAX_ANNOUNCED)
+  readonly #stopped = new AbortController()
+
+  constructor(components: { readonly libp2p: Libp2p; readonly table: PinTable; readonly logger: Logger }) {
+    this.#libp2p = components.libp2p
+    this.#table = components.table
+    this.#logger = components.logger
+    void this.#repeat().catch(() => {}) // rejects only when the node stops
+  }
+
+  /** Announces a new pin in the background. */
+  announce(cid: CID): void {
+    void this.#slots.use(() => this.#provide(cid))
+  }
+
+  stop(): void {
+    this.#stopped.abort(new Error('the IPFS node is stopping'))
+  }
+
+  async #repeat(): Promise<void> {
+    for (let delayMs = FIRST_MS; ; delayMs = REPEAT_MS) {
+      await delay(delayMs, undefined, { signal: this.#stopped.signal, ref: false })
+      // Announce one old pin at a time, so that a new pin does not wait for all of them.
+      for await (const { cid } of this.#table.list()) await this.#provide(cid)
+    }
+  }
+
+  async #provide(cid: CID): Promise<void> {
+    if (this.#stopped.signal.aborted) return
+    try {
+      const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
+      await this.#libp2p.contentRouting.provide(cid, { signal })
+    } catch (err) {
+      this.#logger.debug('A pin cannot be announced; trying again later.', { cid: cid.toString(), err })
+    }
+  }
+}

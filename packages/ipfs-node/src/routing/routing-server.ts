@@ -1,0 +1,78 @@
+/**
+ * Asks an HTTP server which nodes have a block.
+ *
+ * The server is not trusted: at most `MAX_ANSWER_BYTES` are read, and invalid entries are ignored.
+ *
+ * @see https://specs.ipfs.tech/routing/http-routing-v1/
+ */
+import type { CID } from 'multiformats/cid'
+
+/** A node that has a block, according to a routing server or the DHT. */
+export interface Provider {
+  readonly id: string
+  readonly addresses: readonly string[]
+}
+
+const MAX_ANSWER_BYTES = 4 << 20
+const BITSWAP = 'transport-bitswap'
+
+/** @throws {Error} when the server gives no valid answer. */
+export async function* findProviders(server: string, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
+  const url = new URL(`routing/v1/providers/${cid.toV1().toString()}`, server.endsWith('/') ? server : `${server}/`)
+  // With a stream, the first nodes arrive at once. Servers without streams send one JSON document.
+  const headers = { accept: 'application/x-ndjson, application/json;q=0.9' }
+  const response = await fetch(url, { headers, signal })
+  if (!response.ok || response.body === null) {
+    await response.body?.cancel()
+    if (response.status === 404 || response.ok) return
+    throw new Error(`HTTP status ${response.status}`)
+  }
+  const isStream = response.headers.get('content-type')?.startsWith('application/x-ndjson') === true
+  for await (const text of isStream ? linesOf(response.body) : wholeOf(response.body)) {
+    const value = parse(text)
+    const records = isStream ? [value] : value?.Providers
+    if (Array.isArray(records)) yield* records.flatMap(toProvider)
+  }
+}
+
+function parse(text: string): { readonly Providers?: unknown } | null {
+  try {
+    return JSON.parse(text) as { readonly Providers?: unknown } | null
+  } catch (cause) {
+    throw new Error('the answer is not JSON', { cause })
+  }
+}
+
+async function* wholeOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
+  const chunks: Uint8Array[] = []
+  for await (const chunk of limited(body)) chunks.push(chunk)
+  yield Buffer.concat(chunks).toString()
+}
+
+async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  let rest = ''
+  for await (const chunk of limited(body)) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) if (line.trim() !== '') yield line
+  }
+  if (rest.trim() !== '') yield rest
+}
+
+async function* limited(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+  let bytes = 0
+  for await (const chunk of body) {
+    bytes += chunk.byteLength
+    if (bytes > MAX_ANSWER_BYTES) throw new Error('the answer is too long')
+    yield chunk
+  }
+}
+
+function toProvider(record: unknown): readonly Provider[] {
+  const { ID: id, Addrs, Protocols } = (record ?? {}) as Readonly<Record<string, unknown>>
+  if (typeof id !== 'string') return []
+  const isKnown = !Array.isArray(Protocols) || Protocols.length === 0 || Protocols.includes(BITSWAP)
+  const addresses = isKnown && Array.isArray(Addrs) ? Addrs.filter((address) => typeof address === 'string') : []
+  return [{ id, addresses }]
+}

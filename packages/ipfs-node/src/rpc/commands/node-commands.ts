@@ -1,0 +1,121 @@
+/** `id`, `version`, `repo/stat` and `swarm/*`. */
+import { peerIdFromString } from '@libp2p/peer-id'
+import { statfs } from 'node:fs/promises'
+
+import { NodeError, toError } from '../../errors.ts'
+import type { IpfsNode } from '../../node.ts'
+import { parsePeerAddress } from '../../routing/peering.ts'
+import type { Command } from '../command.ts'
+import { value, values } from './responses.ts'
+
+const ADDRESSES = { name: 'address', count: 'some' } as const
+
+export function nodeCommands(node: IpfsNode): Record<string, Command> {
+  const { libp2p, peering } = node
+  return {
+    version: {
+      run: () =>
+        value({
+          Version: node.version,
+          Commit: '',
+          Repo: '1',
+          System: `${process.arch}/${process.platform}`,
+          Golang: '',
+        }),
+    },
+    id: {
+      fixed: { 'peerid-base': 'b58mh' },
+      run: () => {
+        const id = libp2p.peerId.toString()
+        return value({
+          ID: id,
+          PublicKey: Buffer.from(node.publicKey).toString('base64'),
+          Addresses: libp2p.getMultiaddrs().map(String),
+          AgentVersion: `pinset-ipfs-node/${node.version}`,
+          Protocols: libp2p.getProtocols().toSorted(),
+        })
+      },
+    },
+    'repo/stat': {
+      options: { 'size-only': 'bool', human: 'bool' },
+      run: async ({ options }) => {
+        const [{ blocks, bytes }, disk] = await Promise.all([node.store.usage(), statfs(node.directory)])
+        const isSizeOnly = options.bool('size-only', false)
+        return value({
+          RepoSize: bytes,
+          // The space of the blocks and the free space of the disk.
+          StorageMax: bytes + disk.bavail * disk.bsize,
+          NumObjects: isSizeOnly ? 0 : blocks,
+          RepoPath: isSizeOnly ? '' : node.directory,
+          Version: isSizeOnly ? '' : 'pinset@1',
+        })
+      },
+    },
+    'swarm/connect': {
+      argument: ADDRESSES,
+      run: async ({ args, signal }) => {
+        const results = await Promise.all(
+          args.map(async (text) => {
+            const { id, address } = parsePeerAddress(text)
+            try {
+              await libp2p.dial(address, { signal })
+            } catch (cause) {
+              signal.throwIfAborted()
+              throw new NodeError(`connect ${id.toString()} failure: ${toError(cause).message}`, { cause })
+            }
+            return `connect ${id.toString()} success`
+          }),
+        )
+        return value({ Strings: results })
+      },
+    },
+    'swarm/peers': {
+      run: () => {
+        const peers = libp2p
+          .getConnections()
+          .filter(({ status }) => status === 'open')
+          .map(({ remoteAddr, remotePeer }) => ({
+            Addr: remoteAddr.toString().replace(/\/p2p\/[^/]+$/, ''),
+            Peer: remotePeer.toString(),
+          }))
+        return value({ Peers: peers.length === 0 ? null : peers })
+      },
+    },
+    'swarm/peering/add': {
+      argument: ADDRESSES,
+      run: ({ args }) => {
+        const targets = Map.groupBy(args.map(parsePeerAddress), ({ id }) => id.toString())
+        for (const sameId of targets.values()) {
+          const [first] = sameId
+          if (first !== undefined)
+            peering.add(
+              first.id,
+              sameId.map(({ address }) => address),
+            )
+        }
+        return values(statuses(targets.keys()))
+      },
+    },
+    'swarm/peering/ls': {
+      run: () =>
+        value({
+          Peers: peering.list().map(({ id, addresses }) => ({
+            ID: id.toString(),
+            Addrs: addresses.map((address) => address.toString().replace(/\/p2p\/[^/]+$/, '')),
+          })),
+        }),
+    },
+    'swarm/peering/rm': {
+      argument: { name: 'ID', count: 'some' },
+      run: ({ args }) => {
+        const ids = args.map((text) => peerIdFromString(text).toString())
+        for (const id of ids) peering.remove(id)
+        return values(statuses(ids))
+      },
+    },
+  }
+}
+
+async function* statuses(ids: Iterable<string>): AsyncGenerator {
+  for (const id of ids) yield { ID: id, Status: 'success' }
+}

@@ -1,0 +1,198 @@
+/** `pin/add`, `pin/update`, `pin/rm`, `pin/ls`, `repo/gc` and `repo/verify`. */
+import { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
+
+import { RAW } from '../../blockstore/codecs.ts'
+import { BadCallError, NodeError } from '../../errors.ts'
+import type { IpfsNode } from '../../node.ts'
+import type { PinProgress } from '../../pins/pins.ts'
+import { Reader } from '../../unixfs/reader.ts'
+import type { RpcResponse, Call, Command } from '../command.ts'
+import { collect, mapped, PATHS, value, values } from './responses.ts'
+
+const PROGRESS_MS = 500
+
+export function pinCommands(node: IpfsNode): Record<string, Command> {
+  return {
+    'pin/add': {
+      argument: PATHS,
+      options: { recursive: 'bool', name: 'string', progress: 'bool' },
+      run: (call) => addPins(node, call),
+    },
+    'pin/update': {
+      argument: PATHS,
+      options: { unpin: 'bool' },
+      run: async ({ args, options, signal }) => {
+        const [from, to, ...more] = await resolveAll(node, args, signal)
+        if (from === undefined || to === undefined || more.length > 0)
+          throw new BadCallError('pin/update needs two arguments: the path that is pinned, and the path to pin')
+        await node.pins.update(from, to, signal)
+        if (options.bool('unpin', true)) await node.pins.remove(from, true)
+        return value({ Pins: [from.toString(), to.toString()] })
+      },
+    },
+    'pin/rm': {
+      argument: PATHS,
+      options: { recursive: 'bool' },
+      run: async ({ args, options, signal }) => {
+        const cids = await resolveAll(node, args, signal)
+        for (const cid of cids) await node.pins.remove(cid, options.bool('recursive', true))
+        return value({ Pins: cids.map(String) })
+      },
+    },
+    'pin/ls': {
+      argument: { name: 'ipfs-path', count: 'any' },
+      options: { type: 'string', quiet: 'bool', name: 'string', stream: 'bool', names: 'bool' },
+      run: (call) => listPins(node, call),
+    },
+    'repo/gc': {
+      options: { 'stream-errors': 'bool', quiet: 'bool', silent: 'bool' },
+      run: ({ options, signal }) => values(collectGarbage(node, options.bool('silent', false), signal)),
+    },
+    // Kubo has no argument, and checks the blocks that are on the disk. This node also finds missing blocks.
+    'repo/verify': {
+      argument: { name: 'ipfs-path', count: 'any' },
+      fixed: { heal: 'true' },
+      options: { 'heal-timeout': 'string' },
+      run: async (call) => values(verify(node, call)),
+    },
+  }
+}
+
+async function addPins(node: IpfsNode, { args, options, signal }: Call): Promise<RpcResponse> {
+  const isRecursive = options.bool('recursive', true)
+  const name = options.string('name', '')
+  const progress: PinProgress = { blocks: 0, bytes: 0 }
+  const add = async (): Promise<unknown> => {
+    const cids = await resolveAll(node, args, signal)
+    for (const cid of cids) await node.pins.add(cid, { isRecursive, name, signal, progress })
+    return { Pins: cids.map(String) }
+  }
+  return options.bool('progress', false) ? values(withProgress(add(), progress)) : value(await add())
+}
+
+/** Sends a line every `PROGRESS_MS`, even without progress, so that the client sees that the node is alive. */
+async function* withProgress(adding: Promise<unknown>, progress: Readonly<PinProgress>): AsyncGenerator {
+  const line = (): unknown => {
+    const { blocks, bytes, session } = progress
+    const searched = session === undefined || session.searched === '' ? {} : { Searched: session.searched }
+    return { ...(blocks === 0 ? {} : { Progress: blocks, Bytes: bytes }), ...searched }
+  }
+  const ended = new AbortController()
+  const settled = adding.then(
+    () => true,
+    () => true,
+  )
+  try {
+    while (!(await Promise.race([settled, delay(PROGRESS_MS, false, { signal: ended.signal })]))) yield line()
+    const result = await adding
+    yield line()
+    yield result
+  } finally {
+    ended.abort()
+  }
+}
+
+const TYPES = new Set(['direct', 'indirect', 'recursive', 'all'])
+
+async function listPins(node: IpfsNode, { args, options, signal }: Call): Promise<RpcResponse> {
+  const type = options.string('type', 'all')
+  if (!TYPES.has(type)) throw new NodeError(`invalid type '${type}', must be one of {direct, indirect, recursive, all}`)
+  const found =
+    args.length > 0 ? pinsOf(node, args, type, signal) : allPins(node, type, options.string('name', ''), signal)
+  const hasNames = options.bool('names', false) || options.string('name', '') !== ''
+  if (options.bool('stream', false))
+    return values(
+      mapped(found, ({ cid, kind, name }) =>
+        hasNames && name !== '' ? { Cid: cid.toString(), Name: name, Type: kind } : { Cid: cid.toString(), Type: kind },
+      ),
+    )
+  return { kind: 'json', pieces: keysOf(args.length > 0 ? await collect(found) : found, hasNames) }
+}
+
+/** All pins as one JSON object, written in pieces because they may not fit into memory. */
+async function* keysOf(
+  pins: AsyncIterable<ListedPin> | Iterable<ListedPin>,
+  hasNames: boolean,
+): AsyncGenerator<string> {
+  let start = '{"Keys":{'
+  for await (const { cid, kind, name } of pins) {
+    yield `${start}"${cid.toString()}":${JSON.stringify({ Type: kind, Name: hasNames ? name : '' })}`
+    start = ','
+  }
+  yield start === ',' ? '}}\n' : '{"Keys":{}}\n'
+}
+
+interface ListedPin {
+  readonly cid: CID
+  readonly kind: string
+  readonly name: string
+}
+
+async function* allPins(
+  node: IpfsNode,
+  type: string,
+  namePart: string,
+  signal: AbortSignal,
+): AsyncGenerator<ListedPin> {
+  if (type !== 'indirect') {
+    for await (const { cid, isRecursive, name } of node.pins.list()) {
+      signal.throwIfAborted()
+      const kind = isRecursive ? 'recursive' : 'direct'
+      if ((type === 'all' || type === kind) && name.includes(namePart)) yield { cid, kind, name }
+    }
+  }
+  if (namePart !== '' || (type !== 'all' && type !== 'indirect')) return
+  for await (const cid of node.pins.indirect(signal)) yield { cid, kind: 'indirect', name: '' }
+}
+
+async function* pinsOf(
+  node: IpfsNode,
+  paths: readonly string[],
+  type: string,
+  signal: AbortSignal,
+): AsyncGenerator<ListedPin> {
+  const reader = new Reader(node, signal)
+  for (const path of paths) {
+    const cid = await reader.resolve(path)
+    const pin = await node.pins.get(cid)
+    const kind = pin?.isRecursive === true ? 'recursive' : 'direct'
+    if (pin !== undefined && (type === 'all' || type === kind)) {
+      yield { cid, kind, name: pin.name }
+      continue
+    }
+    const above = type === 'all' || type === 'indirect' ? await node.pins.pinAbove(cid, signal) : undefined
+    if (above === undefined) throw new NodeError(`path '${path}' is not pinned`)
+    yield { cid, kind: `indirect through ${above.toString()}`, name: '' }
+  }
+}
+
+async function* collectGarbage(node: IpfsNode, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
+  for await (const multihash of node.pins.collectGarbage(signal)) {
+    signal.throwIfAborted()
+    if (!isSilent) yield { Key: { '/': CID.createV1(RAW, multihash).toString() } }
+  }
+}
+
+/** Writes the same lines as Kubo. */
+async function* verify(node: IpfsNode, { args, options, signal }: Call): AsyncGenerator {
+  const only = await resolveAll(node, args, signal)
+  const fetchMs = options.duration('heal-timeout')
+  const damaged: { readonly Msg: string }[] = []
+  let blocks = 0
+  const verifying = node.pins.verify(only, { signal, fetchMs }, (cid, state) => {
+    blocks += 1
+    if (state !== 'sound')
+      damaged.push({ Msg: `block ${cid.toString()} was corrupt, ${state === 'lost' ? 'failed to heal' : 'healed'}` })
+  })
+  for await (const _ of withProgress(verifying, { blocks: 0, bytes: 0 })) {
+    yield* damaged.splice(0)
+    yield { Progress: blocks }
+  }
+  yield { Msg: 'verify complete' }
+}
+
+async function resolveAll(node: IpfsNode, paths: readonly string[], signal: AbortSignal): Promise<CID[]> {
+  const reader = new Reader(node, signal)
+  return await Promise.all(paths.map((path) => reader.resolve(path)))
+}

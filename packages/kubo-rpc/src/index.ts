@@ -1,0 +1,5 @@
+/** Controls an IPFS node through Kubo's RPC API. */
+export { KuboConnector } from './kubo-connector.ts'
+export type { KuboConnectorInit } from './kubo-connector.ts'
+export { boundaryOf, type Part, multipartParts } from './multipart.ts'
+export { parsePartHead } from './part-head.ts'

@@ -1,0 +1,332 @@
+/** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, `kubo-uploads.ts` adds content. */
+import { checkCarIsComplete, checkTarIsComplete } from '@pinset/dag'
+import {
+  type AbortOptions,
+  type AddedEntry,
+  type AddEntry,
+  type AddOptions,
+  type CatOptions,
+  type ContentOptions,
+  type GetOptions,
+  type IpfsResponse,
+  type IpfsCall,
+  type IpfsConnector,
+  IpfsError,
+  type IpfsGarbage,
+  type IpfsIdentity,
+  type IpfsLink,
+  type IpfsPin,
+  type IpfsPinOptions,
+  type IpfsPinState,
+  type IpfsRpc,
+  type IpfsStat,
+  type IpfsStorage,
+  type IpfsVerification,
+  type Logger,
+  MAX_GARBAGE_LISTED,
+  MAX_NEIGHBOURS_LISTED,
+  messageOf,
+  type MultiaddrText,
+  NotFoundError,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { buffer } from 'node:stream/consumers'
+
+import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
+import { KuboUploads } from './kubo-uploads.ts'
+import { RpcClient } from './rpc-client.ts'
+import type { RpcCall } from './rpc-client.ts'
+
+export interface KuboConnectorInit {
+  /** `http://HOST:PORT`, or the path of a Unix socket. */
+  readonly api: string
+  /** The id of the cluster. Null while this peer does not belong to a cluster. */
+  readonly clusterId: () => string | null
+  readonly logger: Logger
+  /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
+  readonly responseTimeoutMs?: number
+  /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */
+  readonly stallMs?: number
+}
+
+const ANSWER_MS = 60_000
+const STALL_MS = 120_000
+const CONNECT_MS = 15_000
+/** Kubo sends nothing while it looks for the blocks to keep. */
+const GARBAGE_MS = 24 * 3_600_000
+/** The oldest Kubo that returns the names of single pins. */
+const OLDEST_KUBO_MINOR = 38
+/** An identity CID: a directory with one empty file. It is listed after the wanted directory, so its entry marks the end of the response. */
+const END_OF_LIST = 'bafyaaeysbufaiakvaaabea3fnzsbqaakaieac'
+/** Addresses that the nodes of other peers cannot use, or that only browsers need. */
+const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
+const LINK_KINDS: Readonly<Record<number, IpfsLink['kind']>> = {
+  0: 'file',
+  1: 'directory',
+  2: 'file',
+  4: 'symlink',
+  5: 'directory',
+}
+
+export class KuboConnector implements IpfsConnector, IpfsRpc {
+  readonly #rpc: RpcClient
+  readonly #logger: Logger
+  readonly #pins: KuboPins
+  readonly #uploads: KuboUploads
+  readonly #responseTimeoutMs: number
+  readonly #stallMs: number
+  #siblings: ReadonlySet<string> = new Set()
+  /** The program that answers, with its version. */
+  #agent = ''
+
+  /** @throws {InvalidRequestError} when `api` is not an address. */
+  constructor({ api, logger, clusterId, responseTimeoutMs = ANSWER_MS, stallMs = STALL_MS }: KuboConnectorInit) {
+    this.#logger = logger
+    this.#rpc = new RpcClient(api)
+    this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
+    this.#uploads = new KuboUploads({ rpc: this.#rpc, pins: this.#pins }, { responseTimeoutMs, stallMs })
+    this.#responseTimeoutMs = responseTimeoutMs
+    this.#stallMs = stallMs
+  }
+
+  async stop(): Promise<void> {
+    this.#rpc.close()
+  }
+
+  async id(options: AbortOptions = {}): Promise<IpfsIdentity> {
+    const { ID, Addresses, AgentVersion } = await this.#respond<{
+      readonly ID: string
+      readonly Addresses: readonly string[] | null
+      readonly AgentVersion: string
+    }>('id', {}, options)
+    if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
+    return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)) }
+  }
+
+  #greet(agent: string): void {
+    this.#agent = agent
+    this.#logger.info('The IPFS node answers', { api: this.#rpc.api, agent })
+    const [, major, minor] = /^kubo\/(\d+)\.(\d+)\./.exec(agent) ?? []
+    if (major === '0' && Number(minor) < OLDEST_KUBO_MINOR)
+      this.#logger.error(
+        `${agent} does not tell the names of its pins, so Pinset cannot remove any pin from it; update it to 0.${OLDEST_KUBO_MINOR} or newer`,
+      )
+  }
+
+  // ---- pins ----
+
+  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
+    await this.#pins.pin(cid, options, this)
+    await this.#uploads.end(cid.toString())
+  }
+
+  async unpin(cid: CID, options?: AbortOptions): Promise<void> {
+    await this.#pins.unpin(cid, options)
+  }
+
+  async statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]> {
+    return await this.#pins.statuses(cids, options)
+  }
+
+  pins(options?: AbortOptions): AsyncGenerator<IpfsPin> {
+    return this.#pins.pins(options)
+  }
+
+  // ---- content ----
+
+  add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncGenerator<AddedEntry> {
+    return this.#uploads.add(entries, options)
+  }
+
+  async stat(cid: CID, options: ContentOptions = {}): Promise<IpfsStat> {
+    const { Hash, Size, CumulativeSize, Type } = await this.#rpc.value<{
+      readonly Hash: string
+      readonly Size: number
+      readonly CumulativeSize: number
+      readonly Type: string
+    }>('files/stat', { query: { arg: pathOf(cid, options) }, ...this.#patience(options) })
+    const kind = Type === 'directory' ? 'directory' : 'file'
+    return { cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0, dagBytes: CumulativeSize }
+  }
+
+  cat(cid: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
+    const { offset, length } = options
+    return this.#rpc.bytes('cat', {
+      query: {
+        arg: pathOf(cid, options),
+        ...(offset === undefined ? {} : { offset }),
+        ...(length === undefined ? {} : { length }),
+      },
+      hasExactLength: true,
+      ...this.#patience(options),
+    })
+  }
+
+  async *get(cid: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
+    const call = { query: { arg: pathOf(cid, options) }, ...this.#patience(options) }
+    const { format = 'tar' } = options
+    if (format === 'raw') return yield await this.#block(call)
+    const [command, check] = format === 'car' ? ['dag/export', checkCarIsComplete] : ['get', checkTarIsComplete]
+    yield* check(this.#rpc.bytes(command, call), (cause) => this.#rpc.incomplete(command, cause))
+  }
+
+  async #block(call: RpcCall): Promise<Uint8Array> {
+    const { Size } = await this.#rpc.value<{ readonly Size: number }>('block/stat', call)
+    const block = await buffer(this.#rpc.bytes('block/get', call))
+    if (block.byteLength !== Size) throw this.#rpc.incomplete('block/get')
+    return block
+  }
+
+  async *list(cid: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
+    const objects = this.#rpc.values<{
+      readonly Objects: readonly {
+        readonly Hash: string
+        readonly Links: readonly {
+          readonly Name: string
+          readonly Hash: string
+          readonly Size: number
+          readonly Type: number
+        }[]
+      }[]
+    }>('ls', { query: { arg: [pathOf(cid, options), END_OF_LIST], stream: true }, ...this.#patience(options) })
+    let isComplete = false
+    for await (const { Objects } of objects) {
+      isComplete ||= Objects.some(({ Hash }) => Hash === END_OF_LIST)
+      if (isComplete) continue
+      for (const { Name, Hash, Size, Type } of Objects.flatMap(({ Links }) => Links)) {
+        if (Name === '') continue // this is a part of a file
+        const kind = LINK_KINDS[Type] ?? 'unknown'
+        yield { name: Name, cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0 }
+      }
+    }
+    if (!isComplete) throw this.#rpc.incomplete('ls')
+  }
+
+  async resolve(path: string, options: AbortOptions = {}): Promise<CID> {
+    const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', {
+      query: { arg: path },
+      ...this.#patience(options),
+    })
+    const [, , cid = '', ...rest] = Path.split('/')
+    if (rest.length > 0) throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
+    return CID.parse(cid)
+  }
+
+  /** The time limit for calls that may have to fetch blocks. */
+  #patience({ signal }: AbortOptions): Pick<RpcCall, 'idleTimeoutMs' | 'idleHint' | 'signal'> {
+    return { idleTimeoutMs: this.#stallMs, idleHint: NOT_FOUND, signal }
+  }
+
+  // ---- clients of Kubo ----
+
+  async call(request: IpfsCall): Promise<IpfsResponse> {
+    return await this.#rpc.forward(request)
+  }
+
+  async keep(cid: CID, options: AbortOptions = {}): Promise<void> {
+    await this.#pins.pin(cid, { ...options, mode: 'recursive', name: ADDED }, this)
+  }
+
+  // ---- the node ----
+
+  async storage(options: AbortOptions = {}): Promise<IpfsStorage> {
+    const { RepoSize: usedBytes, StorageMax } = await this.#respond<{
+      readonly RepoSize: number
+      readonly StorageMax: number
+    }>('repo/stat', { 'size-only': true }, options)
+    return { usedBytes, freeBytes: Math.max(0, Math.min(StorageMax, Number.MAX_SAFE_INTEGER) - usedBytes) }
+  }
+
+  async collectGarbage(options: AbortOptions = {}): Promise<IpfsGarbage> {
+    const usedBytes = async (): Promise<number> => (await this.storage(options)).usedBytes
+    const before = await usedBytes()
+    const cids: CID[] = []
+    let blocks = 0
+    const lines = this.#rpc.values<{ readonly Key?: { readonly '/': string }; readonly Error?: string }>('repo/gc', {
+      query: { 'stream-errors': true },
+      idleTimeoutMs: GARBAGE_MS,
+      signal: options.signal,
+    })
+    let failure: string | undefined
+    try {
+      for await (const { Key, Error: error } of lines) {
+        failure ??= error
+        if (Key === undefined) continue
+        blocks += 1
+        if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.parse(Key['/']))
+      }
+    } catch (err) {
+      // Kubo's last error only says that there were errors.
+      if (failure === undefined) throw err
+    }
+    if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
+    // Uploads during the collection make this number too small.
+    return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
+  }
+
+  async verify(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<IpfsVerification> {
+    const lost: CID[] = []
+    let blocks = 0
+    let repaired = 0
+    let isComplete = false
+    const lines = this.#rpc.values<{ readonly Msg?: string; readonly Progress?: number }>('repo/verify', {
+      query: { arg: cids.map(String), heal: true },
+      idleTimeoutMs: this.#stallMs,
+      signal,
+    })
+    try {
+      for await (const { Msg = '', Progress = 0 } of lines) {
+        blocks = Math.max(blocks, Progress)
+        isComplete ||= Msg.startsWith('verify complete')
+        const [, cid = '', result = ''] = /^block (\S+) was corrupt.*, (healed|failed to .*)$/su.exec(Msg) ?? []
+        if (result === 'healed') repaired += 1
+        else if (cid !== '' && lost.length < MAX_GARBAGE_LISTED) lost.push(CID.parse(cid))
+      }
+    } catch (err) {
+      // Kubo ends with an error if some blocks are lost.
+      if (!/verify complete/u.test(messageOf(err))) throw err
+    }
+    if (!isComplete && lost.length === 0) throw this.#rpc.incomplete('repo/verify')
+    return { blocks, repaired, lost }
+  }
+
+  async neighbours(options: AbortOptions = {}): Promise<readonly string[]> {
+    const { Peers } = await this.#respond<{ Peers: readonly { Peer: string }[] | null }>('swarm/peers', {}, options)
+    return [...new Set((Peers ?? []).map(({ Peer }) => Peer))].slice(0, MAX_NEIGHBOURS_LISTED)
+  }
+
+  async connect(address: MultiaddrText, options: AbortOptions = {}): Promise<void> {
+    await this.#connect([address], options)
+  }
+
+  async #connect(arg: readonly MultiaddrText[], { signal }: AbortOptions): Promise<void> {
+    await this.#rpc.value('swarm/connect', { query: { arg }, idleTimeoutMs: CONNECT_MS, signal })
+  }
+
+  /** Sends all addresses again, even known ones, because the node forgets them when it restarts. */
+  async setSiblings(addresses: readonly MultiaddrText[], options: AbortOptions = {}): Promise<void> {
+    const siblings = Map.groupBy(addresses, (address) => address.split('/').at(-1) ?? '')
+    const left = [...this.#siblings].filter((id) => !siblings.has(id))
+    this.#siblings = new Set(siblings.keys())
+    const results = await Promise.allSettled([
+      ...[...siblings.values()].map((arg) => this.#respond('swarm/peering/add', { arg }, options)),
+      ...left.map((arg) => this.#respond('swarm/peering/rm', { arg }, options)),
+    ])
+    // Connect now. The node itself would wait 5 seconds, and up to 10 minutes if the other node was away.
+    for (const sibling of siblings.values()) this.#connect(sibling, options).catch(() => {})
+    const failed = results.find((result) => result.status === 'rejected')
+    if (failed !== undefined) throw failed.reason
+  }
+
+  async #respond<Value>(
+    command: string,
+    query: Readonly<Record<string, string | boolean | readonly string[]>>,
+    { signal }: AbortOptions,
+  ): Promise<Value> {
+    return await this.#rpc.value<Value>(command, { query, idleTimeoutMs: this.#responseTimeoutMs, signal })
+  }
+}
+
+function pathOf(cid: CID, { path = '' }: ContentOptions): string {
+  return path === '' ? `/ipfs/${cid.toString()}` : `/ipfs/${cid.toString()}/${path}`
+}

@@ -1,0 +1,282 @@
+/**
+ * Calls Kubo's RPC API: `POST /api/v0/<command>`, over HTTP or a Unix socket.
+ *
+ * This uses `node:http` and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP trailer. A proxy such as
+ * nginx drops trailers. So each caller of a streaming command also checks that the response is complete, and throws `incomplete` if it is not.
+ */
+import {
+  type IpfsResponse,
+  type IpfsCall,
+  InvalidRequestError,
+  IpfsError,
+  isErrorCode,
+  NoSpaceError,
+  NotFoundError,
+  StoppedError,
+} from '@pinset/interface'
+import { once } from 'node:events'
+import { Agent, request as httpRequest } from 'node:http'
+import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import { pipeline } from 'node:stream/promises'
+import { urlToHttpOptions } from 'node:url'
+
+import { IdleTimeout } from './idle-timeout.ts'
+
+const MAX_LINE_BYTES = 1 << 20
+const MAX_ERROR_BYTES = 64 << 10
+
+type QueryValue = string | number | boolean | readonly string[]
+
+export interface RpcCall {
+  /** `arg` may be a list. */
+  readonly query?: Readonly<Record<string, QueryValue>>
+  readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
+  /** The call fails after this time if the node neither sends nor receives anything. */
+  readonly idleTimeoutMs: number
+  /** A possible reason for the silence, added to the error message. */
+  readonly idleHint?: string
+  /** True if the header `X-Content-Length` is the exact length of the response. */
+  readonly hasExactLength?: boolean
+  readonly signal?: AbortSignal | undefined
+}
+
+export class RpcClient {
+  /** The address, for messages. */
+  readonly api: string
+  readonly #send: (options: RequestOptions) => ClientRequest
+  readonly #target: RequestOptions
+  readonly #agent: Agent
+  readonly #running = new Set<(reason: unknown) => void>()
+  #isClosed = false
+
+  /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
+  constructor(api: string) {
+    const url = parseApi(api)
+    const isSecure = url?.protocol === 'https:'
+    this.api = url?.origin ?? api
+    this.#send = isSecure ? httpsRequest : httpRequest
+    this.#agent = isSecure ? new HttpsAgent({ keepAlive: true }) : new Agent({ keepAlive: true })
+    this.#target = url === undefined ? { socketPath: api, path: '/' } : urlToHttpOptions(url)
+  }
+
+  /** Aborts all calls. */
+  close(): void {
+    this.#isClosed = true
+    for (const end of this.#running) end(stopped())
+    this.#agent.destroy()
+  }
+
+  /** Sends the request of another client, and returns the answer as it is. */
+  async forward({ command, headers, body, signal }: IpfsCall): Promise<IpfsResponse> {
+    signal?.throwIfAborted()
+    if (this.#isClosed) throw stopped()
+    const closing = new AbortController()
+    const end = (reason: unknown): void => closing.abort(reason)
+    this.#running.add(end)
+    const request = this.#request(command, headers, AbortSignal.any([closing.signal, ...(signal ? [signal] : [])]))
+    request.once('close', () => this.#running.delete(end))
+    // The response explains the error better.
+    void pipeline(body, request).catch(() => {})
+    try {
+      const [response] = (await once(request, 'response')) as [IncomingMessage]
+      return {
+        status: response.statusCode ?? 500,
+        headers: singleValues(response.headers),
+        bytes: response,
+        trailers: () => singleValues(response.trailers),
+      }
+    } catch (err) {
+      signal?.throwIfAborted()
+      throw isConnectionError(err) ? this.#unreachable(err) : err
+    }
+  }
+
+  #request(command: string, headers: Readonly<Record<string, string>>, signal?: AbortSignal): ClientRequest {
+    const path = `${(this.#target.path ?? '/').replace(/\/$/, '')}/api/v0/${command}`
+    const request = this.#send({
+      ...this.#target,
+      path,
+      method: 'POST',
+      agent: this.#agent,
+      headers,
+      ...(signal === undefined ? {} : { signal }),
+    })
+    request.on('error', () => {}) // the response or `once` reports the same error
+    return request
+  }
+
+  /** For answers with one value. */
+  async value<Value>(command: string, call: RpcCall): Promise<Value> {
+    let value: Value | undefined
+    for await (const line of this.values<Value>(command, call)) value ??= line
+    if (value === undefined) throw new IpfsError(`${this.#name(command)} gave an empty answer.`)
+    return value
+  }
+
+  /** For answers with one value per line. */
+  async *values<Value>(command: string, call: RpcCall): AsyncGenerator<Value> {
+    let rest = Buffer.alloc(0)
+    for await (const chunk of this.bytes(command, call)) {
+      let from = 0
+      for (let end = chunk.indexOf('\n'); end !== -1; end = chunk.indexOf('\n', from)) {
+        const line = Buffer.concat([rest, chunk.subarray(from, end)])
+        rest = Buffer.alloc(0)
+        from = end + 1
+        if (line.length > 0) yield this.#parse(command, line) as Value
+      }
+      rest = Buffer.concat([rest, chunk.subarray(from)])
+      if (rest.length > MAX_LINE_BYTES) throw new IpfsError(`${this.#name(command)} gave a line that is too long.`)
+    }
+    if (rest.length > 0) yield this.#parse(command, rest) as Value
+  }
+
+  /** For answers with bytes. The node sends them only as fast as the caller reads. */
+  async *bytes(
+    command: string,
+    { query = {}, body, idleTimeoutMs, idleHint = 'Does the node still work?', hasExactLength, signal }: RpcCall,
+  ): AsyncGenerator<Buffer> {
+    signal?.throwIfAborted()
+    if (this.#isClosed) throw stopped()
+    const headers = body === undefined ? {} : { 'content-type': body.contentType }
+    const request = this.#request(`${command}?${toSearch(query)}`, headers)
+    let response: IncomingMessage | undefined
+    let ending: { readonly reason: unknown } | undefined
+    const end = (reason: unknown): void => {
+      ending ??= { reason }
+      ;(response ?? request).destroy()
+    }
+    const abort = (): void => end(signal?.reason)
+    signal?.addEventListener('abort', abort)
+    this.#running.add(end)
+    const idleTimeout = new IdleTimeout(idleTimeoutMs, () =>
+      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeoutMs / 1000} s. ${idleHint}`)),
+    )
+    try {
+      const responded = once(request, 'response') as Promise<[IncomingMessage]>
+      if (body === undefined) request.end()
+      else
+        // The response explains the error better.
+        void pipeline(upload(idleTimeout.sent(body.bytes), end), request).catch(() => {})
+      ;[response] = await responded
+      if (response.statusCode !== 200) throw await this.#refusal(command, response)
+      let missingBytes = hasExactLength === true ? Number(response.headers['x-content-length'] ?? 0) : 0
+      for await (const chunk of idleTimeout.received(response as AsyncIterable<Buffer>)) {
+        missingBytes -= chunk.byteLength
+        yield chunk
+      }
+      const error = response.trailers['x-stream-error']
+      if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
+      if (missingBytes > 0) throw this.incomplete(command)
+    } catch (err) {
+      if (ending !== undefined) throw ending.reason
+      throw isConnectionError(err) ? this.#unreachable(err) : err
+    } finally {
+      idleTimeout.end()
+      this.#running.delete(end)
+      signal?.removeEventListener('abort', abort)
+      if (response?.complete !== true || !request.writableFinished) request.destroy()
+    }
+  }
+
+  /** The error for a response that ended too early, without a reason. */
+  incomplete(command: string, cause?: unknown): IpfsError {
+    return new IpfsError(`${this.#name(command)} broke off. The log of the IPFS node may say why.`, { cause })
+  }
+
+  async #refusal(command: string, response: IncomingMessage): Promise<Error> {
+    let text = ''
+    for await (const chunk of response.setEncoding('utf8')) {
+      text += chunk as string
+      if (text.length > MAX_ERROR_BYTES) break
+    }
+    if (response.headers['content-type'] === 'application/json') {
+      const { Message } = this.#parse(command, text) as { readonly Message?: unknown }
+      if (typeof Message === 'string') return toError(Message)
+    }
+    return new IpfsError(
+      `${this.#name(command)} was answered with ${response.statusCode} ${text.trim().slice(0, 200)}. Is this the address of an IPFS node's RPC API, and does it let this peer in?`,
+    )
+  }
+
+  #parse(command: string, line: Buffer | string): unknown {
+    try {
+      const value: unknown = JSON.parse(line.toString())
+      if (typeof value === 'object' && value !== null) return value
+    } catch {
+      // treat the text like a JSON value of a wrong type
+    }
+    throw new IpfsError(`${this.#name(command)} gave an answer that is not JSON. Is this an IPFS node's RPC API?`)
+  }
+
+  #unreachable(cause: NodeJS.ErrnoException): IpfsError {
+    const why =
+      cause.code === 'ECONNRESET' || cause.code === 'EPIPE' ? 'ended the connection' : `does not answer (${cause.code})`
+    return new IpfsError(`The IPFS node at ${this.api} ${why}. Is it running? The log of this peer may say more.`, {
+      cause,
+    })
+  }
+
+  #name(command: string): string {
+    return `The call ${command} to the IPFS node at ${this.api}`
+  }
+}
+
+/** @returns undefined for the path of a Unix socket. @throws {InvalidRequestError} */
+function parseApi(api: string): URL | undefined {
+  const [, host, port] = /^\/(?:ip4|ip6|dns[46]?)\/([^/]+)\/tcp\/(\d+)/.exec(api) ?? []
+  if (host !== undefined) {
+    const name = host.includes(':') ? `[${host}]` : host
+    throw new InvalidRequestError(`write the address of the IPFS node as http://${name}:${port}, not as ${api}`)
+  }
+  if (api.startsWith('/')) return undefined
+  const url = URL.parse(api)
+  if (url !== null && /^https?:$/.test(url.protocol)) return url
+  throw new InvalidRequestError(
+    `${JSON.stringify(api)} is not the address of an IPFS node: give a URL such as http://127.0.0.1:5001, or the path of a Unix socket`,
+  )
+}
+
+function singleValues(headers: NodeJS.Dict<string | string[]>): Record<string, string> {
+  return Object.fromEntries(Object.entries(headers).map(([name, value]) => [name, String(value)]))
+}
+
+function toSearch(query: Readonly<Record<string, QueryValue>>): string {
+  const search = new URLSearchParams()
+  for (const [name, value] of Object.entries(query))
+    for (const each of Array.isArray(value) ? (value as readonly string[]) : [value]) search.append(name, String(each))
+  return search.toString()
+}
+
+/** The node sends only a message, no error code. */
+function toError(message: string): Error {
+  const [, missing] = /no link named (".*") under /.exec(message) ?? []
+  if (missing !== undefined)
+    return new NotFoundError(`there is nothing at this path: no file or folder is named ${missing}`)
+  if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
+  if (/is a directory/.test(message))
+    return new InvalidRequestError('this is a directory; give the path of a file in it')
+  if (/no space left/.test(message))
+    return new NoSpaceError(
+      'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
+    )
+  return new IpfsError(`The IPFS node says: ${message}`)
+}
+
+function stopped(): StoppedError {
+  return new StoppedError('The connection to the IPFS node is closed, because this peer stops.')
+}
+
+/** Sends the bytes. If `bytes` throws, the call ends with the same error. */
+async function* upload<Item>(bytes: AsyncIterable<Item>, end: (reason: unknown) => void): AsyncGenerator<Item> {
+  try {
+    yield* bytes
+  } catch (err) {
+    end(err)
+    throw err
+  }
+}
+
+function isConnectionError(error: unknown): error is NodeJS.ErrnoException {
+  return error instanceof Error && 'code' in error && !isErrorCode(error.code)
+}

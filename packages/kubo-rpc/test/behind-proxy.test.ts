@@ -1,0 +1,97 @@
+/** Kubo reports a late error only in a trailer. A proxy such as nginx drops trailers, and then a response that broke off looks complete. */
+import { silentLogger } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { KuboConnector } from '../src/index.ts'
+import { bytesOf, collect, file, must, streamOf } from './samples.ts'
+
+describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('%s behind a proxy', (kind) => {
+  const resources = new AsyncDisposableStack()
+  /** The proxy ends the response to this command after this many bytes, without an error. */
+  let cut = { command: '', bytes: 0 }
+  /** The last whole response to that command. */
+  let whole: Buffer = Buffer.alloc(0)
+  let ipfs: KuboConnector
+  let folder: CID
+
+  // Runs of zeros look like the end of a tar archive.
+  const files = () =>
+    streamOf([
+      { path: 'd' },
+      file('d/a', bytesOf(1500, 1)),
+      file(`d/${'n'.repeat(120)}`, Buffer.alloc(2048)),
+      file('d/z', 'z'),
+    ])
+
+  beforeAll(async () => {
+    const nodes = resources.adopt(new TestNodes(), (each) => each.close())
+    const url = kind === 'Kubo' ? await resources.use(await TestKubo.start()).url() : (await nodes.start()).url
+    const forward = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
+      const { method, headers, url: path = '' } = incoming
+      const [response] = (await once(incoming.pipe(request(url + path, { method, headers })), 'response')) as [
+        IncomingMessage,
+      ]
+      const body = await buffer(response)
+      const isCut = path.startsWith(`/api/v0/${cut.command}?`)
+      if (isCut) whole = body
+      const { trailer: _trailer, 'content-length': _length, ...kept } = response.headers
+      outgoing.writeHead(response.statusCode ?? 502, kept).end(isCut ? body.subarray(0, cut.bytes) : body)
+    }
+    const proxy = createServer((incoming, outgoing) => void forward(incoming, outgoing))
+    await once(resources.use(proxy).listen(0, '127.0.0.1'), 'listening')
+    const api = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
+    ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+    resources.defer(() => ipfs.stop())
+    folder = must((await collect(ipfs.add(files(), { chunker: 'size-1024' }))).at(-1)).cid
+    await ipfs.pin(folder, { mode: 'recursive' })
+  })
+  afterAll(() => resources.disposeAsync())
+
+  const everyStep = (step: number) => (body: Buffer) => [
+    ...Array.from({ length: Math.ceil(body.length / step) }, (_, at) => at * step),
+    body.length - 1,
+  ]
+  const lineStarts = (body: Buffer) => [...body.keys()].filter((at) => at === 0 || body[at - 1] === 0x0a)
+  /** Each section of a CAR file begins with its length. */
+  const sectionStarts = (body: Buffer) => {
+    const starts = []
+    for (let at = 0; at < body.length;) {
+      starts.push(at, at + 3)
+      const low = must(body[at])
+      at += low < 128 ? 1 + low : 2 + (low - 128) + must(body[at + 1]) * 128
+    }
+    return starts
+  }
+  const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
+    ['dag/export', () => collect(ipfs.get(folder, { format: 'car' })), sectionStarts],
+    ['get', () => collect(ipfs.get(folder)), everyStep(256)],
+    ['block/get', () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
+    ['cat', () => collect(ipfs.cat(folder, { path: 'a' })), everyStep(512)],
+    ['cat', () => collect(ipfs.cat(folder, { path: 'a', offset: 1000, length: 9000 })), everyStep(256)],
+    ['ls', () => collect(ipfs.list(folder)), lineStarts],
+    ['add', () => collect(ipfs.add(files())), (body) => lineStarts(body).slice(-3)],
+    ['repo/verify', () => ipfs.verify([]), (body) => [0, ...lineStarts(body).slice(-2)]],
+  ]
+
+  it.each(cases)('fails when the response to %s is incomplete', async (command, call, positions) => {
+    cut = { command, bytes: Number.POSITIVE_INFINITY }
+    await call()
+    for (const bytes of positions(whole)) {
+      cut = { command, bytes }
+      await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(/broke off|not JSON/u)
+    }
+  })
+
+  it('tells pinned from unpinned CIDs in one request', async () => {
+    const { cid } = await ipfs.stat(folder, { path: 'a' })
+    const states = await ipfs.statuses([folder, cid, folder])
+    expect(states.map((state) => state.kind)).toEqual(['pinned', 'unpinned', 'pinned'])
+  })
+})

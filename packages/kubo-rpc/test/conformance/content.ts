@@ -1,0 +1,334 @@
+/** How every `IpfsConnector` with a real IPFS node must handle content. Nobody else may use the nodes during these tests. */
+import {
+  type AddedEntry,
+  type AddEntry,
+  type AddOptions,
+  InvalidRequestError,
+  type IpfsConnector,
+  IpfsError,
+  NotFoundError,
+} from '@pinset/interface'
+import { extract } from 'it-tar'
+import { CID } from 'multiformats/cid'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { bytesOf, collect, file, must, streamOf } from '../samples.ts'
+
+export interface ContentFixture {
+  /** Two nodes that are not connected. */
+  readonly connectors: readonly [IpfsConnector, IpfsConnector]
+  /** Uses the first node too, and stops waiting soon if no content arrives. */
+  readonly impatient: IpfsConnector
+  /** Pins a CID as a user of the first node. */
+  pinAsUser(cid: CID): Promise<void>
+  close(): Promise<void>
+}
+
+const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
+const RECURSIVE = { mode: 'recursive' } as const
+
+export function describeContent(name: string, open: () => Promise<ContentFixture>): void {
+  describe(`${name}: content`, () => {
+    let fixture: ContentFixture
+    let ipfs: IpfsConnector
+    let other: IpfsConnector
+    beforeAll(async () => {
+      fixture = await open()
+      ;[ipfs, other] = fixture.connectors
+    })
+    afterAll(() => fixture.close())
+
+    const add = async (entries: readonly AddEntry[], options?: AddOptions): Promise<AddedEntry[]> =>
+      await collect(ipfs.add(streamOf(entries), options))
+    const addFile = async (bytes: Uint8Array): Promise<CID> => must((await add([file('file', bytes)])).at(0)).cid
+    const read = async (from: IpfsConnector, cid: CID, path = ''): Promise<Buffer> =>
+      Buffer.concat(await collect(from.cat(cid, { path })))
+
+    /** The permissions, year, size and path of each entry of an archive. */
+    const unpacked = async (root: CID): Promise<string[]> => {
+      const found: string[] = []
+      for await (const { header, body } of extract()(ipfs.get(root))) {
+        const bytes = Buffer.concat(await collect(body)).length
+        const path = header.name.split('/').slice(1).join('/')
+        found.push(`${header.mode?.toString(8)} ${header.mtime?.getUTCFullYear()} ${bytes} ${path}`)
+      }
+      return found
+    }
+
+    it('adds files and directories with the CIDs of `ipfs add`, and yields the content of a directory before the directory', async () => {
+      const entries = (): AddEntry[] => [
+        { path: 'site' },
+        file('site/a b%20+.txt', 'a'),
+        { path: 'site/empty' },
+        file('site/deep/ü.txt', bytesOf(600_000, 2)),
+        file('top.txt'),
+      ]
+      const added = await add(entries(), { wrapWithDirectory: true, cidVersion: 1 })
+
+      expect(added.map(({ path, contentBytes }) => [path, contentBytes])).toEqual([
+        ['site/a b%20+.txt', 1],
+        ['site/deep/ü.txt', 600_000],
+        ['top.txt', 0],
+        ['site/deep', 0],
+        ['site/empty', 0],
+        ['site', 0],
+        ['', 0],
+      ])
+      expect(added.at(-1)?.cid.toString()).toBe('bafybeielkql3n2qc7bcwnmwbypx6gkrz2hwqdtqtwtoxfkeoeb6pokvfse')
+      expect((await add(entries())).map(({ path }) => path)).toEqual(added.map(({ path }) => path).slice(0, -1))
+      const [hello] = await add([file('hello', 'hello\n')])
+      expect(hello?.cid.toString()).toBe('QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN')
+    })
+
+    it.each<[AddOptions, string]>([
+      [{ layout: 'trickle', chunker: 'size-10000' }, 'QmdXUcRLDDuDzQRp9V4aJCP4sBuRmrBekq2A7AbUFJMebf'],
+      [{ layout: 'trickle', chunker: 'size-10000', rawLeaves: true }, 'QmefhBhjWQGK2JNZKzYLAfEnoqUe5G86RZ2ru9q2ozaG4n'],
+      [{ chunker: 'rabin-16384-65536-131072' }, 'QmbwtZs64iS535Qb3w89mnB3rySRMkGix6FfDPWASjmocq'],
+      [{ chunker: 'rabin-100000', cidVersion: 1 }, 'bafybeiaagjwrdgi7oml672nfh2xqocrimzfbgcok6p5bzyits7ugmhapky'],
+      [{ chunker: 'buzhash' }, 'QmYviA3v4pQCm1AQrz4Pi1ywBRSQtskyWHzwGvfnDoFo2A'],
+      [{ hash: 'blake3', chunker: 'size-10000' }, 'bafyb4icmelk5fpdxb7udwrqkxprbasatecjfsfzyhtkj3f4dotkogr763q'],
+      [
+        { hash: 'sha2-512', rawLeaves: false },
+        'bafybgqc42wmcumznfbofkrsgypdrbcoh5oi33i3trih3fxqcv56csgj3scf54fmr5mqsvdioyb6lmadqgc3ay2jn4ghzc4pa4o6hstqncnybo',
+      ],
+      [{ hash: 'blake2b-256', layout: 'trickle' }, 'bafykbzaceb6syiij7hjehuvmuwofjhrnm7nwpkgx5iba5tgpve5v6i5qo7nj4'],
+    ])('adds a directory with %j and the CID of `ipfs add`', async (options, cid) => {
+      const entries = [{ path: 'd' }, file('d/large', bytesOf(2_000_000, 9)), file('d/small', 'small'), file('d/empty')]
+      expect((await add(entries, options)).at(-1)?.cid.toString()).toBe(cid)
+    })
+
+    it.each<[AddOptions, string]>([
+      [{ preserveMode: true }, 'QmPpcP35SakLTmRKEyy61fk4ierUy38eqASNy8XAW6FvRR'],
+      [{ cidVersion: 1 }, 'bafybeie5vw5vropheyltzl4o2gyhtpqrwq3eli2s4z5w2igjqa3skj6i7a'],
+      [{ preserveMode: true, layout: 'trickle' }, 'QmVRF9NsuRpzXMNM97bvoT4B3Avdu7zfDLuYTfVzzy4Zxr'],
+      [
+        { preserveMode: true, hash: 'sha2-512' },
+        'bafybgqdjwejdtsvcpwnfdv4ynmltakezixtcbfsrgizez2jwfww4bwxnk7as2uosq4pohs5e4lcljeankwhrfxf5dgj5oymsqsmsixtla6nqe',
+      ],
+    ])('keeps the dates of files and directories, with %j and the CID of `ipfs add`', async (options, cid) => {
+      const attributes = (year: number, mode?: number): Pick<AddEntry, 'attributes'> => ({
+        attributes: { mtimeMs: Date.UTC(year, 5) + 789.5, mode },
+      })
+      const entries = [
+        { path: 'd', ...attributes(2001, 0o700) },
+        { ...file('d/large', bytesOf(2_000_000, 9)), ...attributes(2002, 0o600) },
+        { ...file('d/small', 'small'), ...attributes(2003) },
+        { ...file('d/tool', '#!/bin/sh'), ...attributes(2004, 0o755) },
+        { ...file('d/empty'), ...attributes(2005) },
+        { path: 'd/nothing', ...attributes(2006) },
+        { path: 'd/sub', ...attributes(2007) },
+        file('d/sub/other', 'other'),
+      ]
+      const root = must((await add(entries, { ...options, preserveMtime: true })).at(-1)).cid
+      const modes = options.preserveMode === true ? ['700', '600', '755'] : ['755', '644', '644']
+      expect(await unpacked(root)).toEqual([
+        `${modes[0]} 2001 0 `,
+        '644 2005 0 empty',
+        `${modes[1]} 2002 2000000 large`,
+        '755 2006 0 nothing',
+        '644 2003 5 small',
+        '755 2007 0 sub',
+        `644 ${new Date().getUTCFullYear()} 5 sub/other`,
+        `${modes[2]} 2004 9 tool`,
+      ])
+      expect(root.toString()).toBe(cid)
+    })
+
+    it('keeps the dates in a large directory', async () => {
+      const attributes = { mtimeMs: Date.UTC(2001, 5), mode: 0o700 }
+      const names = Array.from({ length: 120 }, (_, n) => `d/${n}${'long'.repeat(600)}`)
+      const entries = [{ path: 'd', attributes }, ...names.map((name) => ({ ...file(name), attributes }))]
+      const root = must((await add(entries, { preserveMtime: true, preserveMode: true })).at(-1)).cid
+      const found = await unpacked(root)
+      expect(found).toHaveLength(121)
+      expect(found.every((line) => line.startsWith('700 2001 0 '))).toBe(true)
+      expect(root.toString()).toBe('QmfPsTL8XPDENUjo9hViwB2wFk5nmyjnPTswHo3YWxoYZC')
+    })
+
+    it('ends an upload with the error of its source', async () => {
+      const gone = new Error('the browser has left')
+      const broken = async function* (): AsyncGenerator<AddEntry> {
+        yield file('first', 'first')
+        throw gone
+      }
+      await expect(collect(ipfs.add(broken()))).rejects.toBe(gone)
+    })
+
+    it('reads files, and explains a wrong path', async () => {
+      const bytes = bytesOf(3_000_000, 3)
+      const root = must((await add([file('dir/a ü.bin', bytes)], { wrapWithDirectory: true })).at(-1)).cid
+
+      expect((await read(ipfs, root, 'dir/a ü.bin')).equals(bytes)).toBe(true)
+      const part = Buffer.concat(await collect(ipfs.cat(root, { path: 'dir/a ü.bin', offset: 262_000, length: 500 })))
+      expect(part.equals(bytes.subarray(262_000, 262_500))).toBe(true)
+      await expect(read(ipfs, root, 'dir')).rejects.toThrow(InvalidRequestError)
+      await expect(read(ipfs, root, 'dir/b')).rejects.toThrow(NotFoundError)
+      await expect(ipfs.resolve(`/ipfs/${root.toString()}/b`)).rejects.toThrow(NotFoundError)
+      for await (const _ of ipfs.cat(root, { path: 'dir/a ü.bin' })) break
+    })
+
+    it('lists and resolves the content of a directory, and packs a directory as an archive', async () => {
+      const added = await add([file('album/one.jpg', bytesOf(300_000, 4)), file('album/disc/two.jpg', 'two')])
+      const cidOf = (path: string): CID => must(added.find((entry) => entry.path === path)).cid
+      const album = cidOf('album')
+
+      expect(await collect(ipfs.list(album))).toEqual([
+        { name: 'disc', cid: cidOf('album/disc'), kind: 'directory', contentBytes: 0 },
+        { name: 'one.jpg', cid: cidOf('album/one.jpg'), kind: 'file', contentBytes: 300_000 },
+      ])
+      expect(await collect(ipfs.list(album, { path: 'disc' }))).toHaveLength(1)
+      expect(await collect(ipfs.list(album, { path: 'one.jpg' }))).toEqual([])
+      const resolved = await ipfs.resolve(`/ipfs/${album.toString()}/disc/two.jpg`)
+      expect(resolved.equals(cidOf('album/disc/two.jpg'))).toBe(true)
+      expect(await ipfs.stat(album)).toMatchObject({ cid: album, kind: 'directory', contentBytes: 0 })
+      expect(await ipfs.stat(album, { path: 'one.jpg' })).toEqual({
+        cid: cidOf('album/one.jpg'),
+        kind: 'file',
+        contentBytes: 300_000,
+        dagBytes: must(added.find(({ path }) => path === 'album/one.jpg')).dagBytes,
+      })
+      await expect(ipfs.stat(album, { path: 'two.jpg' })).rejects.toThrow(NotFoundError)
+      const archive = Buffer.concat(await collect(ipfs.get(album)))
+      expect(archive.indexOf(`${album.toString()}/disc/two.jpg`)).not.toBe(-1)
+      expect(archive.indexOf(bytesOf(300_000, 4))).not.toBe(-1)
+    })
+
+    it('checks the content that it stores', async () => {
+      const cid = await addFile(bytesOf(600_000, 9))
+      await ipfs.pin(cid, RECURSIVE)
+      for (const only of [[], [cid]]) {
+        const { blocks, ...damage } = await ipfs.verify(only)
+        expect(blocks).toBeGreaterThan(2)
+        expect(damage).toEqual({ repaired: 0, lost: [] })
+      }
+    })
+
+    it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {
+      const [kept, dropped] = [await addFile(bytesOf(500_000, 5)), await addFile(bytesOf(500_000, 6))]
+      await ipfs.collectGarbage()
+      expect(await read(ipfs, dropped)).toHaveLength(500_000)
+
+      await ipfs.pin(kept, RECURSIVE)
+      const before = await ipfs.storage()
+      for await (const { cid, isOwn } of ipfs.pins()) if (isOwn && !cid.equals(kept)) await ipfs.unpin(cid)
+      const { blocks, cids, freedBytes } = await ipfs.collectGarbage()
+      const after = await ipfs.storage()
+
+      expect(blocks).toBeGreaterThan(2)
+      expect(cids).toHaveLength(blocks)
+      expect(freedBytes).toBeGreaterThan(500_000)
+      expect(after.usedBytes).toBeLessThan(before.usedBytes)
+      expect(after.freeBytes).toBeGreaterThan(0)
+      expect(await read(ipfs, kept)).toHaveLength(500_000)
+      await expect(read(fixture.impatient, dropped)).rejects.toThrow(IpfsError)
+    })
+
+    it('keeps the temporary pin of an upload until all its content is pinned', async () => {
+      for await (const { cid, isOwn } of ipfs.pins()) if (isOwn) await ipfs.unpin(cid)
+      const ownPins = async (): Promise<string[]> =>
+        (await collect(ipfs.pins())).filter(({ isOwn }) => isOwn).map(({ cid }) => cid.toString())
+      const [one, two] = (await add([file('one', 'one'), file('two', 'two')])).map(({ cid }) => cid) as [CID, CID]
+
+      await ipfs.pin(one, RECURSIVE)
+      expect(await ownPins()).toHaveLength(2)
+      await ipfs.pin(two, RECURSIVE)
+      expect((await ownPins()).toSorted()).toEqual([one.toString(), two.toString()].toSorted())
+      await add([file('one', 'one')])
+      expect(await ownPins()).toHaveLength(2)
+    })
+
+    it('exports a directory as a CAR file, and imports the file, safe from garbage collection', async () => {
+      const bytes = bytesOf(600_000, 10)
+      const added = await add([file('archived/one.bin', bytes), file('archived/two', 'two')], { cidVersion: 1 })
+      const root = must(added.at(-1)).cid
+      const car = Buffer.concat(await collect(ipfs.get(root, { format: 'car' })))
+      const [block] = await collect(ipfs.get(root, { path: 'two', format: 'raw' }))
+      expect(String(block)).toBe('two')
+
+      const [entry] = (await collect(other.add(streamOf([file('a.car', car)]), { format: 'car' }))) as [AddedEntry]
+      await other.collectGarbage()
+      expect(entry.path).toBe('a.car')
+      expect(entry.cid.equals(root)).toBe(true)
+      expect((await read(other, root, 'one.bin')).equals(bytes)).toBe(true)
+      const temporary = (await collect(other.pins())).filter(({ isOwn }) => isOwn)
+      expect(temporary).toHaveLength(1)
+      expect(must(temporary[0]).cid.equals(root)).toBe(false)
+    })
+
+    it('does not change a pin of the user when it imports the same content from a CAR file', async () => {
+      const cid = await addFile(bytesOf(1000, 11))
+      await fixture.pinAsUser(cid)
+      const car = Buffer.concat(await collect(ipfs.get(cid, { format: 'car' })))
+      await add([file('a.car', car)], { format: 'car' })
+      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
+    })
+
+    it('refuses an invalid or incomplete CAR file', async () => {
+      const root = must((await add([file('d/a', bytesOf(300_000, 12)), file('d/b', bytesOf(300_000, 13))])).at(-1)).cid
+      const car = Buffer.concat(await collect(ipfs.get(root, { format: 'car' })))
+      const taken = (content: Uint8Array): Promise<AddedEntry[]> =>
+        collect(other.add(streamOf([file('a.car', content)]), { format: 'car' }))
+
+      await expect(taken(Buffer.from('a text'))).rejects.toThrow(/a\.car is not a CAR file/)
+      await expect(taken(car.subarray(0, car.length - 100))).rejects.toThrow(/a\.car is not a CAR file, or is damaged/)
+    })
+
+    it('does not change a pin of the user when it adds the same content', async () => {
+      const cid = await addFile(bytesOf(1000, 7))
+      await fixture.pinAsUser(cid)
+      expect((await addFile(bytesOf(1000, 7))).equals(cid)).toBe(true)
+      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
+    })
+
+    it('pins from an origin, then from a node of another peer, and reports the progress', async () => {
+      const [first, second] = [await addFile(bytesOf(2_000_000, 8)), await addFile(bytesOf(2_000_000, 9))]
+      const { id, addresses } = await ipfs.id()
+      const blocks: number[] = []
+      await other.pin(first, {
+        ...RECURSIVE,
+        origins: addresses,
+        onProgress: (progress) => blocks.push(progress.blocks),
+      })
+      expect((await read(other, first)).equals(bytesOf(2_000_000, 8))).toBe(true)
+      expect(blocks.at(-1)).toBeGreaterThan(1)
+
+      await other.setSiblings(addresses)
+      await other.pin(second, RECURSIVE)
+      expect(await other.neighbours()).toContain(id)
+      await other.setSiblings([])
+      expect(await other.statuses([first, second])).toMatchObject([{ kind: 'pinned' }, { kind: 'pinned' }])
+    })
+
+    it('pins a new version and fetches only what differs', async () => {
+      const version = async (node: IpfsConnector, text: string): Promise<readonly [CID, CID]> => {
+        const added = await collect(node.add(streamOf([file('v/same', bytesOf(600_000, 14)), file('v/text', text)])))
+        return [must(added.at(-1)).cid, must(added.find(({ path }) => path === 'v/text')).cid]
+      }
+      const [oldVersion] = await version(other, 'old')
+      await other.pin(oldVersion, RECURSIVE)
+      const [newVersion, text] = await version(ipfs, 'new')
+      await ipfs.pin(text, RECURSIVE)
+      await ipfs.pin(newVersion, { mode: 'direct' })
+      for await (const { cid, isUpload } of ipfs.pins()) if (isUpload) await ipfs.unpin(cid)
+      const { blocks } = await ipfs.collectGarbage()
+      expect(blocks, 'the blocks of `same` are deleted').toBeGreaterThan(3)
+      const { addresses } = await ipfs.id()
+      await other.pin(newVersion, { ...RECURSIVE, oldVersion, origins: addresses })
+      const pinned = { kind: 'pinned', mode: 'recursive', isOwn: true }
+      expect(await other.statuses([oldVersion, newVersion])).toEqual([pinned, pinned])
+      expect(await read(other, newVersion, 'same')).toHaveLength(600_000)
+      expect(String(await read(other, newVersion, 'text'))).toBe('new')
+    })
+
+    it('says what to do if no node has the content, or an address is wrong', async () => {
+      const nobody = '/ip4/127.0.0.1/tcp/1/p2p/12D3KooWQrX56nG3yLbNk1xxrCc8XcUxgCVXT1GsGGYrRdTt5pCA'
+      const { impatient } = fixture
+      await expect(impatient.pin(MISSING, { ...RECURSIVE, origins: [nobody] })).rejects.toThrow(
+        /name a node that has the content/,
+      )
+      await expect(read(impatient, MISSING)).rejects.toThrow(/name a node that has the content/)
+      expect(await ipfs.statuses([MISSING])).toEqual([{ kind: 'unpinned' }])
+      await expect(ipfs.connect(nobody)).rejects.toThrow(IpfsError)
+    })
+  })
+}

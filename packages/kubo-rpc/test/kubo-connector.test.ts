@@ -1,0 +1,382 @@
+import { type AddedEntry, InvalidRequestError, NoSpaceError, silentLogger, StoppedError } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { setTimeout as delay } from 'node:timers/promises'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { IdleTimeout } from '../src/idle-timeout.ts'
+import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
+import { describeContent } from './conformance/content.ts'
+import { describePins } from './conformance/pins.ts'
+import { bytesOf, collect, file, must, streamOf } from './samples.ts'
+
+const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
+
+function connect(api: string, init: Partial<KuboConnectorInit> = {}): KuboConnector {
+  return new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger, ...init })
+}
+
+function rawCid(text: string): CID {
+  return CID.createV1(0x55, createDigest(0x12, createHash('sha256').update(text).digest()))
+}
+
+interface Node {
+  readonly api: string
+  /** Calls the API as the owner of the node. */
+  call(call: string): Promise<unknown>
+  close(): Promise<void>
+}
+
+async function startKubo(): Promise<Node> {
+  const kubo = await TestKubo.start()
+  return { api: kubo.socket, call: (call) => kubo.call(call), close: () => kubo[Symbol.asyncDispose]() }
+}
+
+async function startEmbeddedNode(): Promise<Node> {
+  const nodes = new TestNodes()
+  const node = await nodes.start()
+  return { api: node.url, call: (call) => node.one(call), close: () => nodes.close() }
+}
+
+function describeNode(name: string, start: () => Promise<Node>): void {
+  describePins(name, async () => {
+    const node = await start()
+    const connector = connect(node.api)
+    return {
+      connector,
+      missing: MISSING,
+      async store(text) {
+        const [added] = await collect(connector.add(streamOf([file('file', text)])))
+        return must(added).cid
+      },
+      async pinAsUser(cid, mode) {
+        await node.call(`pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`)
+      },
+      async close() {
+        await connector.stop()
+        await node.close()
+      },
+    }
+  })
+
+  describeContent(name, async () => {
+    const nodes = await Promise.all([start(), start()])
+    const [first, second] = [connect(nodes[0].api), connect(nodes[1].api)]
+    const impatient = connect(nodes[0].api, { stallMs: 500 })
+    return {
+      connectors: [first, second],
+      impatient,
+      pinAsUser: async (cid) => void (await nodes[0].call(`pin/add?arg=${cid.toString()}`)),
+      async close() {
+        await Promise.all([first, second, impatient].map((connector) => connector.stop()))
+        await Promise.all(nodes.map((node) => node.close()))
+      },
+    }
+  })
+}
+
+describeNode('embedded node', startEmbeddedNode)
+
+describe.skipIf(!hasKubo)('KuboConnector', () => {
+  describeNode('Kubo', startKubo)
+
+  describe('Kubo: special cases', () => {
+    let kubo: TestKubo
+    let ipfs: KuboConnector
+    beforeAll(async () => {
+      kubo = await TestKubo.start()
+      ipfs = connect(kubo.socket)
+    })
+    afterAll(async () => {
+      await ipfs.stop()
+      await kubo[Symbol.asyncDispose]()
+    })
+
+    it('gives its pins the name of the cluster, and does not change pins of another cluster', async () => {
+      const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'shared')])))) as [AddedEntry]
+      await ipfs.pin(cid, { mode: 'recursive', name: 'ü'.repeat(127) })
+      const listed = await kubo.call(`pin/ls?arg=${cid.toString()}&names=true`)
+      expect(listed).toContain(`"pinset-01234567/${'ü'.repeat(119)}"`)
+
+      const neighbour = connect(kubo.socket, { clusterId: () => 'fedcba98' })
+      await neighbour.pin(cid, { mode: 'recursive' })
+      await neighbour.unpin(cid)
+      await neighbour.stop()
+      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: true }])
+    })
+
+    it('gives a new version the name of the old one, because another name would need a check of all blocks', async () => {
+      const added = await collect(ipfs.add(streamOf([file('old', 'version 1'), file('new', 'version 2')])))
+      const [old, next] = added.map(({ cid }) => cid) as [CID, CID]
+      await ipfs.pin(old, { mode: 'recursive', name: 'site 1' })
+      await ipfs.pin(next, { mode: 'recursive', name: 'site 2', oldVersion: old })
+      expect(await kubo.call(`pin/ls?arg=${next.toString()}&names=true`)).toContain('"pinset-01234567/site 1"')
+      expect(await ipfs.statuses([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+    })
+
+    it('replaces damaged blocks with those of other nodes', async () => {
+      await using second = await TestKubo.start()
+      const other = connect(second.socket)
+      const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', bytesOf(1000, 7))])))) as [AddedEntry]
+      await other.connect(must((await ipfs.id()).addresses[0]))
+      await other.pin(cid, { mode: 'recursive' })
+      const blocks = join(dirname(kubo.socket), 'blocks')
+      for (const name of await readdir(blocks, { recursive: true }))
+        if (name.endsWith('.data') && (await readFile(join(blocks, name))).includes(bytesOf(1000, 7)))
+          await writeFile(join(blocks, name), 'not the content')
+      expect(await ipfs.verify([])).toMatchObject({ repaired: 1, lost: [] })
+      expect(Buffer.concat(await collect(ipfs.cat(cid))).equals(bytesOf(1000, 7))).toBe(true)
+      await other.stop()
+    })
+
+    it('ends a call to a node that hangs, and continues when the node does', async () => {
+      kubo.freeze()
+      const impatient = connect(kubo.socket, { responseTimeoutMs: 500 })
+      const askUntilItHangs = async (): Promise<never> => {
+        for (;;) await impatient.id()
+      }
+      await expect(askUntilItHangs()).rejects.toThrow(/got no answer for 0.5 s/)
+      await impatient.stop()
+      kubo.thaw()
+      await expect(ipfs.storage()).resolves.toMatchObject({ usedBytes: expect.any(Number) as number })
+    })
+
+    it('reports that the node has stopped, and continues when the node is back', async () => {
+      const { id } = await ipfs.id()
+      await kubo.stop()
+      await expect(ipfs.id()).rejects.toThrow(/Is it running\?/)
+      await kubo.resume()
+      expect((await ipfs.id()).id).toBe(id)
+    })
+  })
+})
+
+describe('KuboConnector with a node that misbehaves', () => {
+  const servers: Server[] = []
+  const connectors: KuboConnector[] = []
+  afterEach(async () => {
+    await Promise.all(connectors.splice(0).map((connector) => connector.stop()))
+    for (const server of servers.splice(0)) {
+      server.closeAllConnections()
+      server.close()
+    }
+  })
+
+  async function nodeThat(responses: RequestListener, init?: Partial<KuboConnectorInit>): Promise<KuboConnector> {
+    const server = createServer(responses).listen(0, '127.0.0.1')
+    servers.push(server)
+    await once(server, 'listening')
+    const connector = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, init)
+    connectors.push(connector)
+    return connector
+  }
+
+  it('pin() fails with an error that comes after the progress', async () => {
+    const ipfs = await nodeThat((request, res) => {
+      if (request.url?.includes('pin/ls') === true) {
+        res.writeHead(500, { 'content-type': 'application/json' })
+        return void res.end('{"Message":"path is not pinned"}')
+      }
+      res.writeHead(200, { trailer: 'X-Stream-Error' })
+      res.write('{"Progress":3}\n')
+      res.addTrailers({ 'X-Stream-Error': 'no space left on device' })
+      res.end()
+    })
+    await expect(ipfs.pin(MISSING, { mode: 'recursive' })).rejects.toThrow(NoSpaceError)
+  })
+
+  /** A node with a slow disk: it takes 100 ms to remove a pin. `removing` resolves when a removal begins, `removed` when all removals have ended. */
+  async function slowNode(...pinned: readonly CID[]): Promise<{
+    readonly ipfs: KuboConnector
+    readonly pins: Set<string>
+    readonly removing: Promise<void>
+    readonly removed: () => Promise<unknown>
+  }> {
+    const pins = new Set(pinned.map(String))
+    const removing = Promise.withResolvers<void>()
+    const removals: Promise<unknown>[] = []
+    const response = async (request: IncomingMessage, res: ServerResponse): Promise<void> => {
+      const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
+      const cid = searchParams.get('arg') ?? ''
+      const command = pathname.slice('/api/v0/'.length)
+      const body = await text(request)
+      if (command === 'pin/rm') {
+        removing.resolve()
+        const removal = delay(100).then(() => pins.delete(cid))
+        removals.push(removal)
+        await removal
+      }
+      if (command === 'pin/add') pins.add(cid)
+      if (command === 'add') {
+        const [, name = ''] = /filename="([^"]+)%2Ffile"/iu.exec(body) ?? []
+        const directory = rawCid(name).toString()
+        pins.add(directory)
+        res.write(`{"Name":"${name}/file","Hash":"${MISSING.toString()}","Size":"1"}\n`)
+        return void res.end(`{"Name":"","Hash":"${directory}","Size":"1"}\n`)
+      }
+      if (command === 'pin/ls' && !pins.has(cid)) {
+        res.writeHead(500, { 'content-type': 'application/json' })
+        return void res.end('{"Message":"path is not pinned"}')
+      }
+      res.end(`{"Cid":"${cid}","Name":"pinset-01234567","Pins":[]}\n`)
+    }
+    const ipfs = await nodeThat((request, res) => void response(request, res))
+    return { ipfs, pins, removing: removing.promise, removed: () => Promise.all(removals) }
+  }
+
+  it('pin() after an aborted unpin(): the CID is pinned in the end', async () => {
+    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
+    const giveUp = new AbortController()
+    const unpinning = ipfs.unpin(MISSING, { signal: giveUp.signal })
+    await removing
+    giveUp.abort(new Error('wanted again'))
+    await expect(unpinning).rejects.toThrow('wanted again')
+    await ipfs.pin(MISSING, { mode: 'recursive' })
+    await removed()
+    expect([...pins]).toEqual([MISSING.toString()])
+  })
+
+  it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
+    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
+    const unpinning = ipfs.unpin(MISSING)
+    await removing
+    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    await unpinning
+    await removed()
+    expect(pins.size).toBe(1)
+  })
+
+  it('add() while an older upload of the content ends: the content stays pinned', async () => {
+    const { ipfs, pins, removing, removed } = await slowNode()
+    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    const pinning = ipfs.pin(MISSING, { mode: 'recursive' })
+    await removing
+    pins.delete(MISSING.toString())
+    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    await pinning
+    await removed()
+    expect(pins.size).toBe(1)
+  })
+
+  it('pin() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
+    const [own, foreign] = ['own', 'foreign'].map(rawCid) as [CID, CID]
+    const calls: string[] = []
+    const ipfs = await nodeThat((request, res) => {
+      const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
+      const command = pathname.slice('/api/v0/'.length)
+      const arg = searchParams.get('arg')
+      if (command !== 'pin/ls') calls.push(command)
+      if (command === 'pin/update' || (command === 'pin/ls' && arg === MISSING.toString())) {
+        res.writeHead(500, { 'content-type': 'application/json' })
+        return void res.end('{"Message":"path is not pinned"}')
+      }
+      res.end(`{"Cid":"${arg}","Name":"${arg === own.toString() ? 'pinset-01234567' : ''}","Pins":[]}\n`)
+    })
+    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: own })
+    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: foreign })
+    expect(calls).toEqual(['pin/update', 'pin/add', 'pin/add'])
+  })
+
+  it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {
+    const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
+    const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
+    let given = 0
+    const endless = async function* (): AsyncGenerator<Uint8Array> {
+      for (; ; given += 1) yield new Uint8Array(1 << 20)
+    }
+
+    await expect(silent.statuses([MISSING])).rejects.toThrow(/got no answer/)
+    await expect(silent.resolve('/ipns/example')).rejects.toThrow(/got no answer/)
+    await expect(collect(halfway.pins())).rejects.toThrow(/got no answer/)
+    await expect(collect(silent.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(/got no answer/)
+    expect(given).toBeLessThan(64)
+  })
+
+  it('cat() reads from the node only as fast as its caller', async () => {
+    const mebibyte = Buffer.alloc(1 << 20)
+    const sentMebibytes: number[] = []
+    const ipfs = await nodeThat((_, res) => {
+      const download = sentMebibytes.push(0) - 1
+      const content = function* (): Generator<Buffer> {
+        for (let count = 1; count <= 256; count += 1) {
+          sentMebibytes[download] = count
+          yield mebibyte
+        }
+      }
+      Readable.from(content(), { objectMode: false }).pipe(res)
+    })
+    const paused = ipfs.cat(MISSING)
+    await paused.next()
+    // Both downloads share the event loop. Without backpressure, the first would advance as fast as the second.
+    for await (const _ of ipfs.cat(MISSING));
+
+    expect(sentMebibytes[1]).toBe(256)
+    expect(sentMebibytes[0]).toBeLessThan(64)
+    await paused.return(undefined)
+  })
+
+  it('explains that an address does not belong to an IPFS node', async () => {
+    const website = await nodeThat((_, res) => void res.writeHead(404).end('<html>'))
+    const other = await nodeThat((_, res) => void res.end('<html>'))
+    const broken = await nodeThat((request) => void request.socket.destroy())
+
+    await expect(website.id()).rejects.toThrow(/404 <html>.*address of an IPFS node's RPC API/)
+    await expect(other.id()).rejects.toThrow(/not JSON/)
+    await expect(broken.id()).rejects.toThrow(/ended the connection/)
+    expect(() => connect('127.0.0.1:5001')).toThrow(InvalidRequestError)
+    expect(() => connect('/ip4/127.0.0.1/tcp/5001')).toThrow(/as http:\/\/127\.0\.0\.1:5001/)
+  })
+
+  it('tells the operator once that the node is too old', async () => {
+    const told: string[] = []
+    const logger = { ...silentLogger, error: (message: string) => void told.push(message) }
+    const old = await nodeThat((_, res) => void res.end('{"AgentVersion":"kubo/0.30.0/"}'), { logger })
+    await old.id()
+    await old.id()
+    expect(told).toEqual([expect.stringContaining('update it to 0.38 or newer')])
+  })
+
+  it('stop() ends running calls and refuses new ones', async () => {
+    const isAsked = Promise.withResolvers<void>()
+    const ipfs = await nodeThat(() => isAsked.resolve())
+    const asking = ipfs.id()
+    await isAsked.promise
+    await Promise.all([expect(asking).rejects.toThrow(StoppedError), ipfs.stop()])
+    await expect(ipfs.id()).rejects.toThrow(StoppedError)
+  })
+})
+
+describe('SilenceLimit', () => {
+  it('counts only the time in which the node has to do something', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    try {
+      const onIdle = vi.fn<() => void>()
+      const idleTimeout = new IdleTimeout(100, onIdle)
+      const upload = idleTimeout.sent(streamOf([1]))
+      await upload.next()
+      vi.advanceTimersByTime(99)
+      await upload.next()
+      vi.advanceTimersByTime(99)
+      const response = idleTimeout.received(streamOf([1]))
+      await response.next()
+      vi.advanceTimersByTime(1_000)
+      expect(onIdle).not.toHaveBeenCalled()
+      await response.next()
+      vi.advanceTimersByTime(100)
+      expect(onIdle).toHaveBeenCalledOnce()
+    } finally {
+      vi.useRealTimers()
+    }
+  })
+})

@@ -1,0 +1,38 @@
+import type { ClusterStatus, Member, MemberStatus } from '@pinset/interface'
+
+/** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
+export function absenceText({
+  haltedReason,
+  isLeftBehind,
+  relation,
+}: Pick<ClusterStatus, 'haltedReason' | 'isLeftBehind' | 'relation'>): string | null {
+  if (isLeftBehind)
+    return (
+      'the cluster was recovered without this peer. Use another peer. To bring this machine back, save its pins with ' +
+      '`pinset state export FILE`, run `pinset invite` on a member, and then `pinset init --force --join` here with the invitation'
+    )
+  if (relation === 'removed')
+    return (
+      'this peer was removed from the cluster. Use another peer. To bring this one back, run `pinset peers add ADDRESS` on a member; ' +
+      '`pinset id` shows the address here'
+    )
+  return haltedReason === null ? null : haltedText(haltedReason)
+}
+
+/** Explains what to do with a peer that has halted for this reason. */
+export function haltedText(reason: string): string {
+  return (
+    'this peer has halted and only answers local reads. Solve the problem. If the peer does not go on by itself then, restart it. If it halts ' +
+    `again, run \`pinset invite\` on another peer, and then \`pinset init --force --join\` here with the invitation. The problem: ${reason}`
+  )
+}
+
+/** Whether a peer may be off for weeks, so that it gets only pins that a user allocates to it: a peer without a vote. */
+export function mayBeAway({ wanted }: Pick<Member, 'wanted'>): boolean {
+  return wanted === 'learner'
+}
+
+/** Whether nobody has to wait for a member or warn about it: it may be away, and no pin is allocated to it. */
+export function isSpare(member: Pick<MemberStatus, 'wanted' | 'allocatedPins'>): boolean {
+  return mayBeAway(member) && member.allocatedPins === 0
+}

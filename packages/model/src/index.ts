@@ -1,0 +1,11 @@
+/** Pure functions on the types of `@pinset/interface`. They also run in browsers. */
+export * from './absence.ts'
+export * from './add-source.ts'
+export * from './amounts.ts'
+export * from './chunker.ts'
+export { cidFromBytes, cidText, parseCid } from './cid.ts'
+export * from './duration.ts'
+export * from './members.ts'
+export * from './pin.ts'
+export * from './service-requests.ts'
+export { encodeUpload, partHead } from './upload-part.ts'

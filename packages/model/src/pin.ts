@@ -1,0 +1,43 @@
+/** Compares pins, and finds their peers. */
+import type { PeerId, Pin, PinOptions, ReplicationFactors } from '@pinset/interface'
+
+/** Whether this peer has to keep the content of the pin. */
+export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
+  return allocations.length === 0 || allocations.includes(peerId)
+}
+
+/**
+ * A text that is equal for pins with the same options. Allocated peers, time and `pinUpdate` do not matter.
+ *
+ * @param defaults - of the cluster, for factors that are 0.
+ */
+export function pinOptionsKey(pin: PinOptions, defaults: ReplicationFactors): string {
+  return JSON.stringify([
+    pin.name,
+    pin.mode,
+    pin.replicationFactorMin || defaults.min,
+    pin.replicationFactorMax || defaults.max,
+    pin.userAllocations,
+    pin.expireAtMs,
+    Object.entries(pin.metadata).sort(([a], [b]) => (a < b ? -1 : 1)),
+    pin.origins,
+  ])
+}
+
+/** Whether two pins have the same options. Their names may differ. */
+export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
+  return (
+    a.mode === b.mode &&
+    a.expireAtMs === b.expireAtMs &&
+    a.pinUpdate?.toString() === b.pinUpdate?.toString() &&
+    a.replicationFactorMin === b.replicationFactorMin &&
+    a.replicationFactorMax === b.replicationFactorMax &&
+    areEqual(a.userAllocations, b.userAllocations) &&
+    areEqual(a.origins, b.origins) &&
+    (a.metadata === b.metadata || areEqual(Object.entries(a.metadata).flat(), Object.entries(b.metadata).flat()))
+  )
+}
+
+function areEqual(a: readonly string[], b: readonly string[]): boolean {
+  return a === b || (a.length === b.length && a.every((text, at) => text === b[at]))
+}

@@ -1,0 +1,149 @@
+/**
+ * The text of an invitation: one line with which a new peer joins a cluster. The peer keeps it in a file until it has joined.
+ *
+ * The line is `pinset1` and then, in base64url, the encoded message and the first 4 bytes of its SHA-256 as a checksum.
+ */
+import type { JoinInit } from '@pinset/consensus'
+import {
+  type ClusterStatus,
+  type Consensus,
+  InvalidRequestError,
+  type Logger,
+  messageOf,
+  type MultiaddrText,
+  TICKET_BYTES,
+} from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
+import { parseMultiaddr } from '@pinset/transport'
+import { createHash } from 'node:crypto'
+import { rm } from 'node:fs/promises'
+
+import { dataDirectory, type DataDirectory, tryReadFile } from '../repo/data-directory.ts'
+import { readClusterKey } from '../repo/keys.ts'
+
+const PREFIX = 'pinset1'
+const CHECK_BYTES = 4
+const MAX_ADDRESSES = 32
+
+const key = field.bytes({ min: 32, max: 32 })
+const content = message('invitation', {
+  secret: [1, key],
+  clusterId: [2, key],
+  addresses: [3, field.list(field.text({ min: 1, max: 1024 }), MAX_ADDRESSES)],
+  ticket: [4, field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES })],
+  wantsNoVote: [5, field.bool],
+})
+
+export interface InvitationText {
+  /** 32 bytes. */
+  readonly secret: Uint8Array
+  /** 64 hex digits. */
+  readonly clusterId: string
+  /** Addresses of members, each with a `/p2p/` part. At least one. */
+  readonly addresses: readonly MultiaddrText[]
+  /** The leader lets a new peer in only if it knows this ticket. */
+  readonly ticket: Uint8Array
+  /** The invited peer wants no vote. */
+  readonly wantsNoVote: boolean
+}
+
+/**
+ * Creates an invitation to the cluster of the peer in this directory. The secret comes from the directory, which only its owner can read. The API
+ * never returns the secret.
+ *
+ * @param status - of the running peer.
+ * @param createTicket - asks the running peer for a ticket, in hex.
+ * @throws {InvalidRequestError} when the peer is not a member of a cluster, or its secret cannot be read.
+ */
+export async function createInvitation(
+  path: string,
+  status: ClusterStatus,
+  createTicket: () => Promise<string>,
+): Promise<string> {
+  const directory = dataDirectory(path)
+  const { clusterId, members, peerId, relation } = status
+  if (clusterId === null || relation !== 'member') {
+    throw new InvalidRequestError('this peer is not a member of a cluster yet; run `pinset invite` on a peer that is')
+  }
+  // Put this peer first, because it is certainly running.
+  const own = members.filter((member) => member.peerId === peerId)
+  const others = members.filter((member) => member.peerId !== peerId)
+  const addresses = [...own, ...others].flatMap((member) => member.addresses).slice(0, MAX_ADDRESSES)
+  const ticket = Uint8Array.from(Buffer.from(await createTicket(), 'hex'))
+  return invitationToToken({
+    secret: await readClusterKey(directory),
+    clusterId,
+    addresses: addresses.length > 0 ? addresses : await listenAddresses(directory),
+    ticket,
+    wantsNoVote: false,
+  })
+}
+
+/** A new cluster learns the addresses of its first peer shortly after the start. Until then, they come from the files. */
+async function listenAddresses(directory: DataDirectory): Promise<readonly MultiaddrText[]> {
+  const run = JSON.parse((await tryReadFile(directory.run)) ?? '{}') as { readonly addresses?: readonly string[] }
+  return run.addresses ?? []
+}
+
+export function invitationToToken({ clusterId, ...invitation }: InvitationText): string {
+  const bytes = content.encode({ ...invitation, clusterId: Uint8Array.from(Buffer.from(clusterId, 'hex')) })
+  return PREFIX + Buffer.concat([bytes, check(bytes)]).toString('base64url')
+}
+
+/** @throws {InvalidRequestError} The message never contains the invitation, because that is a secret. */
+export function tokenToInvitation(token: string): InvitationText {
+  const text = token.trim()
+  if (!text.startsWith(PREFIX))
+    throw new InvalidRequestError(
+      `this is not an invitation: an invitation begins with "${PREFIX}". Run \`pinset invite\` on a peer of the cluster to print one`,
+    )
+  const all = Buffer.from(text.slice(PREFIX.length), 'base64url')
+  const bytes = all.subarray(0, Math.max(0, all.length - CHECK_BYTES))
+  if (all.length <= CHECK_BYTES || !all.subarray(-CHECK_BYTES).equals(check(bytes))) {
+    throw new InvalidRequestError('the invitation is damaged; copy the whole line again')
+  }
+  let message: ValueOf<typeof content>
+  try {
+    message = content.decode(new Uint8Array(bytes))
+  } catch (error) {
+    throw new InvalidRequestError(
+      'the invitation cannot be read; if a newer version of Pinset made it, install that version here',
+      { cause: error },
+    )
+  }
+  if (message.addresses.length === 0) {
+    throw new InvalidRequestError('the invitation is incomplete; make a new one with `pinset invite`')
+  }
+  for (const address of message.addresses) parseMultiaddr(address)
+  return { ...message, clusterId: Buffer.from(message.clusterId).toString('hex') }
+}
+
+/** With which invitation this peer joins. Null: it has joined, or waits to be added. */
+export async function readInvitation({ invitation }: DataDirectory): Promise<JoinInit | null> {
+  const token = await tryReadFile(invitation)
+  if (token === undefined) return null
+  const { clusterId, addresses, ticket, wantsNoVote } = tokenToInvitation(token)
+  return { clusterId, addresses, ticket, wanted: wantsNoVote ? 'learner' : 'voter' }
+}
+
+/** Deletes the invitation as soon as this peer has joined, because it is a secret. */
+export function deleteWhenJoined(
+  { events }: Pick<Consensus, 'events'>,
+  { invitation }: DataDirectory,
+  logger: Logger,
+): void {
+  const end = events.on('status:change', ({ clusterId }) => {
+    if (clusterId === null) return
+    end()
+    rm(invitation, { force: true }).catch((error: unknown) =>
+      logger.warn('Cannot delete the invitation. Delete it, because it is a secret', {
+        file: invitation,
+        reason: messageOf(error),
+      }),
+    )
+  })
+}
+
+function check(bytes: Uint8Array): Buffer {
+  return createHash('sha256').update(bytes).digest().subarray(0, CHECK_BYTES)
+}

@@ -1,0 +1,239 @@
+/**
+ * Creates the data directory of a new peer. Only this module creates a cluster.
+ *
+ * - All files are created in a temporary directory and then moved, `config.json` last. A directory without `config.json` contains no peer.
+ * - Existing files are never deleted. `force` moves them to another directory.
+ */
+import { type Config, effectiveConfig, type Environment, newConfigFile, writeConfigFile } from '@pinset/config'
+import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
+import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
+import { generateSecret, parseMultiaddr } from '@pinset/transport'
+import { randomUUID } from 'node:crypto'
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { hostname } from 'node:os'
+import { basename, join } from 'node:path'
+
+import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
+import { newSettings } from '../repo/config.ts'
+import {
+  dataDirectory,
+  type DataDirectory,
+  isErrno,
+  makeDirectory,
+  syncDirectory,
+  tryReadFile,
+  unwritable,
+  writeFileAtomic,
+} from '../repo/data-directory.ts'
+import { createIdentity, readIdentity, parseSecret, writeClusterKey } from '../repo/keys.ts'
+import { ipfsHint } from './ipfs-hint.ts'
+
+export type InitMode =
+  /** Create a new cluster with this peer as its only member. */
+  | { readonly kind: 'found' }
+  /** Join the cluster of this invitation at the first start. `wantsNoVote`: changes never wait for this peer. */
+  | { readonly kind: 'join'; readonly token: string; readonly wantsNoVote?: boolean }
+  /** Wait until a member runs `pinset peers add`. `secret` is the text of a swarm key file, or its 64 hex digits. */
+  | { readonly kind: 'wait'; readonly secret: string }
+
+export interface InitPeerOptions {
+  readonly directory: string
+  /** @default the name of this machine */
+  readonly name?: string | undefined
+  /** Properties of the peer, such as `site: berlin`. At most 8, with at most 64 bytes in each key and value. */
+  readonly tags?: Readonly<Record<string, string>> | undefined
+  /** @default ['/ip4/0.0.0.0/tcp/9096'] */
+  readonly listen?: readonly string[] | undefined
+  /** `HOST:PORT`. @default '127.0.0.1:9094' */
+  readonly api?: string | undefined
+  /** The RPC API of an existing IPFS node, to be used instead of the built-in node. */
+  readonly ipfs?: string | undefined
+  /** If the directory already contains a peer, move its files to another directory. @default false */
+  readonly force?: boolean | undefined
+  /** @default { kind: 'found' } */
+  readonly mode?: InitMode | undefined
+  /** Environment variables such as `PINSET_NAME`. They are not written to `config.json`. @default none */
+  readonly env?: Environment | undefined
+}
+
+export interface InitializedPeer {
+  readonly peerId: PeerId
+  readonly directory: string
+  /** The directory with the old files, if `force` has moved any. */
+  readonly movedAside: string | null
+  /** The content of the old peer is still in place, because the new peer joins the same cluster. */
+  readonly keepsContent: boolean
+  /** This peer joins a cluster of one peer. With two votes, nothing can be written while one of them is off. */
+  readonly isSecond: boolean
+  /** The id of the old peer, if its files tell. That peer may still be a member of its cluster. */
+  readonly replacedPeerId: PeerId | null
+  /** Advice about the IPFS nodes on this machine, if there is any. */
+  readonly ipfsHint: string | null
+}
+
+/** The files of a peer, in the order in which they are moved to their final place. */
+const PIECES = ['cluster.key', 'invitation', 'identity.json', 'consensus', 'config.json'] as const
+const BUILDING = '.initialising'
+/** Entries that a new volume or share may have: from ext4, ZFS, Btrfs, NetApp, Synology, QNAP, macOS and Windows. */
+const VOLUME_ENTRY =
+  /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
+
+/** @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer. */
+export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
+  // Check all options before writing anything.
+  const mode = options.mode ?? { kind: 'found' }
+  const made = prepare(options, mode)
+  const directory = dataDirectory(options.directory)
+  await makeDirectory(directory.path)
+  try {
+    // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
+    if (options.force !== true && (await tryReadFile(directory.config)) !== undefined)
+      throw occupied(directory, ['config.json'])
+    const lock = await lockDirectory(directory.path)
+    try {
+      const replacedPeerId = await tryReadPeerId(directory)
+      const { invitation } = made
+      const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
+      const movedAside = await clear(directory, { force: options.force === true, keepsContent })
+      const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
+      const peerId = await build(directory, made, mode)
+      const hint = await ipfsHint(made.config)
+      return { peerId, directory: directory.path, movedAside, keepsContent, isSecond, replacedPeerId, ipfsHint: hint }
+    } finally {
+      await lock.release()
+    }
+  } catch (error) {
+    if (isErrno(error, 'EACCES', 'EPERM', 'EROFS', 'ENOSPC')) throw unwritable(directory.path, error)
+    throw error
+  }
+}
+
+interface NewPeer {
+  /** The content of `config.json`. */
+  readonly fields: Readonly<Record<string, unknown>>
+  /** The settings that count, also those from the environment. */
+  readonly config: Config
+  readonly secret: Uint8Array
+  /** Null: the peer does not join with an invitation. */
+  readonly invitation: InvitationText | null
+}
+
+function prepare(options: InitPeerOptions, mode: InitMode): NewPeer {
+  const settings = newSettings({ ...options, name: options.name ?? (hostname() || 'pinset') })
+  const config = effectiveConfig(newConfigFile('the options', settings), options.env ?? {})
+  for (const address of config.cluster.listen) parseMultiaddr(address)
+  switch (mode.kind) {
+    case 'found':
+      return { fields: settings, config, secret: generateSecret(), invitation: null }
+    case 'join': {
+      const { wantsNoVote = false, token } = mode
+      const invitation = { ...tokenToInvitation(token), wantsNoVote }
+      return { fields: settings, config, secret: invitation.secret, invitation }
+    }
+    case 'wait':
+      return { fields: settings, config, secret: parseSecret(mode.secret), invitation: null }
+  }
+}
+
+async function tryReadPeerId(directory: DataDirectory): Promise<PeerId | null> {
+  try {
+    return (await readIdentity(directory)).peerId
+  } catch {
+    return null // no peer, or its id is unreadable
+  }
+}
+
+/** The cluster of the peer in this directory. */
+async function formerCluster({ path }: DataDirectory): Promise<string | null> {
+  return (await readClusterFile(new LevelEnvironment(path)))?.clusterId ?? null
+}
+
+/** Moves the old files to another directory. @returns that directory, or null if there were no files. */
+async function clear(
+  directory: DataDirectory,
+  { force, keepsContent }: { readonly force: boolean; readonly keepsContent: boolean },
+): Promise<string | null> {
+  await rm(join(directory.path, BUILDING), { recursive: true, force: true })
+  // `ipfs` may be a second volume that is still empty.
+  const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
+  const there = (await namesIn(directory.path)).filter((name) => name !== 'lock' && !(name === 'ipfs' && isIpfsEmpty))
+  if (there.length === 0) return null
+  if (!force) throw occupied(directory, there)
+  const aside = join(directory.path, `replaced-${randomUUID()}`)
+  await mkdir(aside, { mode: 0o700 })
+  // Move config.json first. A directory without this file contains no peer.
+  for (const name of there.toSorted((a, b) => Number(b === 'config.json') - Number(a === 'config.json'))) {
+    if (name !== 'ipfs' || !keepsContent) await moveAside(join(directory.path, name), aside)
+  }
+  await syncDirectory(directory.path)
+  return aside
+}
+
+/** The entries of a directory, without those of the file system and of an earlier `force`. */
+async function namesIn(path: string): Promise<string[]> {
+  return (await readdir(path)).filter((name) => !VOLUME_ENTRY.test(name) && !name.startsWith('replaced-'))
+}
+
+async function moveAside(path: string, aside: string): Promise<void> {
+  try {
+    await rename(path, join(aside, basename(path)))
+  } catch (error) {
+    if (!isErrno(error, 'EBUSY')) throw error
+    // A mount point cannot move. Its files go into a directory on the same volume.
+    const inside = join(path, basename(aside))
+    await mkdir(inside, { mode: 0o700 })
+    for (const name of await namesIn(path)) await rename(join(path, name), join(inside, name))
+    await syncDirectory(path)
+  }
+}
+
+function occupied({ path }: DataDirectory, there: readonly string[]): InvalidRequestError {
+  return new InvalidRequestError(
+    there.includes('config.json')
+      ? `${path} already contains a peer; nothing was changed. Start it with \`pinset start\`. To replace it with a new one, add --force, which moves its files aside`
+      : `${path} is not empty (${there.slice(0, 3).join(', ')}${there.length > 3 ? ', …' : ''}); nothing was changed. ` +
+          'Choose another directory with --data, or add --force, which moves these files aside',
+  )
+}
+
+async function build(
+  directory: DataDirectory,
+  { fields, config, secret, invitation }: NewPeer,
+  mode: InitMode,
+): Promise<PeerId> {
+  const building = dataDirectory(join(directory.path, BUILDING))
+  await mkdir(building.path, { mode: 0o700 })
+  try {
+    await writeClusterKey(building, secret)
+    if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
+    const { peerId } = await createIdentity(building)
+    const storageId = randomUUID()
+    await createStorage(new LevelEnvironment(building.path), {
+      storageId,
+      cluster: mode.kind === 'found' ? found(peerId, storageId, secret, config) : null,
+    })
+    await writeConfigFile(newConfigFile(building.config, { peerId, ...fields }))
+    for (const piece of PIECES)
+      if (piece !== 'invitation' || invitation !== null)
+        await rename(join(building.path, piece), join(directory.path, piece))
+    await syncDirectory(directory.path)
+    return peerId
+  } finally {
+    await rm(building.path, { recursive: true, force: true })
+  }
+}
+
+function found(
+  peerId: PeerId,
+  storageId: string,
+  secret: Uint8Array,
+  config: Config,
+): ReturnType<typeof foundCluster> & { epoch: number } {
+  const founding = foundCluster({
+    member: { peerId, storageId, name: config.name, addresses: [], supportedVersion: OPERATION_VERSION },
+    secret,
+    timeMs: Date.now(),
+  })
+  return { ...founding, epoch: 1 }
+}

@@ -1,0 +1,198 @@
+/** Lets a peer that does not run go on alone, because the majority of its cluster is lost for good. */
+import type { Environment } from '@pinset/config'
+import { CONSENSUS_METHODS, newestMembership, readWholeLog, recoverCluster as beginAlone } from '@pinset/consensus'
+import {
+  type Member,
+  NotFoundError,
+  type PeerId,
+  RefusedError,
+  type ReplicationFactors,
+  silentLogger,
+  type StreamIdentity,
+} from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+import { LevelEnvironment, lockDirectory, openStorage } from '@pinset/storage'
+import { createTransport } from '@pinset/transport'
+
+import { checkIdentity, readConfig } from '../repo/config.ts'
+import { dataDirectory } from '../repo/data-directory.ts'
+import { type Identity, readIdentity } from '../repo/keys.ts'
+import { VERSION } from '../version.ts'
+
+/** The time for the other members to answer. Busy machines sometimes need more than 3 seconds. */
+const ANSWER_MS = 10_000
+
+export interface RecoveryPlan {
+  readonly peerId: PeerId
+  readonly name: string
+  readonly pins: number
+  /** Pins whose content this peer did not have to keep. */
+  readonly pinsElsewhere: number
+  /** The time of the newest entry in the log, in Unix milliseconds. */
+  readonly lastChangeMs: number
+  /** The members that the cluster gives up, by name. */
+  readonly lost: readonly string[]
+  /** Those that still answer. */
+  readonly responding: readonly string[]
+  /** Those that still answer and have newer changes than this peer, the newest first. */
+  readonly newer: readonly string[]
+  /** The log of this peer is damaged, so its last changes may be missing. */
+  readonly isDamaged: boolean
+  /** For pins without factors of their own. */
+  readonly replication: ReplicationFactors
+}
+
+export interface RecoverClusterOptions {
+  readonly directory: string
+  /** Settings in environment variables. */
+  readonly env?: Environment
+  /** Called before anything changes. If it throws, nothing changes. */
+  readonly confirm: (plan: RecoveryPlan) => Promise<void>
+}
+
+/**
+ * Makes this peer the only member of its cluster. It keeps all pins, users and settings. The other peers cannot come back with their old data.
+ *
+ * @throws {LockedError} when the peer runs.
+ * @throws {RefusedError} when the cluster can go on without this, or was recovered on another peer.
+ * @throws {CorruptError} when the data of this peer is damaged.
+ */
+export async function recoverCluster({
+  directory: path,
+  env = {},
+  confirm,
+}: RecoverClusterOptions): Promise<RecoveryPlan> {
+  const directory = dataDirectory(path)
+  const { file, config } = await readConfig(directory, env)
+  const lock = await lockDirectory(directory.path)
+  try {
+    const identity = await readIdentity(directory)
+    checkIdentity(identity.peerId, file, directory)
+    const storage = await openStorage(new LevelEnvironment(directory.path), { mayReplace: false })
+    let isDamaged = false
+    storage.onFailure(() => (isDamaged = true))
+    try {
+      const { peerId } = identity
+      const { members, replication, secrets } = newestMembership(storage)
+      if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
+      const others = members.filter((member) => member.peerId !== peerId)
+      const { meta } = await readWholeLog(storage)
+      const responses = await askOthers(others, { identity, secrets, stream: storage.identity })
+      checkNeeded({ members, self: isDamaged ? null : peerId, responses, epoch: storage.identity.epoch })
+      const plan: RecoveryPlan = {
+        peerId,
+        name: config.name,
+        pins: meta.pinCount,
+        pinsElsewhere:
+          meta.allocatedPins -
+          (meta.allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0),
+        lastChangeMs: meta.committedTimeMs,
+        lost: others.map(nameOf).sort(),
+        responding: responses.map(({ member }) => nameOf(member)).sort(),
+        newer: responses
+          .filter(({ appliedIndex }) => appliedIndex > meta.appliedIndex)
+          .sort((a, b) => b.appliedIndex - a.appliedIndex)
+          .map(({ member }) => nameOf(member)),
+        isDamaged,
+        replication,
+      }
+      await confirm(plan)
+      await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now() })
+      return plan
+    } finally {
+      await storage.close()
+    }
+  } finally {
+    await lock.release()
+  }
+}
+
+function emptyPeer(consensus: string): NotFoundError {
+  return new NotFoundError(
+    'this peer has no data of a cluster. Run the command on another peer that is left. ' +
+      `If this peer has replaced a damaged database, the former one is in ${consensus}.set-aside: move it back to ${consensus}, and try again`,
+  )
+}
+
+interface Reply {
+  readonly member: Member
+  readonly epoch: number
+  readonly appliedIndex: number
+}
+
+/** Asks the other members, in case they are not lost. */
+async function askOthers(
+  members: readonly Member[],
+  {
+    identity,
+    secrets,
+    stream,
+  }: { readonly identity: Identity; readonly secrets: readonly Uint8Array[]; readonly stream: StreamIdentity },
+): Promise<readonly Reply[]> {
+  const nobody = { refusal: () => 'this peer does not run', isMember: () => false }
+  const admission = { ...nobody, identity: () => stream, contacted: () => {}, duplicated: () => {} }
+  const transport = await createTransport(
+    { logger: silentLogger },
+    {
+      privateKey: identity.privateKey,
+      secrets,
+      listen: [],
+      electionTimeoutMs: 1_000,
+      release: VERSION,
+    },
+  )
+  try {
+    await transport.start(admission)
+    const signal = AbortSignal.timeout(ANSWER_MS)
+    const responses = members.map(async (member): Promise<Reply> => {
+      const asked = member.addresses.map((address) =>
+        transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
+      )
+      const { clusterId, epoch, appliedIndex } = await Promise.any(asked)
+      if (clusterId !== stream.clusterId) throw new Error('a peer of another cluster has this address now')
+      return { member, epoch, appliedIndex }
+    })
+    return (await Promise.allSettled(responses)).flatMap((response) =>
+      response.status === 'fulfilled' ? response.value : [],
+    )
+  } finally {
+    await transport.stop()
+  }
+}
+
+/**
+ * @param self - null if this peer cannot take part as it is.
+ * @throws {RefusedError} when there would be two clusters.
+ */
+function checkNeeded({
+  members,
+  self,
+  responses,
+  epoch,
+}: {
+  readonly members: readonly Member[]
+  readonly self: PeerId | null
+  readonly responses: readonly Reply[]
+  readonly epoch: number
+}): void {
+  const later = responses.find((response) => response.epoch > epoch)
+  if (later !== undefined)
+    throw new RefusedError(
+      `the cluster was recovered on ${nameOf(later.member)} already, without this peer. To bring this machine back, ` +
+        'run `pinset invite` there, and then `pinset init --force --join` here with the invitation. ' +
+        `If that recovery was a mistake, stop ${nameOf(later.member)}, and run this command again`,
+    )
+  const voters = members.filter(({ suffrage }) => suffrage === 'voter')
+  const alive = voters.filter(
+    ({ peerId }) => peerId === self || responses.some(({ member }) => member.peerId === peerId),
+  )
+  if (alive.length <= voters.length / 2) return
+  const names = alive.filter(({ peerId }) => peerId !== self).map(nameOf)
+  if (names.length === 0)
+    throw new RefusedError('nothing has changed, because this peer needs no other one. Start it with `pinset start`')
+  const [verb, those] = names.length === 1 ? ['answers', 'that peer'] : ['answer', 'those peers']
+  throw new RefusedError(
+    `nothing has changed, because the cluster is not lost: ${names.join(' and ')} still ${verb}. ` +
+      `Start this peer with \`pinset start\`. To give up ${names.join(' and ')} anyway, stop ${those} first`,
+  )
+}

@@ -1,0 +1,79 @@
+/** The names of the files in a data directory, and functions to write them. */
+import { describeErrno, isErrno } from '@pinset/config'
+import { InvalidRequestError } from '@pinset/interface'
+import { mkdir, stat } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
+
+export { isErrno, syncDirectory, tryReadFile, writeFileAtomic } from '@pinset/config'
+
+/** Paths of all files of a peer. */
+export interface DataDirectory {
+  readonly path: string
+  readonly config: string
+  readonly identity: string
+  readonly clusterKey: string
+  /** The invitation with which the peer joins. Deleted when it has joined. */
+  readonly invitation: string
+  readonly consensus: string
+  readonly ipfs: string
+  /** Backups of the pinset. */
+  readonly backups: string
+  readonly run: string
+  /** The token of the administrator of this machine. */
+  readonly token: string
+  /** TCP ports that the system chose for addresses with port 0. The next start tries them first. */
+  readonly ports: string
+}
+
+export function dataDirectory(path: string): DataDirectory {
+  return {
+    path,
+    config: join(path, 'config.json'),
+    identity: join(path, 'identity.json'),
+    clusterKey: join(path, 'cluster.key'),
+    invitation: join(path, 'invitation'),
+    consensus: join(path, 'consensus'),
+    ipfs: join(path, 'ipfs'),
+    backups: join(path, 'backups'),
+    run: join(path, 'run.json'),
+    token: join(path, 'local.token'),
+    ports: join(path, 'ports.json'),
+  }
+}
+
+/** Creates a directory and its parents. @throws {InvalidRequestError} with the path and what to do. */
+export async function makeDirectory(path: string): Promise<void> {
+  // Create one directory at a time. The recursive `mkdir` of Node.js has hung instead of failing.
+  const missing: string[] = []
+  for (let each = resolve(path); !(await isThere(each)); each = dirname(each)) missing.push(each)
+  for (const each of missing.toReversed()) {
+    try {
+      await mkdir(each, { mode: 0o700 })
+    } catch (error) {
+      if (!isErrno(error, 'EEXIST')) throw unwritable(each, error)
+    }
+  }
+  try {
+    if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' })
+  } catch (error) {
+    throw unwritable(path, error)
+  }
+}
+
+/** @throws {InvalidRequestError} when the system does not tell. */
+async function isThere(path: string): Promise<boolean> {
+  try {
+    await stat(path)
+    return true
+  } catch (error) {
+    if (isErrno(error, 'ENOENT') && dirname(path) !== path) return false
+    throw unwritable(path, error)
+  }
+}
+
+export function unwritable(path: string, cause: unknown): InvalidRequestError {
+  const advice = isErrno(cause, 'ENOSPC')
+    ? 'free some disk space, then run the command again'
+    : 'choose another directory with --data, or make it writable'
+  return new InvalidRequestError(`cannot write to ${path}: ${describeErrno(cause)}; ${advice}`, { cause })
+}

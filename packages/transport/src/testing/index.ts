@@ -1,0 +1,2 @@
+/** A network in memory, for tests. */
+export { MemoryTransports } from './memory-transports.ts'
