@@ -1,3 +1,4 @@
+import { checkTarIsComplete } from '@pinset/dag'
 /** `pinset get` and `pinset ls` with an API and a real IPFS node. */
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
@@ -264,7 +265,13 @@ describe('unpack.ts', () => {
     const short = (async function* () {
       yield whole.subarray(0, 1500)
     })()
-    await expect(unpack(short, join(directory, 'x'), options)).rejects.toThrow(/ended early/)
+    await expect(
+      unpack(
+        checkTarIsComplete(short, () => new Error('ended early')),
+        join(directory, 'x'),
+        options,
+      ),
+    ).rejects.toThrow(/ended early/)
     expect(await readdir(directory)).toEqual([])
   })
 })

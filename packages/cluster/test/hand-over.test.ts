@@ -66,6 +66,15 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(0)
   })
 
+  it('does not look like a peer with a copy while it cannot ask its IPFS node', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    vi.spyOn(ipfs, 'statuses').mockRejectedValue(new Error('the disk is busy'))
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(async () => expect((await responseFor(pinOf('a')))?.attemptCount).toBeGreaterThan(0))
+    expect(await responseFor(pinOf('a'))).toMatchObject({ error: 'the disk is busy' })
+  })
+
   it('still waits after a restart, and while an allocated peer does not answer', async () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')

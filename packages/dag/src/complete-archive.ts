@@ -95,7 +95,7 @@ function knownLinks(cid: CID, bytes: Uint8Array): readonly CID[] {
   }
 }
 
-/** it-tar cannot do this check: it accepts an archive that ends after any entry. */
+/** it-tar does not check that an archive is complete. */
 async function* readTar(chunks: Chunks): AsyncGenerator<void> {
   const input = reader(chunks)
   const read = async (length: number): Promise<Buffer> => {

@@ -2,7 +2,8 @@
  * Calls Kubo's RPC API: `POST /api/v0/<command>`, over HTTP or a Unix socket.
  *
  * This uses `node:http` and not `fetch`, because Kubo reports an error after the first line of a response in an HTTP trailer. A proxy such as
- * nginx drops trailers. So each caller of a streaming command also checks that the response is complete, and throws `incomplete` if it is not.
+ * nginx drops trailers. So callers also check that a streamed response is complete, and throw `incomplete` if it is not. `repo/gc` and
+ * the list of all pins have no end marker and are not checked.
  */
 import {
   type IpfsResponse,

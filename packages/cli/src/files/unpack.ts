@@ -27,7 +27,7 @@ export interface WriteOptions {
   readonly onBytes: (bytes: number) => void
 }
 
-/** Unpacks a tar archive of one file or folder. @param onSkip - called for links, which are left out. */
+/** Unpacks a tar archive of one file or folder. The caller checks that the archive is complete. @param onSkip - called for links, which are left out. */
 export async function unpack(
   archive: AsyncIterable<Uint8Array>,
   target: string,
@@ -49,8 +49,6 @@ export async function unpack(
       } else if (header.type === 'file') {
         const written = await writeNew(path, body, { ...options, mode: (mode & 0o777) | 0o400 })
         await utimes(path, mtime, mtime)
-        // The library does not notice an archive that ends too early.
-        if (written !== header.size) throw new CommandError('the answer of the peer ended early; run the command again')
         files += 1
         bytes += written
       } else options.onSkip(names.join('/'))

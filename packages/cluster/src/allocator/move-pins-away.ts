@@ -169,7 +169,7 @@ async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): P
 /** A peer that is not allocated also counts if it has found a copy of its own, and waits to hand it over. */
 function isOnOther({ peers }: GlobalPinInfo, peerId: PeerId): boolean {
   return peers.some(
-    ({ peerId: id, status, attemptCount }) =>
-      id !== peerId && (status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0)),
+    ({ peerId: id, status, attemptCount, error }) =>
+      id !== peerId && (status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')),
   )
 }

@@ -56,9 +56,12 @@ export class HandOver {
 
   async #decideAll(): Promise<void> {
     const { jobs, logger } = this.#components
+    // Without an error, a waiting job tells other peers that this peer has a copy.
+    let failure = ''
     const moved = jobs.queues['hand-over'].takeAll().flatMap((job) => (job.pin ? { ...job, job, pin: job.pin } : []))
     const decisions = await this.#decisions(moved.map(({ pin }) => pin)).catch((error: unknown) => {
-      logger.debug('Cannot check the pins that other peers hold now; trying again', { error: messageOf(error) })
+      failure = messageOf(error)
+      logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
       return []
     })
     if (this.#signal.aborted) return
@@ -67,7 +70,7 @@ export class HandOver {
       const decision = decisions[at] ?? 'wait'
       if (decision === 'done') jobs.done(job)
       else if (decision === 'unpin') jobs.handedOver(job)
-      else jobs.retryLater(job, '')
+      else jobs.retryLater(job, failure)
     }
   }
 

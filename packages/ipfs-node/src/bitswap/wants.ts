@@ -5,7 +5,7 @@
  * has the block, all connected peers are asked whether they have it, and then the routing servers.
  *
  * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent while another peer has it.
- * - A request is repeated only if it seems lost. A slow line alone never causes that, because the block would be sent twice.
+ * - A request is repeated only if it seems lost. A slow line does not cause that, as long as a block arrives every two minutes.
  * - At most `MAX_PENDING` blocks are requested from a peer at the same time. The other requests wait here.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
@@ -17,7 +17,7 @@ import { blockKey } from './keys.ts'
 import type { RemotePeer } from './remote-peer.ts'
 import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
 
-/** Blocks of any size that a session has in flight. This limits its memory. */
+/** Blocks of any size that a session has in flight. This limits its memory. Links with false sizes can add the extra slots of `Bitswap`. */
 const SESSION_SLOTS = 32
 
 /** One pin or download. */

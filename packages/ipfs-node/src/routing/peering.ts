@@ -104,6 +104,7 @@ export class Peering {
       await this.#libp2p.dial(target.addresses, { force, signal })
       target.failures = 0
     } catch (err) {
+      target.hasMoved ||= force
       target.failures += 1
       const delayMs = Math.min(MAX_REDIAL_MS, MIN_REDIAL_MS * 2 ** Math.min(target.failures, 10))
       this.#logger.debug('An IPFS node cannot be reached; trying again later.', {
