@@ -1,3 +1,5 @@
+import * as dagPb from '@ipld/dag-pb'
+import { UnixFS } from 'ipfs-unixfs'
 /** The RPC API as a client sees it. A real Kubo passes the same tests. */
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
@@ -219,6 +221,19 @@ describe.each(kinds)('%s', (kind) => {
     )
     const file = spawnSync('tar', ['xfO', '-'], { input: await node.bytes(`get?arg=${root}/folder/file.txt`) })
     expect(file.stdout.equals(bytesOf(300, 7))).toBe(true)
+  })
+
+  it('packs a symbolic link with a long target', async () => {
+    const target = 'folder/'.repeat(30)
+    const content = dagPb.encode({
+      Data: new UnixFS({ type: 'symlink', data: Buffer.from(target) }).marshal(),
+      Links: [],
+    })
+    const { Key } = await node.one<{ Key: string }>('block/put?cid-codec=dag-pb', {
+      files: [{ path: 'link', content }],
+    })
+    const tar = spawnSync('tar', ['tvf', '-'], { input: await node.bytes(`get?arg=${Key}`) })
+    expect(tar.stdout.toString()).toContain(`${Key} -> ${target}\n`)
   })
 
   it('names a missing entry, and says that a folder is not a file', async () => {

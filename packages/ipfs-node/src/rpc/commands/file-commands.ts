@@ -15,6 +15,7 @@ import type { RpcResponse, Call, Command } from '../command.ts'
 import { uploadedParts } from '../uploaded-parts.ts'
 import { collect, emitted, PATH, PATHS, value, values } from './responses.ts'
 
+const MAX_TAR_LINK_BYTES = 100
 const LINK_TYPES = { unknown: 0, directory: 1, file: 2, symlink: 4 } as const
 /** Number of directory entries whose blocks are read at the same time. */
 const LS_CONCURRENCY = 16
@@ -190,7 +191,7 @@ async function* tarEntries(reader: Reader, entry: Entry, path: string): AsyncGen
     yield { header: { name: path, type: 'directory', ...attributes } }
     for await (const { name, cid } of reader.links(entry.cid))
       yield* tarEntries(reader, await reader.describe(name, cid), `${path}/${safeName(name)}`)
-  } else if (entry.kind === 'symlink') yield { header: { name: path, type: 'symlink', linkname: entry.target } }
+  } else if (entry.kind === 'symlink') yield { header: { name: path, type: 'symlink', ...linkHeader(entry.target) } }
   else if (entry.kind === 'unknown') throw new NodeError(`${path} is not a file or directory`)
   else {
     const { bytes: size, cid } = entry
@@ -200,6 +201,13 @@ async function* tarEntries(reader: Reader, entry: Entry, path: string): AsyncGen
       body: reader.read(cid, { start: 0, end: size }),
     }
   }
+}
+
+/** it-tar writes a damaged archive if `linkname` is too long for the classic header. */
+function linkHeader(target: string): Partial<Pick<TarEntryHeader, 'linkname' | 'pax'>> {
+  return Buffer.byteLength(target) <= MAX_TAR_LINK_BYTES
+    ? { linkname: target }
+    : { linkname: '-', pax: { linkpath: target } }
 }
 
 /** Puts a date that does not fit into the classic header into an extended one. */
