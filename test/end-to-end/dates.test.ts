@@ -81,6 +81,14 @@ describe('the dates of pins (N=1)', () => {
     expect(await peer.must('cat', 'site')).toBe('B')
   })
 
+  it('are renewed when a pin gets the name of other pins', async () => {
+    const draft = await add('draft', 'the draft')
+    await add('live', 'a quick fix')
+    await request('POST', `/pins/${draft}?name=live`)
+    await peer.must('rm', 'live', '--old')
+    expect(await peer.must('cat', 'live')).toBe('the draft')
+  })
+
   it('never put a listed pin with an impossible date ahead of later versions', async () => {
     const listed = ['2999-01-01T00:00:00Z', '2998-01-01T00:00:00Z', '1960-01-01T00:00:00Z', '0001-01-01T00:00:00Z']
     const lines = listed.map((timestamp) => JSON.stringify({ cid: cidOf(timestamp), name: 'odd', timestamp }))

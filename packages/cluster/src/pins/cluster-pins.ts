@@ -6,6 +6,7 @@ import {
   InvalidRequestError,
   type Member,
   type PeerId,
+  type PinRequest,
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
@@ -36,7 +37,11 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkPinOptions(options)
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
-    pin: async (request, options) => await counters.write(consensus.logPin(validatePinRequest(request), options)),
+    async pin(given, options) {
+      const request = validatePinRequest(given)
+      const date = (await joinsVersions(consensus, request, options)) ? { timestampMs: Date.now() } : {}
+      return await counters.write(consensus.logPin({ ...request, ...date }, options))
+    },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
         find: (...query) => consensus.find(...query),
@@ -83,6 +88,20 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     copies: (options) => countCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }
+}
+
+/** Whether an existing pin gets the name of other pins. It then becomes the newest version, or `pinset rm --old` would remove it. */
+async function joinsVersions(
+  consensus: Consensus,
+  { cid, name }: PinRequest,
+  { signal }: AbortOptions = {},
+): Promise<boolean> {
+  if (name === '') return false
+  const [present] = (await consensus.find([cid], { signal })).records
+  if (present === undefined || present.pin.name === name) return false
+  await using view = await consensus.state({ signal })
+  for await (const _ of view.pins({ select: { by: 'name', name }, limit: 1, signal })) return true
+  return false
 }
 
 function checkEnoughPeers(
