@@ -21,6 +21,8 @@ const worlds = fc.record({
   pins: fc.array(
     fc.record({
       allocations: fc.subarray(NAMES, { maxLength: 2 }),
+      /** Peers that still have an old copy, unless the pin is allocated to them. */
+      former: fc.subarray(NAMES, { maxLength: 1 }),
       progress: fc.array(fc.constantFrom<PinStatus>('pinned', 'pinned', 'pinning', 'pin_error'), {
         minLength: 4,
         maxLength: 4,
@@ -32,10 +34,14 @@ const worlds = fc.record({
 type World = typeof worlds extends fc.Arbitrary<infer Value> ? Value : never
 
 /** The status of a pin on each member that is up. */
-function statusesOf({ members }: World, { allocations, progress }: World['pins'][number]): (PinStatus | null)[] {
+function statusesOf(
+  { members }: World,
+  { allocations, former, progress }: World['pins'][number],
+): (PinStatus | null)[] {
   return NAMES.map((name, at) => {
     if (members[at]?.state !== 'up') return null
-    return allocations.length === 0 || allocations.includes(name) ? (progress[at] ?? null) : 'remote'
+    if (allocations.length === 0 || allocations.includes(name)) return progress[at] ?? null
+    return former.includes(name) ? 'unpin_queued' : 'remote'
   })
 }
 
@@ -59,7 +65,7 @@ function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; read
     rpc.respond(member.peerId, STATUS, (cids) =>
       cids.map((cid) => {
         const status = pins.find(({ pin }) => pin.cid.equals(cid))?.statuses[at] ?? 'pin_error'
-        return { status, timestampMs: 1, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }
+        return { status, timestampMs: 1, error: '', attemptCount: 1, ipfsPeerId: '', ipfsAddresses: [] }
       }),
     )
   }
@@ -84,7 +90,7 @@ describe('countCopies', () => {
         expect(counts).toEqual({
           unfinished: count((each) => each.includes('pinning') || each.includes('pin_error')),
           failed: count((each) => each.includes('pin_error')),
-          withoutCopy: count((each) => !each.includes('pinned')),
+          withoutCopy: count((each) => !each.includes('pinned') && !each.includes('unpin_queued')),
           unreachable: count((each) => each.every((status) => status === null || status === 'remote')),
         })
       }),
@@ -98,7 +104,7 @@ describe('PinStatusReader', () => {
     const progress = NAMES.map((): PinStatus => 'pinned')
     const { reader } = clusterOf({
       members: [up, up, up, { state: 'off', wanted: 'learner' }],
-      pins: [[], ['a', 'd']].map((allocations) => ({ allocations, progress })),
+      pins: [[], ['a', 'd']].map((allocations) => ({ allocations, former: [], progress })),
     })
     const statuses = async (pin: string) => (await reader.one(pinOf(pin).cid)).peers.map(({ status }) => status)
     expect(await statuses('0')).toEqual(['pinned', 'pinned', 'pinned'])

@@ -17,6 +17,7 @@ it('does not begin a job again that is written to disk while a comparison looks 
       maxRetryDelayMs: 1,
       isAllocatedHere: () => true,
       isBehind: () => false,
+      hasDisconnections: () => false,
       onChange: () => {},
       signal: new AbortController().signal,
     },

@@ -2,7 +2,16 @@ import type { Pin } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { memberOf, pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, stopTracker, tracker } from './tracker-fixture.ts'
+import {
+  becomes,
+  consensus,
+  disconnections,
+  eventually,
+  ipfs,
+  startTracker,
+  stopTracker,
+  tracker,
+} from './tracker-fixture.ts'
 
 describe('PinTracker.neverFound', () => {
   const pin = pinOf('a')
@@ -99,13 +108,17 @@ describe('PinTracker.neverFound', () => {
     expect(await isNeverFound()).toBe(false)
   })
 
-  it.each([
-    ['at once', 0, true],
-    ['late', 60_000, false],
-  ])('counts a search while a member is away only if it begins at once: %s', async (_, ageMs, expected) => {
+  it('does not name a pin that was made while a member was away', async () => {
     consensus.isReachable = false
     await start()
-    consensus.put({ ...pin, timestampMs: Date.now() - ageMs })
-    expect(await isNeverFound()).toBe(expected)
+    consensus.put({ ...pin, timestampMs: Date.now() })
+    expect(await isNeverFound()).toBe(false)
+  })
+
+  it('does not name a pin that was searched while two IPFS nodes could not connect', async () => {
+    disconnections.push({ peerIds: [], message: 'the IPFS nodes cannot connect' })
+    await start()
+    consensus.put(pin)
+    expect(await isNeverFound()).toBe(false)
   })
 })

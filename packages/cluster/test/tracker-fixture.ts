@@ -1,5 +1,5 @@
 /** A pin tracker with a real disk, a fake pinset and a fake IPFS node. Each test gets new ones. */
-import { type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
+import { type IpfsDisconnection, type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
 import { LevelEnvironment } from '@pinset/storage'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -28,6 +28,7 @@ beforeEach(async () => {
   consensus = new FakeConsensus()
   ipfs = new FakeIpfs()
   rpc = new FakeRpc()
+  disconnections.length = 0
   createTracker()
 })
 
@@ -38,10 +39,13 @@ afterEach(async () => {
   expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
 })
 
+/** What the tracker knows about IPFS nodes that cannot connect. */
+export const disconnections: IpfsDisconnection[] = []
+
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
   watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 5 })
   tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, environment, logger },
+    { consensus, ipfs, watch, rpc, environment, logger, ipfsConnections: { own: disconnections } },
     { concurrency: 2, retryDelayMs: 1, writePauseMs: 1, isAllocatedHere: () => true, ...init },
   )
 }

@@ -1,5 +1,5 @@
 /** Compares pins, and finds their peers. */
-import type { PeerId, Pin, PinOptions, ReplicationFactors } from '@pinset/interface'
+import type { PeerId, Pin, PinInfo, PinOptions, ReplicationFactors } from '@pinset/interface'
 
 /** Whether this peer has to keep the content of the pin. */
 export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
@@ -40,4 +40,9 @@ export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
 
 function areEqual(a: readonly string[], b: readonly string[]): boolean {
   return a === b || (a.length === b.length && a.every((text, at) => text === b[at]))
+}
+
+/** Whether a peer has a complete copy: it has pinned the content, or it has found its old copy and waits to hand it over. */
+export function hasCopy({ status, attemptCount, error }: Pick<PinInfo, 'status' | 'attemptCount' | 'error'>): boolean {
+  return status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')
 }

@@ -1,7 +1,7 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
-import { isAllocatedTo, nameOf } from '@pinset/model'
+import { hasCopy, isAllocatedTo, nameOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
@@ -126,7 +126,7 @@ function rowOf(info: GlobalPinInfo): Row {
     pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
     detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
     state: hasFailed ? 'failed' : isRemoving ? 'being removed' : done >= all ? 'complete' : 'incomplete',
-    hasCopy: isRemoving || done > 0,
+    hasCopy: isRemoving || peers.some(hasCopy),
     silent: silent.map(nameOf),
   }
 }

@@ -11,7 +11,7 @@ import {
   type RemovalProgress,
   type Rpc,
 } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { hasCopy, nameOf } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { cidKey } from '../cid-key.ts'
@@ -166,10 +166,6 @@ async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): P
   return view.held(peerId).allocated > 0
 }
 
-/** A peer that is not allocated also counts if it has found a copy of its own, and waits to hand it over. */
 function isOnOther({ peers }: GlobalPinInfo, peerId: PeerId): boolean {
-  return peers.some(
-    ({ peerId: id, status, attemptCount, error }) =>
-      id !== peerId && (status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')),
-  )
+  return peers.some((peer) => peer.peerId !== peerId && hasCopy(peer))
 }

@@ -3,7 +3,8 @@
  *
  * A pin has no copy in two cases: all its allocated peers that answer are still fetching it, or none of its allocated peers answers.
  */
-import type { AbortOptions, Consensus, CopyCounts, PeerId, Rpc } from '@pinset/interface'
+import type { AbortOptions, Consensus, CopyCounts, PeerId, PinStatus, Rpc } from '@pinset/interface'
+import { hasCopy } from '@pinset/model'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { INFO } from '../rpc/methods.ts'
@@ -11,6 +12,7 @@ import type { PinStatusReader } from './pin-status.ts'
 
 /** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
+const FETCHING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 
 export async function countCopies(
   { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Rpc },
@@ -25,11 +27,19 @@ export async function countCopies(
   const { unreachable, isExact } = await countUnreachable(consensus, responding, maxScannedPins, signal)
   const counts = { unfinished: 0, failed: 0, withoutCopy: unreachable, unreachable, isExact }
   const asked = members.filter(({ peerId }) => responding.has(peerId))
-  for await (const { peers } of statuses.on(asked, { statuses: ['pin_queued', 'pinning', 'pin_error'], signal })) {
-    if (counts.unfinished === maxUnfinishedPins) return { ...counts, isExact: false }
-    counts.unfinished += 1
-    if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
-    if (!peers.some(({ status }) => status === 'pinned')) counts.withoutCopy += 1
+  let seen = 0
+  for await (const { peers, allocations } of statuses.on(asked, { statuses: [...FETCHING, 'unpin_queued'], signal })) {
+    if (seen++ === maxUnfinishedPins) return { ...counts, isExact: false }
+    if (peers.some(({ status }) => FETCHING.includes(status))) {
+      counts.unfinished += 1
+      if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
+      if (!peers.some(hasCopy)) counts.withoutCopy += 1
+    } else if (allocations.length > 0 && !allocations.some((each) => responding.has(each)) && peers.some(hasCopy)) {
+      // The pin has moved to silent peers, and a former peer still has its copy.
+      if (counts.unreachable === 0) continue
+      counts.unreachable -= 1
+      counts.withoutCopy -= 1
+    }
   }
   return counts
 }

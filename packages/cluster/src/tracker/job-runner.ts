@@ -109,7 +109,7 @@ export class JobRunner {
         jobs.changed.add(cid)
       }
       const onSearch = (found: string): void => void (attempt !== null && (attempt.searched = found))
-      jobs.searchBegins(work, pin)
+      jobs.searchBegins(work)
       await ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch })
     } catch (error) {
       if (!signal.aborted) await watch.check()

@@ -42,6 +42,8 @@ export interface JobsInit {
   readonly isAllocatedHere: (pin: Pin) => boolean
   /** Whether the tracker has missed changes of the pinset and still searches for them. */
   readonly isBehind: () => boolean
+  /** Whether the IPFS node of this peer cannot connect to the running node of another member. */
+  readonly hasDisconnections: () => boolean
   /** Called after every change. */
   readonly onChange: () => void
   readonly signal: AbortSignal
@@ -61,9 +63,6 @@ const UNPINNED = ['pin_queued', 'pinning', 'pin_error'] as const
 
 /** If more content is added and not pinned, the oldest has only its temporary pin. */
 const MAX_ADDED = 10_000
-
-/** A search that begins so soon after the date of a pin gives other peers no head start. */
-const AT_ONCE_MS = 10_000
 
 const CHANGED = new Error('the pinset has changed')
 
@@ -266,10 +265,10 @@ export class Jobs {
   }
 
   /** An attempt to fetch the content begins. */
-  searchBegins({ cid, search }: Work, { timestampMs }: Pin): void {
-    if (search !== 'new') return
-    const isAtOnce = Math.abs(Date.now() - timestampMs) < AT_ONCE_MS
-    if (isAtOnce || this.#consensus.status().members.every(({ reachable }) => reachable))
+  searchBegins({ cid, search }: Work): void {
+    if (search === 'unknown') return
+    if (this.#init.hasDisconnections()) this.setSearch(cid, 'unknown')
+    else if (search === 'new' && this.#consensus.status().members.every(({ reachable }) => reachable))
       this.setSearch(cid, 'not-found')
   }
 

@@ -101,6 +101,7 @@ export class PinTracker implements Startable {
     this.#jobs = new Jobs(components, {
       ...this.#init,
       isBehind: () => this.#reconciler.isBehind,
+      hasDisconnections: () => (components.ipfsConnections?.own.length ?? 0) > 0,
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
