@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 
 import { checkAbility, isRoot } from '../../../test/tools.ts'
 
-const TARGET = join(import.meta.dirname, '..', 'src', 'target.ts')
+const TARGET = join(import.meta.dirname, '..', 'src', 'connection', 'target.ts')
 
 describe('target.ts', () => {
   // In a container, a user may have no entry in /etc/passwd. Only root can become such a user.

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterEach, expect, it } from 'vitest'
 
-const SOURCE = pathToFileURL(join(import.meta.dirname, '..', 'src', 'blocks', 'block-files.ts')).href
+const SOURCE = pathToFileURL(join(import.meta.dirname, '..', 'src', 'blockstore', 'block-files.ts')).href
 const directory = mkdtempSync(join(tmpdir(), 'pinset-block-files-'))
 afterEach(() => rmSync(directory, { recursive: true }))
 

@@ -1,6 +1,8 @@
 /** `pinset init`. */
 import { Command } from 'commander'
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -83,10 +85,13 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
     join: `Start it with ${start}. It then joins the cluster.`,
     wait: `Start it with ${start}, then run \`pinset peers add ADDRESS\` on a member. \`pinset id${data}\` prints the address of this peer.`,
   }[mode.kind]
+  // If `ipfs` is a volume of its own, its old files stay on that volume.
+  const inIpfs = join(made.directory, 'ipfs', basename(made.movedAside ?? 'none'))
   const aside =
     made.movedAside === null
       ? ''
       : `\nThe files that were there are now in ${made.movedAside}. Delete them when you no longer need them.` +
+        (existsSync(inIpfs) ? ` The old content is in ${inIpfs}.` : '') +
         (made.keepsContent ? ' The content has stayed in place, so it is not copied again.' : '')
   const old = made.replacedPeerId
   const leftover =

@@ -216,7 +216,8 @@ async function removePins(context: Context, wanted: readonly string[], flags: Re
     if (context.io.stdout.isTTY === true && !context.json && flags.status && flags.wait !== true) {
       const cid = pin.cid.toString()
       const name = pin.name === '' ? '' : ` --name ${quoted(pin.name)}`
-      context.note(`removed ${pin.name || cid}; to keep it again: \`pinset pin add ${cid}${name}\``)
+      const order = flags.old === true ? ', as the newest version' : ''
+      context.note(`removed ${pin.name || cid}; to keep it again${order}: \`pinset pin add ${cid}${name}\``)
     } else
       await waitAndPrint(context, client, flags, { pin, revision, target: 'unpinned', limit: flags.waitLimit ?? null })
   }
@@ -338,7 +339,7 @@ async function printPinTable(context: Context, client: PinsetClient): Promise<vo
   const nowMs = Date.now()
   const doExpire = pins.some(({ expireAtMs }) => expireAtMs !== null)
   const cells = pins
-    .sort(byName)
+    .sort((a, b) => byName(a, b) || a.timestampMs - b.timestampMs)
     .map((pin) => [
       pin.name,
       pin.cid.toString(),

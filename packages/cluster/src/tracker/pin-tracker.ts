@@ -270,7 +270,7 @@ export class PinTracker implements Startable {
   /** If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID. */
   #advise(error: string): string {
     const [first] = this.#components.ipfsConnections?.own ?? []
-    return first === undefined ? error : error.replace(CHECK_THE_CID, () => `Also, ${first.message}`)
+    return first !== undefined && error.includes(CHECK_THE_CID) ? first.message : error
   }
 
   // ---- the loop ----
