@@ -36,6 +36,9 @@ import type {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+import type { Operation } from './operation.ts'
+
+/** The options of `createClient`. */
 export interface ClientInit {
   /** The URL of the API, such as `http://127.0.0.1:9094`. May contain the name and the token of a user: `https://NAME:TOKEN@example.org:9094`. */
   readonly url: string
@@ -67,10 +70,14 @@ export interface Reply extends Pick<Response, 'ok' | 'status' | 'statusText' | '
 
 export type ResponseHeaders = Pick<Headers, 'get'>
 
+/** The argument of `addUser`. */
 export interface NewUser extends Pick<User, 'name' | 'scope'> {
   /** Unix milliseconds. @default null: the token never expires */
   readonly expireAtMs?: number | null
 }
+
+/** A CID, as an object of `multiformats` or as a string such as `bafy…` or `Qm…`. */
+export type CidInput = CID | string
 
 /** For example `/ipfs/CID/album`. */
 export type IpfsPath = `/ipfs/${string}` | `/ipns/${string}`
@@ -86,33 +93,43 @@ export interface PinFilters {
   /** Only pins with this metadata. */
   readonly metadata?: Readonly<Record<string, string>>
   /** Begin the list after this CID. */
-  readonly after?: CID
+  readonly after?: CidInput
 }
 
+/** The options of `pins`. */
 export interface ListOptions extends ReadOptions, PinFilters {
+  /** The highest number of pins. @default all */
   readonly limit?: number
   /** Called once, before the first pin, with the revision of the list. `events` can continue from there. */
   readonly onRevision?: (revision: number) => void
 }
 
+/** The options of `statusAll`. */
 export interface StatusOptions extends ReadOptions, PinFilters {
-  /** Ask only the peer that answers, not the whole cluster. */
+  /** Ask only the peer of this client, not the whole cluster. */
   readonly local?: boolean
   /** Only pins that have one of these statuses on at least one peer. `error` and `queued` each mean several statuses. */
   readonly filter?: readonly StatusWord[]
-  readonly cids?: readonly CID[]
+  /** Only these CIDs. */
+  readonly cids?: readonly CidInput[]
+  /** The highest number of pins. @default all */
   readonly limit?: number
 }
 
+/** A pin that is safely on disk on a majority of the voters. */
 export interface PinResult {
+  /** The pin as the cluster has recorded it, with its allocations and its date. */
   readonly pin: Pin
+  /** The log index of the last change of this pin. Pass it as `ifModifiedIndex` for a compare-and-swap. */
   readonly modifiedIndex: number
   /** A read with this `minRevision` sees the change. */
   readonly revision: number
 }
 
+/** The pin that was removed, and the revision of the removal. */
 export type UnpinResult = Omit<PinResult, 'modifiedIndex'>
 
+/** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
 export interface ClientAddOptions extends AddOptions {
   /** Options of the new pins. */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>
@@ -122,6 +139,7 @@ export interface ClientAddOptions extends AddOptions {
   readonly keepName?: boolean
 }
 
+/** The options of `archive`. */
 export interface ArchiveOptions extends ContentOptions {
   /** `tar`: files and directories. `car`: all blocks; `add()` reads this with `format: 'car'`. @default 'tar' */
   readonly format?: 'tar' | 'car'
@@ -129,11 +147,12 @@ export interface ArchiveOptions extends ContentOptions {
   readonly onSize?: (bytes: number) => void
 }
 
-/** Pins, or the bytes of a text with one CID or pin per line, such as the output of `pinset pin ls --json`. */
+/** CIDs, pins, or the bytes of a text with one CID or pin per line, such as the output of `pinset pin ls --json`. */
 export type PinListSource =
-  | Iterable<Uint8Array | (Partial<PinOptions> & { readonly cid: CID })>
-  | AsyncIterable<Uint8Array | (Partial<PinOptions> & { readonly cid: CID })>
+  | Iterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
+  | AsyncIterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
 
+/** The options of `pinMany`. */
 export interface PinListOptions extends AbortOptions {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number
@@ -143,113 +162,304 @@ export interface PinListOptions extends AbortOptions {
   readonly dryRun?: boolean
 }
 
+/** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
+  /** Describes the peer of this client and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
+  /** The version of Pinset on the peer, such as `0.1.0`. */
   version(options?: AbortOptions): Promise<string>
+  /** Describes all members. An unreachable member is in the list too, with its `error`. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
+  /**
+   * Adds a running peer as a learner. It becomes a voter when it has caught up. A write; needs the scope `admin`.
+   *
+   * @param address - such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3KooW…`.
+   * @throws {PeerUnreachableError} when no peer responds at the address.
+   * @throws {RefusedError} when the peer belongs to another cluster.
+   */
   addPeer(address: MultiaddrText, options?: AbortOptions): Promise<PeerInfo>
-  /** Ends when the peer is removed. Tells what is left to do until then. */
-  rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
-  /** Gives a peer a vote as soon as it has caught up, or takes its vote. */
+  /**
+   * Removes a peer after other peers have its content, and reports what is left to do. With `force`, it does not wait
+   * for the content. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when the peer is not a member.
+   * @throws {RefusedError} when too few voters would be left to write, or too few peers for some pins.
+   * @example
+   * ```ts
+   * for await (const { copies } of client.rmPeer(peerId)) console.log(`${copies} copies are left to make`)
+   * ```
+   */
+  rmPeer(peerId: PeerId, options?: RemoveOptions): Operation<RemovalProgress>
+  /**
+   * Gives a peer a vote as soon as it has caught up, or takes its vote. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when the peer is not a member.
+   * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable.
+   */
   changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** Gives pins to the peers that a new allocation would choose. With `dryRun`, it only tells the plan. */
+  /**
+   * Begins to move pins to the peers that a new allocation would choose, and returns the plan. With `dryRun`, nothing
+   * moves. Needs the scope `admin`.
+   */
   rebalance(options?: AbortOptions & { readonly dryRun?: boolean }): Promise<RebalancePlan>
-  /** Asks all members whether they have the same pinset. */
+  /** Asks all members whether they have the same pinset. A difference is in the result; it is not an error. */
   verify(options?: AbortOptions): Promise<PinsetAgreement>
-  /** Counts the pins that lack copies. Only complete copies on members that answer count. */
+  /** Counts the pins that lack copies. Only complete copies on reachable members count. */
   copies(options?: AbortOptions): Promise<CopyCounts>
+  /** The leader, the members and the quorum, as this peer sees them. Also works without a quorum. */
   cluster(options?: AbortOptions): Promise<ClusterStatus>
-  /** Sets how many peers hold the pins that have no replication factors of their own. Existing pins do not change. */
+  /**
+   * Sets the replication factors of new pins that have none of their own. A write; needs the scope `admin`.
+   *
+   * @param factors - from 1, or -1 for all peers.
+   * @throws {RefusedError} when the cluster has fewer peers than `min`.
+   */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** The user whose token this client has, and what this user may do. */
   me(options?: AbortOptions): Promise<Pick<User, 'name' | 'scope'>>
-  /** Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if it is known. */
+  /**
+   * Lets this voter lead, or the voter with the newest log if `to` is null. Needs the scope `admin`.
+   *
+   * @returns the new leader, or null if the peer does not know it yet.
+   * @throws {RefusedError} when that voter cannot lead now.
+   */
   transferLeadership(to: PeerId | null, options?: AbortOptions): Promise<PeerId | null>
-  /** Asks the peer at this multiaddr who it is. @throws {PeerUnreachableError} with the reason. */
+  /**
+   * Asks the peer at this multiaddr who it is. It need not be a member. Needs the scope `admin`.
+   *
+   * @throws {PeerUnreachableError} with the reason.
+   */
   identify(address: string, options?: AbortOptions): Promise<PeerIdentity>
-  /** Invitations that still work, the oldest first. */
+  /** Lists the invitations that still work, the oldest first. Needs the scope `admin`. */
   invitations(options?: AbortOptions): AsyncIterable<OpenInvitation>
-  /** Creates the ticket of an invitation. `pinset invite` puts it into a text with the secret of the cluster, which no API returns. */
+  /**
+   * Creates the ticket of an invitation. To join, a peer also needs the secret of the cluster, which no API returns;
+   * `pinset invite` prints both as one token. A write; needs the scope `admin`.
+   */
   invite(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
-  /** Takes back an invitation with this id, or all with this name. @throws {NotFoundError} */
+  /**
+   * Revokes the invitation with this id, or all invitations with this name. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when there is no such invitation.
+   */
   rmInvitation(invited: string, options?: AbortOptions): Promise<void>
-  /** Gives the cluster a new secret. The old one works until all members have the new one, see `secretIsChanging` of `cluster()`. */
+  /**
+   * Gives the cluster a new secret. The old secret works until all members have the new one; see `secretIsChanging` of
+   * `cluster()`. A write; needs the scope `admin`.
+   *
+   * @throws {RefusedError} when the last change of the secret is not complete, because a member is away.
+   */
   newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** Everybody who has a token. Only administrators may ask, add and remove users. */
+  /** Lists all users, without their tokens. Needs the scope `admin`. */
   users(options?: AbortOptions): AsyncIterable<User>
-  /** The response is the only place where the token can be read. @throws {RefusedError} when another user has this name. */
+  /**
+   * Adds a user. Keep the token in the result: nobody can read it later. A write; needs the scope `admin`.
+   *
+   * @throws {RefusedError} when another user has this name, or there are too many users.
+   * @example
+   * ```ts
+   * const { token } = await client.addUser({ name: 'backup', scope: 'read' })
+   * ```
+   */
   addUser(user: NewUser, options?: AbortOptions): Promise<AddedUser>
-  /** @throws {NotFoundError} */
+  /**
+   * Removes a user and revokes the token. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when there is no user with this name.
+   */
   rmUser(name: string, options?: AbortOptions): Promise<void>
   /**
-   * Follows everything that happens in the cluster, on one connection. `follow()` also connects again.
+   * Follows everything that happens in the cluster, on one connection. `follow()` also reconnects.
    *
-   * To have all pins at any time, read the pins first. Then call this with `after` = the revision of the list (`onRevision`), on the same or another
-   * peer.
+   * To know all pins at any time, list the pins first. Then call this method, on any peer, with the revision of the
+   * list (`onRevision`) as `after`.
    *
-   * @throws {RevisionGoneError} when the peer does not know all changes since `after` any more. Read the pins again.
-   * @throws {ApiUnreachableError} {StoppedError} when the peer stops or the connection breaks.
+   * @throws {RevisionGoneError} when the peer no longer knows all changes since `after`. List the pins again.
+   * @throws {StoppedError} when the peer stops.
+   * @throws {ApiUnreachableError} when the connection breaks, or is idle for 30 seconds.
+   * @example
+   * ```ts
+   * for await (const event of client.events({ signal })) if (event.kind === 'pin') console.log(event.pin.name)
+   * ```
    */
   events(options?: WatchOptions): AsyncIterable<ClusterEvent>
-  /** Resolves if the process answers. */
+  /** A liveness check: resolves if the process responds. Needs no token. */
   health(options?: AbortOptions): Promise<void>
-  /** Resolves if the peer is ready, else throws the reason. */
+  /**
+   * A readiness check: resolves if the peer is a member, has a leader and has applied all committed entries. Otherwise
+   * it throws the reason.
+   */
   ready(options?: AbortOptions): Promise<void>
 }
 
+/** The methods for the pinset and the status of pins. */
 export interface PinCalls {
-  /** @param what - if this is a path, the peer finds its CID once, and pins this CID. */
-  pin(what: CID | IpfsPath, pinOptions?: Partial<PinOptions>, options?: WriteOptions): Promise<PinResult>
   /**
-   * Pins a list, much faster than single calls. Refused pins do not stop the others. If the cluster cannot finish the list, this method throws after
-   * the last report. It is safe to send the whole list again.
+   * Pins a CID, or replaces the options of its pin. Resolves when a majority has the pin on disk. The peers fetch the
+   * content afterwards; `status` shows how far they are. A write; needs the scope `pin`.
    *
-   * Nothing is written for a pin that is already as in the list.
-   *
-   * @param pinOptions - apply to all pins of the list, also to those that have others. Metadata is added.
+   * @param what - a CID, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
+   *   its CID.
+   * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
+   * @throws {RefusedError} when the cluster cannot keep the pin, for example with too few peers.
+   * @throws {NotFoundError} when the path does not exist.
+   * @throws {IpfsError} when the IPFS node cannot resolve the path in time.
+   * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
+   * @example
+   * ```ts
+   * const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', { name: 'hello' })
+   * ```
    */
-  pinMany(
-    list: PinListSource,
-    pinOptions?: Partial<PinOptions>,
-    options?: PinListOptions,
-  ): AsyncIterable<PinListProgress>
-  unpin(what: CID | IpfsPath, options?: WriteOptions): Promise<UnpinResult>
+  pin(what: CidInput, pinOptions?: Partial<PinOptions>, options?: WriteOptions): Promise<PinResult>
+  /**
+   * Pins a list, much faster than single calls. Nothing is written for a pin that is already as in the list, so it is
+   * safe to send a list again. A write; needs the scope `pin`.
+   *
+   * A refused pin does not stop the others, and is not an error: check `refused` of every report. If the cluster cannot
+   * finish the list, the error comes after the last report.
+   *
+   * @param pinOptions - apply to all pins of the list, also to pins with other options. Metadata is added.
+   * @example
+   * ```ts
+   * const reports = await client.pinMany(cids, { replicationFactorMin: 2, replicationFactorMax: 2 })
+   * for (const { line, reason } of reports.flatMap(({ refused }) => refused)) console.error(line, reason)
+   * ```
+   */
+  pinMany(list: PinListSource, pinOptions?: Partial<PinOptions>, options?: PinListOptions): Operation<PinListProgress>
+  /**
+   * Removes a pin. The content stays on the disks until a garbage collection. A write; needs the scope `pin`.
+   *
+   * @param what - a CID or a path, as for `pin`.
+   * @throws {NotFoundError} when the CID is not pinned.
+   * @throws {CommitOutcomeUnknownError} when the pin may have been removed. Repeat the call.
+   * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
+   * @example
+   * ```ts
+   * await client.unpin(cid)
+   * ```
+   */
+  unpin(what: CidInput, options?: WriteOptions): Promise<UnpinResult>
+  /**
+   * Lists the pinset at one revision, in the order of the CID bytes. This does not show whether peers have the content;
+   * `statusAll` does.
+   *
+   * @example
+   * ```ts
+   * for await (const pin of client.pins({ name: 'photos' })) console.log(`${pin.cid} ${pin.name}`)
+   * ```
+   */
   pins(options?: ListOptions): AsyncIterable<Pin>
+  /** Counts the pins that match the filters. Without a filter, this reads no pins. */
   countPins(options?: ReadOptions & PinFilters): Promise<number>
-  /** @throws {NotFoundError} when the CID is not pinned. */
-  get(cid: CID, options?: ReadOptions): Promise<PinRecord & { readonly revision: number }>
-  status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /**
+   * Reads one pin.
+   *
+   * @throws {NotFoundError} when the CID is not pinned.
+   */
+  get(cid: CidInput, options?: ReadOptions): Promise<PinRecord & { readonly revision: number }>
+  /**
+   * Tells for each peer whether its IPFS node has the content. A CID without a pin is not an error.
+   *
+   * @param options - with `local`, only the peer of this client is asked.
+   * @example
+   * ```ts
+   * for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
+   * ```
+   */
+  status(cid: CidInput, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /**
+   * Lists the status of many pins on every peer. An unreachable peer gets the status `cluster_error`.
+   *
+   * @example
+   * ```ts
+   * for await (const { cid } of client.statusAll({ filter: ['error'] })) console.log(`${cid} has failed`)
+   * ```
+   */
   statusAll(options?: StatusOptions): AsyncIterable<GlobalPinInfo>
-  recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
-  recoverAll(options?: AbortOptions & { readonly local?: boolean }): AsyncIterable<GlobalPinInfo>
+  /**
+   * Lets the peers retry a failed pin now. Returns the status without waiting for the content. Needs the scope `pin`.
+   */
+  recover(cid: CidInput, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /** Like `recover`, for all failed pins. Needs the scope `pin`. */
+  recoverAll(options?: AbortOptions & { readonly local?: boolean }): Operation<GlobalPinInfo>
 }
 
+/** The methods for files, directories and blocks. */
 export interface ContentCalls {
-  /** Uploads the entries while reading them. Yields each root once it is pinned. */
-  add(entries: AddSource, options?: ClientAddOptions): AsyncIterable<AddedRoot>
-  /** The bytes of a file. */
-  cat(cid: CID, options?: ContentOptions): AsyncIterable<Uint8Array>
-  /** Lists a directory. For a file, the file is the only entry. */
-  list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
-  /** A file or a whole directory as one archive. */
-  archive(cid: CID, options?: ArchiveOptions): AsyncIterable<Uint8Array>
   /**
-   * The address of this content for a browser. If the client has a token, the address contains a signature: whoever has the address can read this CID
-   * until then, without a token, as long as the token of the client is valid. Sends no request.
+   * Uploads files and directories while it reads them, and pins each top-level entry. Reports the CID of every entry. A
+   * top-level entry is reported once it is pinned. A write; needs the scope `pin`.
+   *
+   * @throws {NoSpaceError} when the disk of the peer is full.
+   * @throws {IpfsError} when the IPFS node of the peer fails.
+   * @throws {CommitOutcomeUnknownError} when the pin may have been recorded. Repeat the call.
+   * @throws the error of `entries`, if reading them fails.
+   * @example
+   * ```ts
+   * const [file] = await client.add([{ path: 'hello.txt', content: 'hello' }])
+   *
+   * // See each entry at once:
+   * const album = [{ path: 'album' }, { path: 'album/cat.jpg', content: createReadStream('cat.jpg') }]
+   * for await (const { path, cid } of client.add(album)) console.log(`${cid} ${path}`)
+   * ```
    */
-  link(cid: CID, options: { readonly expireAtMs: number }): string
-  /** Deletes unpinned content on the IPFS nodes. May take hours. */
+  add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
+  /**
+   * Reads the bytes of a file. For a file in a directory, pass its `path`.
+   *
+   * @throws {NotFoundError} when the path does not exist.
+   * @throws {ApiUnreachableError} when the response ends before the file does.
+   * @example
+   * ```ts
+   * await pipeline(client.cat(album, { path: 'cat.jpg' }), createWriteStream('cat.jpg'))
+   * ```
+   */
+  cat(cid: CidInput, options?: ContentOptions): AsyncIterable<Uint8Array>
+  /** Lists a directory. For a file, the file is the only entry. Throws the same errors as `cat`. */
+  list(cid: CidInput, options?: ContentOptions): AsyncIterable<IpfsLink>
+  /** Reads a file or a whole directory as one archive. Throws the same errors as `cat`. */
+  archive(cid: CidInput, options?: ArchiveOptions): AsyncIterable<Uint8Array>
+  /**
+   * The URL of this content for a browser. Sends no request.
+   *
+   * If the client has a token, the URL is signed. Whoever has the URL can then read this CID without a token, until
+   * `expireAtMs` (Unix milliseconds), and only while the token of the client is valid.
+   */
+  link(cid: CidInput, options: { readonly expireAtMs: number }): string
+  /**
+   * Deletes unpinned content on the IPFS nodes. May take hours. If a node fails, its `error` is in the result. Needs
+   * the scope `admin`.
+   */
   collectGarbage(options?: AbortOptions & { readonly local?: boolean }): Promise<readonly PeerGarbage[]>
-  /** Compares content with its hashes on every peer, and fetches damaged blocks again. May take hours. @param cids - empty: all pins */
-  verifyContent(cids: readonly CID[], options?: AbortOptions): Promise<readonly PeerVerification[]>
+  /**
+   * Compares content with its hashes on every peer, and fetches damaged blocks again. May take hours. If a node fails,
+   * its `error` is in the result. Needs the scope `admin`.
+   *
+   * @param cids - empty: all pins.
+   */
+  verifyContent(cids: readonly CidInput[], options?: AbortOptions): Promise<readonly PeerVerification[]>
 }
 
 /**
- * A typed client of the HTTP API.
+ * A typed client of the HTTP API. A method needs the scope `read`, unless its comment names another scope.
  *
- * Errors of the API are thrown as the classes of `@pinset/interface`, or as `ApiError` if there is no class. Each error has the HTTP `status`.
- * `ApiUnreachableError` means that the response is missing or incomplete.
+ * Errors of the API have the classes of `@pinset/interface`, or else `ApiError`. Each has a `code` and the HTTP
+ * `status`. Besides the errors in its comment, every method that sends a request can throw:
+ *
+ * - `InvalidRequestError`: an argument is wrong.
+ * - `UnauthorizedError`: the token is missing or invalid.
+ * - `ApiError` with the code `ERR_FORBIDDEN`: the scope of the token is too small.
+ * - `ApiUnreachableError`: the response is missing or incomplete. See its `mayHaveTakenEffect`.
+ * - `TimeoutError` or `AbortError`: `timeoutMs` or `signal` has ended the wait. A write may still take effect.
+ *
+ * A write can also throw:
+ *
+ * - `NoLeaderError` or `OverloadedError`: nothing was proposed. Repeat the call later.
+ * - `CommitOutcomeUnknownError`: the write may have taken effect, or may still do so.
+ *
+ * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
  */
 export interface PinsetClient extends ClusterCalls, PinCalls, ContentCalls {
+  /** The URL of the API, without credentials and without a slash at its end. */
   readonly url: string
 }

@@ -1,28 +1,37 @@
 /** Implements the client. Each method calls one endpoint. */
 import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
 import { type ClusterEvent, CorruptError, InvalidRequestError, type Pin } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 
 import type {
   ResponseHeaders,
+  CidInput,
   ClientInit,
   ClusterCalls,
   ContentCalls,
-  IpfsPath,
   PinCalls,
   PinsetClient,
 } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit } from './http.ts'
 import { multipartBody } from './multipart.ts'
+import { createOperation } from './operation.ts'
 import { encodedList } from './pin-list.ts'
-import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf } from './queries.ts'
+import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
 import type { WriteRequest } from './queries.ts'
 import { streamOf } from './streamed-body.ts'
 
 const DEFAULT_TIMEOUT_MS = 120_000
 
-/** @throws {InvalidRequestError} when the URL is invalid. */
+/**
+ * Creates a client of one peer. This sends no request, and there is nothing to close.
+ *
+ * @throws {InvalidRequestError} when the URL is invalid.
+ * @example
+ * ```ts
+ * const client = createClient({ url: 'http://127.0.0.1:9094' })
+ * console.log(await client.countPins())
+ * ```
+ */
 export function createClient(init: ClientInit): PinsetClient {
   const { url, token, authorization } = addressOf(init)
   if (!/^https?:\/\/[^/]+/u.test(url) || !URL.canParse(url)) {
@@ -64,7 +73,7 @@ function clusterCalls(http: Http): ClusterCalls {
     addPeer: async (address, { signal } = {}) =>
       (await http.call(REST.addPeer, { body: { address, peer_id: '' }, signal })).value,
     rmPeer: (peer, { force = false, signal } = {}) =>
-      http.lines(REST.rmPeer, { params: { peer }, query: { progress: true, force }, signal }),
+      createOperation(() => http.lines(REST.rmPeer, { params: { peer }, query: { progress: true, force }, signal })),
     changeVote: async (peer, hasVote, { signal } = {}) =>
       committed((await http.call(hasVote ? REST.giveVote : REST.takeVote, { params: { peer }, signal })).headers),
     rebalance: async ({ dryRun = false, signal } = {}) =>
@@ -109,74 +118,81 @@ function pinCalls(http: Http): PinCalls {
       const { value: pin, headers } = await write(http, endpoints, what, request)
       return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
     },
-    async *pinMany(list, pinOptions = {}, { unchangedSince, replace, dryRun, signal } = {}) {
-      const { stream, failure } = streamOf(encodedList(list))
-      try {
-        const own = { 'unchanged-since': unchangedSince, replace, 'dry-run': dryRun }
-        const query = { ...pinOptionsToQuery(pinOptions), ...own }
-        yield* http.lines(REST.pinMany, { query, body: stream, signal })
-      } catch (error) {
-        throw failure() ?? error
-      }
-    },
+    pinMany: (list, pinOptions = {}, { unchangedSince, replace, dryRun, signal } = {}) =>
+      createOperation(async function* () {
+        const { stream, failure } = streamOf(encodedList(list))
+        try {
+          const own = { 'unchanged-since': unchangedSince, replace, 'dry-run': dryRun }
+          const query = { ...pinOptionsToQuery(pinOptions), ...own }
+          yield* http.lines(REST.pinMany, { query, body: stream, signal })
+        } catch (error) {
+          throw failure() ?? error
+        }
+      }),
     async unpin(what, options = {}) {
       const endpoints = { cid: REST.unpin, ipfs: REST.unpinIpfsPath, ipns: REST.unpinIpnsPath }
       const { value: pin, headers } = await write(http, endpoints, what, writeRequest(options))
       return { pin, ...committed(headers) }
     },
-    pins({ limit, onRevision, ...options } = {}) {
+    async *pins({ limit, onRevision, ...options } = {}) {
       const request = { query: { ...filterQuery(options), limit }, signal: options.signal }
-      return http.lines(REST.pins, request, (headers) => onRevision?.(committed(headers).revision))
+      yield* http.lines(REST.pins, request, (headers) => onRevision?.(committed(headers).revision))
     },
     countPins: async (options = {}) =>
       (await http.call(REST.countPins, { query: filterQuery(options), signal: options.signal })).value.count,
     async get(cid, options = {}) {
-      const request = { params: { cid }, query: readQuery(options), signal: options.signal }
+      const request = { params: { cid: toCid(cid) }, query: readQuery(options), signal: options.signal }
       const { value: pin, headers } = await http.call(REST.getPin, request)
       return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
     },
     async status(cid, { local = false, ...options } = {}) {
-      const request = { params: { cid }, query: { ...readQuery(options), local }, signal: options.signal }
+      const request = { params: { cid: toCid(cid) }, query: { ...readQuery(options), local }, signal: options.signal }
       return (await http.call(REST.status, request)).value
     },
-    statusAll({ local = false, filter, cids, limit, ...options } = {}) {
-      const query = { ...filterQuery(options), local, filter, cids, limit }
-      return http.lines(REST.statusAll, { query, signal: options.signal })
+    async *statusAll({ local = false, filter, cids, limit, ...options } = {}) {
+      const query = { ...filterQuery(options), local, filter, cids: cids?.map(toCid), limit }
+      yield* http.lines(REST.statusAll, { query, signal: options.signal })
     },
     recover: async (cid, { local = false, signal } = {}) =>
-      (await http.call(REST.recover, { params: { cid }, query: { local }, signal })).value,
-    recoverAll: ({ local = false, signal } = {}) => http.lines(REST.recoverAll, { query: { local }, signal }),
+      (await http.call(REST.recover, { params: { cid: toCid(cid) }, query: { local }, signal })).value,
+    recoverAll: ({ local = false, signal } = {}) =>
+      createOperation(() => http.lines(REST.recoverAll, { query: { local }, signal })),
   }
 }
 
 /** @param token - for links. Empty: none. */
 function contentCalls(http: Http, token: string): ContentCalls {
   return {
-    async *add(entries, options = {}) {
-      const { contentType, body, failure } = multipartBody(entries)
-      const headers = { 'content-type': contentType }
-      try {
-        yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
-      } catch (error) {
-        throw failure() ?? error
-      }
+    add: (entries, options = {}) =>
+      createOperation(async function* () {
+        const { contentType, body, failure } = multipartBody(entries)
+        const headers = { 'content-type': contentType }
+        try {
+          yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
+        } catch (error) {
+          throw failure() ?? error
+        }
+      }),
+    async *cat(cid, { path, signal } = {}) {
+      yield* http.bytes(REST.file, { params: contentPath(cid, path), signal })
     },
-    cat: (cid, { path, signal } = {}) => http.bytes(REST.file, { params: contentPath(cid, path), signal }),
-    list: (cid, { path, signal } = {}) => http.lines(REST.list, { params: contentPath(cid, path), signal }),
-    archive(cid, { path, format = 'tar', onSize, signal } = {}) {
+    async *list(cid, { path, signal } = {}) {
+      yield* http.lines(REST.list, { params: contentPath(cid, path), signal })
+    },
+    async *archive(cid, { path, format = 'tar', onSize, signal } = {}) {
       const request = { params: contentPath(cid, path), query: { format }, signal }
-      return http.bytes(REST.file, request, (headers) => {
+      yield* http.bytes(REST.file, request, (headers) => {
         const size = integerOf(headers, 'x-pinset-dag-size')
         if (size > 0) onSize?.(size)
       })
     },
     link: (cid, { expireAtMs }) =>
-      `${http.url}${token === '' ? `/ipfs/${cid.toString()}` : signedPath(token, cid, expireAtMs)}`,
+      `${http.url}${token === '' ? `/ipfs/${toCid(cid).toString()}` : signedPath(token, toCid(cid), expireAtMs)}`,
     // Read as a stream, because streams have no time limit.
     collectGarbage: async ({ local = false, signal } = {}) =>
       await only(http.lines(REST.collectGarbage, { query: { local }, signal })),
     verifyContent: async (cids, { signal } = {}) =>
-      await only(http.lines(REST.verifyContent, { query: cids.length === 0 ? {} : { cids }, signal })),
+      await only(http.lines(REST.verifyContent, { query: cids.length === 0 ? {} : { cids: cids.map(toCid) }, signal })),
   }
 }
 
@@ -193,10 +209,11 @@ function write<Query extends Options>(
     readonly ipfs: RouteDefinition<'/pins/ipfs/*', Query, null, Pin>
     readonly ipns: RouteDefinition<'/pins/ipns/*', Query, null, Pin>
   },
-  what: CID | IpfsPath,
+  what: CidInput,
   request: WriteRequest<Query>,
 ): Promise<{ readonly value: Pin; readonly headers: ResponseHeaders }> {
-  if (typeof what !== 'string') return http.call(endpoints.cid, { ...request, params: { cid: what } })
+  if (typeof what !== 'string' || !/^\/ip[fn]s\//u.test(what))
+    return http.call(endpoints.cid, { ...request, params: { cid: toCid(what) } })
   const params = { '*': what.slice('/ipfs/'.length) }
   return what.startsWith('/ipfs/')
     ? http.call(endpoints.ipfs, { ...request, params })

@@ -1,4 +1,4 @@
-/** The errors of the client, and how to create them from answers. */
+/** The errors of the client, and how to create them from responses. */
 import { tryErrorOfCode } from '@pinset/interface'
 
 /** Fields of every error that the API has sent. */

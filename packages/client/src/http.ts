@@ -1,5 +1,5 @@
 /**
- * Sends requests and reads answers, over `fetch`.
+ * Sends requests and reads responses, over `fetch`.
  *
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
@@ -47,7 +47,7 @@ export class Http {
     return this.#init.url
   }
 
-  /** The answer as one value. */
+  /** The response as one value. */
   async call<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     request: Request<Path, Query, Body> = {},
@@ -68,7 +68,7 @@ export class Http {
     }
   }
 
-  /** The answer as a stream of values. */
+  /** The response as a stream of values. */
   async *lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     request: Request<Path, Query, Body> = {},
@@ -156,9 +156,9 @@ export class Http {
     const reader = res.body.getReader()
     try {
       for (;;) {
-        const silence =
+        const idleTimer =
           endpoint.response.kind === 'events' ? setTimeout(() => void reader.cancel(), MAX_IDLE_MS) : undefined
-        const { done, value } = await reader.read().finally(() => clearTimeout(silence))
+        const { done, value } = await reader.read().finally(() => clearTimeout(idleTimer))
         if (done) return
         yield value
       }

@@ -2,15 +2,20 @@
 export { createClient } from './create-client.ts'
 export { follow } from './follow.ts'
 export type { FollowedEvent } from './follow.ts'
+export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type {
   ArchiveOptions,
+  CidInput,
   ClientAddOptions,
   ClientInit,
+  ClusterCalls,
+  ContentCalls,
   Fetch,
   IpfsPath,
   ListOptions,
   NewUser,
+  PinCalls,
   PinResult,
   PinFilters,
   PinListOptions,

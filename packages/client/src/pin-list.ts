@@ -3,6 +3,7 @@ import { PIN_REQUEST } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 
 import type { PinListSource } from './client.ts'
+import { toCid } from './queries.ts'
 
 const CHUNK_CHARACTERS = 65_536
 
@@ -16,9 +17,10 @@ export async function* encodedList(list: PinListSource): AsyncGenerator<Uint8Arr
       if (item.length > 0) yield item
       continue
     }
-    const isBare = Object.keys(item).length === 1
-    const pin = { ...DEFAULT_PIN_OPTIONS, ...item }
-    held += `${isBare ? item.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
+    const given = typeof item === 'string' || !('cid' in item) ? { cid: item } : item
+    const isBare = Object.keys(given).length === 1
+    const pin = { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(given.cid) }
+    held += `${isBare ? pin.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
     if (held.length < CHUNK_CHARACTERS) continue
     yield encoder.encode(held)
     held = ''

@@ -1,9 +1,10 @@
 /** Turns the options of the client into queries, and reads the headers of responses. */
 import { type Options, type PIN_FILTERS, pinOptionsToQuery, type QueryOf, type REST } from '@pinset/endpoints'
-import { CorruptError, type ReadOptions, type WriteOptions } from '@pinset/interface'
+import { CorruptError, InvalidRequestError, type ReadOptions, type WriteOptions } from '@pinset/interface'
+import { parseCid } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { ResponseHeaders, ClientAddOptions, PinFilters } from './client.ts'
+import type { CidInput, ClientAddOptions, ResponseHeaders, PinFilters } from './client.ts'
 
 export interface WriteRequest<Query extends Options> {
   readonly query: QueryOf<Query>
@@ -22,8 +23,19 @@ export function writeRequest<Query extends object>(
   }
 }
 
-export function contentPath(cid: CID, path = ''): { readonly '*': string } {
-  return { '*': `${cid.toString()}/${path}` }
+/** @throws {InvalidRequestError} when a string is not a CID. */
+export function toCid(cid: CidInput): CID {
+  if (typeof cid !== 'string') return cid
+  try {
+    return parseCid(cid)
+  } catch (cause) {
+    const message = `${JSON.stringify(cid.slice(0, 100))} is not a CID; a CID usually begins with "baf" or "Qm"`
+    throw new InvalidRequestError(message, { cause })
+  }
+}
+
+export function contentPath(cid: CidInput, path = ''): { readonly '*': string } {
+  return { '*': `${toCid(cid).toString()}/${path}` }
 }
 
 export function filterQuery({
@@ -34,7 +46,14 @@ export function filterQuery({
   after,
   ...options
 }: ReadOptions & PinFilters): QueryOf<typeof PIN_FILTERS> & ReturnType<typeof readQuery> {
-  return { ...readQuery(options), name, search, allocation, 'meta-*': metadata, after }
+  return {
+    ...readQuery(options),
+    name,
+    search,
+    allocation,
+    'meta-*': metadata,
+    after: after === undefined ? undefined : toCid(after),
+  }
 }
 
 export function readQuery({ minRevision, consistency }: ReadOptions): {

@@ -3,6 +3,7 @@ import {
   type ClusterEvent,
   InvalidRequestError,
   NotFoundError,
+  type PeerId,
   RevisionGoneError,
   UnauthorizedError,
 } from '@pinset/interface'
@@ -62,6 +63,55 @@ describe('create-client.ts', () => {
     expect((await client.unpin(path)).pin.cid).toEqual(album)
     expect(await toFailure(client.pin(`/ipfs/${root.toString()}/none`))).toBeInstanceOf(NotFoundError)
     expect(await toFailure(client.pin('/ipfs/../recover'))).toBeInstanceOf(InvalidRequestError)
+  })
+
+  it('takes a CID as a string wherever it takes a CID', async () => {
+    const [one, other] = [await cidOf('one'), await cidOf('other')]
+    const text = one.toString()
+
+    expect((await client.pin(text)).pin.cid).toEqual(one)
+    await all(client.pinMany([other.toString(), { cid: text, name: 'one' }]))
+    expect((await client.get(text)).pin.name).toBe('one')
+    expect((await client.status(text)).cid).toEqual(one)
+    expect((await client.recover(text)).cid).toEqual(one)
+    expect(await all(client.statusAll({ cids: [text] }))).toMatchObject([{ cid: one }])
+    expect(await all(client.pins({ after: text }))).toEqual(await all(client.pins({ after: one })))
+    const signing = createClient({ url, token: 'token' })
+    expect(signing.link(text, { expireAtMs: 1000 })).toBe(signing.link(one, { expireAtMs: 1000 }))
+    expect((await client.unpin(text)).pin.cid).toEqual(one)
+    expect(await all(client.pins())).toMatchObject([{ cid: other }])
+  })
+
+  it('refuses a string that is not a CID, without a request', async () => {
+    const offline = createClient({ url, fetch: () => Promise.reject(new Error('a request was sent')) })
+    const calls = [
+      offline.pin('photos'),
+      offline.unpin('photos'),
+      offline.get('photos'),
+      offline.verifyContent(['photos']),
+      all(offline.cat('photos')),
+      all(offline.list('photos')),
+      all(offline.archive('photos')),
+      all(offline.pins({ after: 'photos' })),
+      all(offline.statusAll({ cids: ['photos'] })),
+    ]
+    for (const failure of await Promise.all(calls.map(toFailure))) {
+      expect(failure).toBeInstanceOf(InvalidRequestError)
+      expect(String(failure)).toContain('"photos" is not a CID')
+    }
+  })
+
+  it('runs a change that reports progress when it is awaited, and only once', async () => {
+    const adding = client.add([{ path: 'hello.txt', content: 'hello' }])
+    const added = await adding
+    expect(added).toMatchObject([{ path: 'hello.txt' }])
+    expect(await adding).toBe(added)
+    expect(await all(client.pins())).toMatchObject([{ cid: added[0]?.cid }])
+
+    await client.pinMany([{ cid: await cidOf('listed') }])
+    expect(await client.countPins()).toBe(2)
+    expect(await client.recoverAll()).toEqual(await all(client.recoverAll()))
+    await expect(client.rmPeer('nobody' as PeerId)).rejects.toThrow(/nobody/)
   })
 
   it('pin() sends every option, and returns the recorded pin', async () => {
