@@ -83,8 +83,8 @@ export class Bitswap {
 
   /** Reads a block from this node, or gets it from other nodes. Waits until a node sends the block or the signal is aborted. */
   async get(cid: CID, options: GetOptions): Promise<Uint8Array> {
-    const { slots, smallBlocks } = options.session
-    if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await slots.use(() => this.#get(cid, options))
+    const { limit, smallBlocks } = options.session
+    if (this.#freeExtraSlots === 0 || !smallBlocks.has(cid)) return await limit(() => this.#get(cid, options))
     this.#freeExtraSlots -= 1
     try {
       return await this.#get(cid, options)

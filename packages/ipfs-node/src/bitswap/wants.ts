@@ -10,9 +10,9 @@
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
 import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import { Semaphore } from '../blockstore/semaphore.ts'
 import { blockKey } from './keys.ts'
 import type { RemotePeer } from './remote-peer.ts'
 import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
@@ -22,7 +22,7 @@ const SESSION_SLOTS = 32
 
 /** One pin or download. */
 export class Session {
-  readonly slots = new Semaphore(SESSION_SLOTS)
+  readonly limit = pLimit(SESSION_SLOTS)
   /** Links that say that their block is small. */
   readonly smallBlocks = new WeakSet<CID>()
   /** The peers that have sent blocks. */

@@ -12,9 +12,9 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
+import pLimit from 'p-limit'
 
 import { BlockFiles } from './block-files.ts'
-import { Semaphore } from './semaphore.ts'
 import type { WriteGuard } from './write-guard.ts'
 
 const MAX_SMALL_BYTES = 16 << 10
@@ -61,8 +61,8 @@ export class BlockDisk {
   readonly #batch: { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }[] = []
   #lastBatch: Promise<void> = Promise.resolve()
   #nextBatch: Promise<void> | undefined
-  readonly #reads = new Semaphore(MAX_READS)
-  readonly #writes = new Semaphore(MAX_WRITES)
+  readonly #limitReads = pLimit(MAX_READS)
+  readonly #limitWrites = pLimit(MAX_WRITES)
   readonly #reading = new Map<string, Promise<Uint8Array | undefined>>()
   readonly #writing = new Map<string, Write>()
   #waitingBytes = 0
@@ -101,9 +101,9 @@ export class BlockDisk {
     if (writing !== undefined) return writing.bytes
     const known = this.#reading.get(name)
     if (known !== undefined) return await known
-    const reading = this.#reads
-      .use(async () => (await this.#small.get(name)) ?? (await this.#files.get(name)))
-      .finally(() => this.#reading.delete(name))
+    const reading = this.#limitReads(
+      async () => (await this.#small.get(name)) ?? (await this.#files.get(name)),
+    ).finally(() => this.#reading.delete(name))
     this.#reading.set(name, reading)
     return await reading
   }
@@ -212,7 +212,7 @@ export class BlockDisk {
   async #write(name: string, bytes: Uint8Array, isMissing: boolean): Promise<void> {
     const where = isSmall(bytes.byteLength) ? this.#small : this.#files
     if (!isMissing) {
-      const present = await this.#reads.use(async () => await where.get(name))
+      const present = await this.#limitReads(async () => await where.get(name))
       if (present !== undefined && Buffer.compare(present, bytes) === 0) return
     }
     while (!(await this.#reserveSpace(bytes.byteLength)))
@@ -240,7 +240,7 @@ export class BlockDisk {
   async #writeFile(name: string, bytes: Uint8Array): Promise<void> {
     for (;;) {
       try {
-        return await this.#writes.use(() => this.#files.write(name, bytes))
+        return await this.#limitWrites(() => this.#files.write(name, bytes))
       } catch (err) {
         const { code } = err as { readonly code?: unknown }
         if ((code !== 'EDQUOT' && code !== 'ENOSPC') || !(await this.#init.freeUpSpace())) throw err

@@ -8,12 +8,12 @@
 import { blockLinks, CidSet } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
+import pLimit from 'p-limit'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import { RAW } from '../blockstore/codecs.ts'
-import { Semaphore } from '../blockstore/semaphore.ts'
 import { NodeError } from '../errors.ts'
 import type { Pin, PinTable } from './pin-table.ts'
 import { walkDag } from './walk-dag.ts'
@@ -45,7 +45,7 @@ export class Pins {
   readonly #onPin: (cid: CID) => void
   readonly #onUnpin: () => void
   /** Changes that depend on the content of the table run one at a time. */
-  readonly #changes = new Semaphore(1)
+  readonly #oneAtATime = pLimit(1)
 
   constructor(
     components: {
@@ -107,7 +107,7 @@ export class Pins {
         return added
       },
       // The old pin has protected the other blocks from garbage collection, so it must still be there.
-      write: () => this.#changes.use(async () => this.#table.put({ ...(await old()), cid: to })),
+      write: () => this.#oneAtATime(async () => this.#table.put({ ...(await old()), cid: to })),
     })
   }
 
@@ -152,7 +152,7 @@ export class Pins {
   }
 
   async remove(cid: CID, isRecursive: boolean): Promise<void> {
-    await this.#changes.use(async () => {
+    await this.#oneAtATime(async () => {
       const pin = await this.#table.get(cid)
       if (pin === undefined) throw new NodeError('not pinned or pinned indirectly')
       if (pin.isRecursive && !isRecursive) throw new NodeError(`${cid.toString()} is pinned recursively`)
@@ -163,7 +163,7 @@ export class Pins {
 
   /** False if the pin does not exist. */
   async #rename(pin: Pin): Promise<boolean> {
-    return await this.#changes.use(async () => {
+    return await this.#oneAtATime(async () => {
       const known = await this.#table.get(pin.cid)
       if (known?.isRecursive === true && !pin.isRecursive)
         throw new NodeError(`pin: ${pin.cid.toString()} already pinned recursively`)

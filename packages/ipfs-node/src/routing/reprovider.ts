@@ -6,8 +6,8 @@ import type { Libp2p } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
+import pLimit from 'p-limit'
 
-import { Semaphore } from '../blockstore/semaphore.ts'
 import type { PinTable } from '../pins/pin-table.ts'
 
 const MAX_ANNOUNCED = 8
@@ -20,7 +20,7 @@ export class Reprovider {
   readonly #libp2p: Libp2p
   readonly #logger: Logger
   readonly #table: PinTable
-  readonly #slots = new Semaphore(MAX_ANNOUNCED)
+  readonly #limit = pLimit(MAX_ANNOUNCED)
   readonly #stopped = new AbortController()
 
   constructor(components: { readonly libp2p: Libp2p; readonly table: PinTable; readonly logger: Logger }) {
@@ -32,7 +32,7 @@ export class Reprovider {
 
   /** Announces a new pin in the background. */
   announce(cid: CID): void {
-    void this.#slots.use(() => this.#provide(cid))
+    void this.#limit(() => this.#provide(cid))
   }
 
   stop(): void {

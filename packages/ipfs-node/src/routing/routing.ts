@@ -10,8 +10,8 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import pLimit, { type LimitFunction } from 'p-limit'
 
-import { Semaphore } from '../blockstore/semaphore.ts'
 import { toError } from '../errors.ts'
 import { findProviders } from './routing-server.ts'
 import type { Provider } from './routing-server.ts'
@@ -31,7 +31,7 @@ const DIALABLE = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+(?:\/p2p\/[^/]+)?
 /** A routing server or the DHT. */
 interface Source {
   readonly name: string
-  readonly slots: Semaphore
+  readonly limit: LimitFunction
   readonly ask: (cid: CID, signal: AbortSignal) => AsyncIterable<Provider>
   isFailing: boolean
 }
@@ -67,7 +67,7 @@ export class Routing {
       (cid, signal) => findProviders(server, cid, signal),
     ])
     if (init.usesDht) asks.push(['the DHT', (cid, signal) => this.#askDht(cid, signal)])
-    this.#sources = asks.map(([name, ask]) => ({ name, ask, slots: new Semaphore(MAX_SEARCHES), isFailing: false }))
+    this.#sources = asks.map(([name, ask]) => ({ name, ask, limit: pLimit(MAX_SEARCHES), isFailing: false }))
   }
 
   /**
@@ -78,7 +78,7 @@ export class Routing {
    */
   async search(cid: CID, wanted: AbortSignal): Promise<string> {
     const outcomes = await Promise.all(
-      this.#sources.map((source) => source.slots.use(() => this.#searchIn(source, cid, wanted))),
+      this.#sources.map((source) => source.limit(() => this.#searchIn(source, cid, wanted))),
     )
     if (outcomes.some(({ connected }) => connected > 0))
       return 'a node that should have it is connected, but has not sent it'
