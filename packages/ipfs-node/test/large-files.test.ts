@@ -1,9 +1,8 @@
 import * as dagPb from '@ipld/dag-pb'
+import { correctProtobufNumbers } from '@pinset/libp2p'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
-
-import { correctProtobufNumbers } from '../src/unixfs/protobuf-numbers.ts'
 
 correctProtobufNumbers()
 

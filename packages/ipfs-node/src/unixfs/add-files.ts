@@ -7,6 +7,7 @@
  */
 import * as dagPb from '@ipld/dag-pb'
 import type { FileAttributes } from '@pinset/interface'
+import { correctProtobufNumbers } from '@pinset/libp2p'
 import { UnixFS } from 'ipfs-unixfs'
 import { importer } from 'ipfs-unixfs-importer'
 import type { ImporterOptions } from 'ipfs-unixfs-importer'
@@ -17,7 +18,6 @@ import type { CID } from 'multiformats/cid'
 import { cidOf } from '../blockstore/codecs.ts'
 import { NodeError } from '../errors.ts'
 import { fileLeaves } from './file-leaves.ts'
-import { correctProtobufNumbers } from './protobuf-numbers.ts'
 import { Rehash } from './rehash.ts'
 
 correctProtobufNumbers()

@@ -1,4 +1,8 @@
-/** Corrects protons-runtime 7 and 8, which write some 64-bit numbers wrongly. Without this, a file can have a wrong size, and cannot be read. */
+/**
+ * Corrects how some 64-bit numbers are written. Without this, a UnixFS file can have a wrong size, and cannot be read.
+ *
+ * Patches the writer of protons-runtime 7.1.2, which ipfs-unixfs uses. Version 8 has the same bug.
+ */
 import { type Codec, encodeMessage, type Writer } from 'protons-runtime'
 
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER)
@@ -13,6 +17,7 @@ const correctWriter: Pick<Codec<object>, 'encode'> = {
   },
 }
 
+/** Call this before the first UnixFS node is encoded. It changes the library for the whole process. */
 export function correctProtobufNumbers(): void {
   encodeMessage({}, correctWriter)
 }
