@@ -6,6 +6,7 @@
  */
 import type { RouteDefinition, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
+import { readLines } from '@pinset/model'
 
 import type { Reply, ResponseHeaders, Fetch } from './client.ts'
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
@@ -81,17 +82,13 @@ export class Http {
     const headers = { ...request.headers, 'x-pinset-stream-errors': 'inline' }
     const res = await this.#send(endpoint, { ...request, headers })
     onHeaders(res.headers)
-    const decoder = new TextDecoder()
-    let held = ''
-    for await (const chunk of this.#chunks(res, endpoint)) {
-      held += decoder.decode(chunk, { stream: true })
-      if (held.length > MAX_LINE_CHARACTERS) throw new CorruptError(`a line of ${endpoint.path} is too long`)
-      const lines = held.split('\n')
-      held = lines.pop() ?? ''
-      for (const line of lines)
-        if (line.startsWith(prefix) && line.trim() !== '') yield itemOf(response.format, line.slice(prefix.length))
-    }
-    if (prefix === '' && held.trim() !== '') yield itemOf(response.format, held)
+    const lines = readLines(this.#chunks(res, endpoint), {
+      maxCharacters: MAX_LINE_CHARACTERS,
+      toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
+    })
+    for await (const { text, isComplete } of lines)
+      if (text.startsWith(prefix) && (isComplete || prefix === ''))
+        yield itemOf(response.format, text.slice(prefix.length))
   }
 
   async *bytes<Path extends string, Query extends Options>(

@@ -15,6 +15,7 @@ import {
   NotFoundError,
   StoppedError,
 } from '@pinset/interface'
+import { readLines } from '@pinset/model'
 import { once } from 'node:events'
 import { Agent, request as httpRequest } from 'node:http'
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
@@ -24,7 +25,7 @@ import { urlToHttpOptions } from 'node:url'
 
 import { IdleTimeout } from './idle-timeout.ts'
 
-const MAX_LINE_BYTES = 1 << 20
+const MAX_LINE_CHARACTERS = 1 << 20
 const MAX_ERROR_BYTES = 64 << 10
 
 type QueryValue = string | number | boolean | readonly string[]
@@ -117,19 +118,11 @@ export class RpcClient {
 
   /** For answers with one value per line. */
   async *values<Value>(command: string, call: RpcCall): AsyncGenerator<Value> {
-    let rest = Buffer.alloc(0)
-    for await (const chunk of this.bytes(command, call)) {
-      let from = 0
-      for (let end = chunk.indexOf('\n'); end !== -1; end = chunk.indexOf('\n', from)) {
-        const line = Buffer.concat([rest, chunk.subarray(from, end)])
-        rest = Buffer.alloc(0)
-        from = end + 1
-        if (line.length > 0) yield this.#parse(command, line) as Value
-      }
-      rest = Buffer.concat([rest, chunk.subarray(from)])
-      if (rest.length > MAX_LINE_BYTES) throw new IpfsError(`${this.#name(command)} gave a line that is too long.`)
-    }
-    if (rest.length > 0) yield this.#parse(command, rest) as Value
+    const lines = readLines(this.bytes(command, call), {
+      maxCharacters: MAX_LINE_CHARACTERS,
+      toError: (problem) => new IpfsError(`${this.#name(command)} gave an invalid response: ${problem}.`),
+    })
+    for await (const { text } of lines) yield this.#parse(command, text) as Value
   }
 
   /** For answers with bytes. The node sends them only as fast as the caller reads. */
@@ -200,9 +193,9 @@ export class RpcClient {
     )
   }
 
-  #parse(command: string, line: Buffer | string): unknown {
+  #parse(command: string, line: string): unknown {
     try {
-      const value: unknown = JSON.parse(line.toString())
+      const value: unknown = JSON.parse(line)
       if (typeof value === 'object' && value !== null) return value
     } catch {
       // treat the text like a JSON value of a wrong type

@@ -16,17 +16,11 @@ import {
   type PinOptions,
   type PinRequest,
 } from '@pinset/interface'
-import { RESERVED_METADATA } from '@pinset/model'
+import { readLines, RESERVED_METADATA } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 const MAX_LINE_CHARACTERS = 262_144
 const MAX_REFUSED = 1000
-
-interface Line {
-  readonly text: string
-  /** The first line is 1. */
-  readonly line: number
-}
 
 interface ListInit {
   /** False: refuse pins with requests of the Pinning Service, because each request names its user. */
@@ -55,7 +49,17 @@ export async function* pinList(
     hasNews = true
   }
   const requests = async function* (): AsyncGenerator<ListedPin & { readonly line: number }> {
-    for await (const { text, line } of linesOf(body(reading.signal), { mustBeWhole: options.replace === true })) {
+    const lines = readLines(body(reading.signal), {
+      maxCharacters: MAX_LINE_CHARACTERS,
+      isStrict: true,
+      toError: (problem) => new InvalidRequestError(`${problem}; check that this is the right file`),
+    })
+    for await (const { text, line, isComplete } of lines) {
+      if (options.replace === true && !isComplete) {
+        throw new InvalidRequestError(
+          `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
+        )
+      }
       if (refusedCount >= MAX_REFUSED) {
         throw new InvalidRequestError(
           `line ${line} and all after it were not read, because ${refusedCount} lines before it are wrong; correct the list and repeat the request`,
@@ -100,48 +104,6 @@ export async function* pinList(
     reading.abort()
   }
   if (hasNews) yield report()
-}
-
-/** Skips empty lines. */
-async function* linesOf(
-  chunks: AsyncIterable<Uint8Array>,
-  { mustBeWhole }: { readonly mustBeWhole: boolean },
-): AsyncGenerator<Line> {
-  const decoder = new TextDecoder('utf-8', { fatal: true })
-  let line = 0
-  let held = ''
-  const decoded = (chunk?: Uint8Array): string => {
-    try {
-      return chunk === undefined ? decoder.decode() : decoder.decode(chunk, { stream: true })
-    } catch {
-      throw new InvalidRequestError(
-        `line ${line + 1} or a later one is not text in UTF-8; check that this is the right file`,
-      )
-    }
-  }
-  const checked = (text: string): Line => {
-    line += 1
-    if (text.length > MAX_LINE_CHARACTERS) {
-      throw new InvalidRequestError(`line ${line} is longer than ${MAX_LINE_CHARACTERS} characters`)
-    }
-    return { text: text.trim(), line }
-  }
-  for await (const chunk of chunks) {
-    const texts = (held + decoded(chunk)).split('\n')
-    held = texts.pop() ?? ''
-    for (const text of texts) {
-      const next = checked(text)
-      if (next.text !== '') yield next
-    }
-    if (held.length > MAX_LINE_CHARACTERS) checked(held)
-  }
-  const end = checked(held + decoded())
-  if (end.text === '') return
-  if (mustBeWhole)
-    throw new InvalidRequestError(
-      `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
-    )
-  yield end
 }
 
 /** @throws {InvalidRequestError} */

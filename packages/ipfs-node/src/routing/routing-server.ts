@@ -1,11 +1,13 @@
 /**
  * Asks an HTTP server which nodes have a block.
  *
- * The server is not trusted: at most `MAX_ANSWER_BYTES` are read, and invalid entries are ignored.
+ * The server is not trusted: at most `MAX_RESPONSE_BYTES` are read, and invalid entries are ignored.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
+import { readLines } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { text as readText } from 'node:stream/consumers'
 
 /** A node that has a block, according to a routing server or the DHT. */
 export interface Provider {
@@ -13,10 +15,10 @@ export interface Provider {
   readonly addresses: readonly string[]
 }
 
-const MAX_ANSWER_BYTES = 4 << 20
+const MAX_RESPONSE_BYTES = 4 << 20
 const BITSWAP = 'transport-bitswap'
 
-/** @throws {Error} when the server gives no valid answer. */
+/** @throws {Error} when the server gives no valid response. */
 export async function* findProviders(server: string, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
   const url = new URL(`routing/v1/providers/${cid.toV1().toString()}`, server.endsWith('/') ? server : `${server}/`)
   // With a stream, the first nodes arrive at once. Servers without streams send one JSON document.
@@ -27,10 +29,12 @@ export async function* findProviders(server: string, cid: CID, signal: AbortSign
     if (response.status === 404 || response.ok) return
     throw new Error(`HTTP status ${response.status}`)
   }
-  const isStream = response.headers.get('content-type')?.startsWith('application/x-ndjson') === true
-  for await (const text of isStream ? linesOf(response.body) : wholeOf(response.body)) {
-    const value = parse(text)
-    const records = isStream ? [value] : value?.Providers
+  const body = limited(response.body)
+  if (response.headers.get('content-type')?.startsWith('application/x-ndjson') === true) {
+    for await (const { text } of readLines(body, { maxCharacters: MAX_RESPONSE_BYTES, toError: Error }))
+      yield* toProvider(parse(text))
+  } else {
+    const records = parse(await readText(body))?.Providers
     if (Array.isArray(records)) yield* records.flatMap(toProvider)
   }
 }
@@ -43,28 +47,11 @@ function parse(text: string): { readonly Providers?: unknown } | null {
   }
 }
 
-async function* wholeOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
-  const chunks: Uint8Array[] = []
-  for await (const chunk of limited(body)) chunks.push(chunk)
-  yield Buffer.concat(chunks).toString()
-}
-
-async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder()
-  let rest = ''
-  for await (const chunk of limited(body)) {
-    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
-    rest = lines.pop() ?? ''
-    for (const line of lines) if (line.trim() !== '') yield line
-  }
-  if (rest.trim() !== '') yield rest
-}
-
 async function* limited(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
   let bytes = 0
   for await (const chunk of body) {
     bytes += chunk.byteLength
-    if (bytes > MAX_ANSWER_BYTES) throw new Error('the answer is too long')
+    if (bytes > MAX_RESPONSE_BYTES) throw new Error('the answer is too long')
     yield chunk
   }
 }
