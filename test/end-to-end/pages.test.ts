@@ -1,6 +1,6 @@
 /** Types every command in README.md and docs/guide, as a reader would. See `pages.ts`. */
 import { execFile } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzipSync } from 'node:zlib'
@@ -89,6 +89,7 @@ describe('the pages for users', () => {
     const samples = blocksOf(`${GUIDE}/client.md`).filter(({ language }) => language === 'ts')
     const files = samples.map(({ line }) => `line-${line}.ts`)
     for (const [index, { text }] of samples.entries()) writeFileSync(join(cwd, files[index] ?? ''), text)
+    copyFileSync(join(REPOSITORY, 'examples', 'embed-peer.ts'), join(cwd, 'embed-peer.ts'))
 
     // Only the package on npm contains the types of `pinset`.
     const paths = { pinset: [join(REPOSITORY, 'packages', 'cli', 'dist', 'peer.d.ts')] }
@@ -105,7 +106,7 @@ describe('the pages for users', () => {
     const env = { ...process.env, PINSET_API: machines.machine('nas').runFile.api }
     const finite = files.filter((_, index) => samples[index]?.note === '')
     const outputs = await Promise.all(finite.map((file) => run(process.execPath, [file], { cwd, env })))
-    expect(outputs.length).toBeGreaterThan(1)
+    expect(outputs.length).toBeGreaterThan(0)
     for (const { stdout } of outputs)
       expect(stdout).toContain('added QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN hello.txt\n')
   })
