@@ -1,0 +1,60 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  node-24:
+    name: All checks, Node 24
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # .ci/run installs its tools as root on Debian, and builds Kubo with Go. The tests create network namespaces.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/pinset
+          key: kubo-${{ hashFiles('test/kubo/go.sum') }}
+      - name: Let root use the clone
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run
+
+  node-22:
+    name: The built program, Node 22
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          # The oldest version that "engines" in package.json allows.
+          node-version: '22.19'
+      - name: Install and build
+        run: node scripts/set-up.mjs
+      # npm and npx would start the Node 24 in node_modules/.bin. The tests start all peers with the Node that runs vitest.
+      - name: Run the end-to-end tests
+        run: |
+          node --version | grep '^v22\.'
+          node node_modules/vitest/vitest.mjs run --project end-to-end
+        env:
+          # Skip the tests that need a missing tool, such as Kubo. The other job runs them.
+          CI: 'false'
