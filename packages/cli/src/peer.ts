@@ -1,4 +1,8 @@
-/** What other programs get when they import `pinset`: a peer, and the types and errors that it uses. */
+/**
+ * What other programs get when they import `pinset`: a peer, and the types and errors that it uses.
+ *
+ * @module pinset
+ */
 export {
   CommitOutcomeUnknownError,
   DEFAULT_PIN_OPTIONS,

@@ -1,4 +1,8 @@
-/** A typed client of the HTTP API. */
+/**
+ * A typed client of the HTTP API.
+ *
+ * @module @pinset/client
+ */
 export { createClient } from './create-client.ts'
 export { follow } from './follow.ts'
 export type { FollowedEvent } from './follow.ts'

@@ -1,4 +1,8 @@
-/** Keeps the pinned content: tracks pins on the IPFS node, allocates them to peers, and reports their status. */
+/**
+ * Keeps the pinned content: tracks pins on the IPFS node, allocates them to peers, and reports their status.
+ *
+ * @module @pinset/cluster
+ */
 export { Allocator } from './allocator/allocator.ts'
 export { inBackground, type Background } from './background.ts'
 export { createCluster } from './create-cluster.ts'

@@ -1,4 +1,8 @@
-/** A replicated pinset on a Raft node. */
+/**
+ * A replicated pinset on a Raft node.
+ *
+ * @module @pinset/consensus
+ */
 export { IDEMPOTENCY_LIMITS, OPERATION_VERSION } from './codec/limits.ts'
 export {
   decodeMembershipEntry,

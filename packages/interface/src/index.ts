@@ -1,4 +1,8 @@
-/** Types, errors and interfaces that all packages share. Nothing here does I/O. */
+/**
+ * Types, errors and interfaces that all packages share. Nothing here does I/O.
+ *
+ * @module @pinset/interface
+ */
 export * from './add-source.ts'
 export type * from './ports/admission.ts'
 export type * from './ports/cluster.ts'

@@ -1,4 +1,8 @@
-/** Pure functions on the types of `@pinset/interface`. They also run in browsers. */
+/**
+ * Pure functions on the types of `@pinset/interface`. They also run in browsers.
+ *
+ * @module @pinset/model
+ */
 export * from './absence.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'

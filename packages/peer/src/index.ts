@@ -1,4 +1,8 @@
-/** A peer: create its data directory (`initPeer`), run it (`startPeer`), invite other peers (`createInvitation`). */
+/**
+ * A peer: create its data directory (`initPeer`), run it (`startPeer`), invite other peers (`createInvitation`).
+ *
+ * @module @pinset/peer
+ */
 export { storedPins } from './backups/stored-pins.ts'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
 export { createInvitation } from './auth/invitation-text.ts'

@@ -1,3 +1,8 @@
+/**
+ * The Raft algorithm, without I/O, clock or randomness.
+ *
+ * @module @pinset/raft
+ */
 export { createRaft, type Raft } from './core.ts'
 export { describeEntry, describeMembership, describeMessage, describePersistOp, describeReady } from './describe.ts'
 export * from './invariant.ts'

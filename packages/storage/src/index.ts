@@ -1,4 +1,8 @@
-/** What a Pinset peer keeps on disk. */
+/**
+ * What a Pinset peer keeps on disk.
+ *
+ * @module @pinset/storage
+ */
 export { readClusterFile } from './cluster-file.ts'
 export { createStorage } from './create-storage.ts'
 export { DatabaseMissingError, StorageFailedError, StorageFormatError } from './errors.ts'

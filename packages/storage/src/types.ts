@@ -16,8 +16,8 @@ export interface Storage extends PeerDatabase {
    * Go on without the other members: the log ends with this membership, in a new term and a new epoch, and all entries are committed. After a crash,
    * this has happened completely or not at all. If the log is damaged, a new one begins after the state. Then close and open the storage.
    *
-   * @param epoch - later than the present one.
-   * @param membership - the data of the entry. `voter` is its only voter.
+   * @param next.epoch - later than the present one.
+   * @param next.membership - the data of the entry. `voter` is its only voter.
    */
   beginEpoch(next: { readonly epoch: number; readonly membership: Uint8Array; readonly voter: NodeId }): Promise<void>
 }

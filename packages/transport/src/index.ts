@@ -1,4 +1,8 @@
-/** The network between peers, over libp2p. The codecs are exported for fuzz tests. */
+/**
+ * The network between peers, over libp2p. The codecs are exported for fuzz tests.
+ *
+ * @module @pinset/transport
+ */
 export { type Hello, helloResponseFrame, helloFrame } from './codec/hello-codec.ts'
 export { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from './codec/raft-codec.ts'
 export { type RpcFrame, rpcFrame } from './codec/rpc-codec.ts'
