@@ -4,7 +4,11 @@ export interface Background {
   readonly stop: () => Promise<void>
 }
 
-/** @param work - may end with an error when its signal is aborted. */
+/**
+ * Starts `work` now. `stop()` aborts its signal and waits for its end.
+ *
+ * @param work - must handle its own errors, because a rejection is ignored.
+ */
 export function inBackground(work: (signal: AbortSignal) => Promise<void>): Background {
   const stopping = new AbortController()
   const running = work(stopping.signal).catch(() => {})

@@ -12,6 +12,10 @@ import { clusterPins } from './pins/cluster-pins.ts'
 import { handleMemberRequests } from './rpc/handlers.ts'
 import { PinStatusReader } from './status/pin-status.ts'
 
+/**
+ * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
+ * members with data of the tracker.
+ */
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
   const { backups, consensus, dialer, invitations, ipfsConnections, secret, users } = components
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })

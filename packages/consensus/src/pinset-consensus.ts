@@ -58,6 +58,23 @@ import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
 import { Requests, Serials } from './writes/requests.ts'
 
+/**
+ * One node of a replicated pinset. It runs Raft over a transport, and applies the log to its storage.
+ *
+ * Start the transport first, and stop it after consensus. The constructor throws a `RangeError` if `heartbeatMs` is
+ * more than a third of `electionTimeoutMs`. `examples/consensus.ts` is a whole program.
+ *
+ * @example
+ * ```ts
+ * const consensus = new PinsetConsensus(
+ *   { storage, raftTransport: transport, rpc: transport, dialer: transport, clock, logger, allocate: () => [] },
+ *   { peerId, name: 'alice', random: Math.random },
+ * )
+ * await transport.start(consensus.admission)
+ * await consensus.start()
+ * await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid })
+ * ```
+ */
 export class PinsetConsensus implements Consensus {
   readonly #components: PinsetConsensusComponents
   readonly #init: PinsetConsensusInit

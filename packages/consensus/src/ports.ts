@@ -32,6 +32,9 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly present: readonly PeerId[]
 }
 
+/**
+ * Everything that consensus uses to reach the outside. One `Transport` serves as `raftTransport`, `rpc` and `dialer`.
+ */
 export interface PinsetConsensusComponents {
   readonly storage: ConsensusStorage
   readonly raftTransport: RaftTransport

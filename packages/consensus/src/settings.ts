@@ -1,6 +1,7 @@
 /** Settings of a replicated pinset, each with its unit and its default. */
 import type { MultiaddrText, PeerId, Suffrage } from '@pinset/interface'
 
+/** Where a new peer asks to be added. */
 export interface JoinInit {
   /** The cluster to join. @default the cluster of the first peer that answers */
   readonly clusterId?: string
@@ -12,6 +13,7 @@ export interface JoinInit {
   readonly wanted?: Suffrage
 }
 
+/** The settings of one node. All durations are milliseconds. */
 export interface PinsetConsensusInit {
   readonly peerId: PeerId
   /** A name for people. All members see it. */
@@ -29,6 +31,7 @@ export interface PinsetConsensusInit {
   readonly limits?: Partial<ConsensusLimits>
 }
 
+/** Time limits and memory limits. Above a limit for waiting calls, new calls throw `OverloadedError`. */
 export interface ConsensusLimits {
   /** How long a call looks for a leader and waits for its response, in milliseconds. @default 15000 */
   readonly leaderWaitMs: number
@@ -56,6 +59,7 @@ export interface ConsensusLimits {
   readonly snapshotHoldMs: number
 }
 
+/** The limits that count where `PinsetConsensusInit.limits` has none. */
 export const DEFAULT_LIMITS: ConsensusLimits = Object.freeze({
   leaderWaitMs: 15_000,
   revisionWaitMs: 30_000,

@@ -10,4 +10,12 @@ export interface AddSourceEntry {
   readonly attributes?: FileAttributes | undefined
 }
 
+/**
+ * The files and directories of one upload. Entries and their content are read only as fast as they are stored.
+ *
+ * @example
+ * ```ts
+ * const source: AddSource = [{ path: 'album' }, { path: 'album/note.txt', content: 'hello' }]
+ * ```
+ */
 export type AddSource = Iterable<AddSourceEntry> | AsyncIterable<AddSourceEntry>

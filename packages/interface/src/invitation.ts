@@ -2,6 +2,7 @@
 import type { AbortOptions } from './options.ts'
 import type { Suffrage } from './suffrage.ts'
 
+/** The permission for a new peer to join the cluster. All times are Unix milliseconds. */
 export interface Invitation {
   /** Who was invited. The invitation works once. Empty: it works for everybody who has it, until it ends. */
   readonly name: string
@@ -26,6 +27,7 @@ export interface OpenInvitation extends Invitation {
   readonly id: string
 }
 
+/** A new invitation with its ticket. */
 export interface CreatedInvitation {
   readonly invitation: OpenInvitation
   /** In hex. The cluster does not store the ticket, so nobody can read it again. */
@@ -43,6 +45,7 @@ export interface Invitations {
   remove(invited: string, options?: AbortOptions): Promise<{ readonly revision: number }>
 }
 
+/** The length of a ticket, which is the random secret part of an invitation. */
 export const TICKET_BYTES = 16
 
 /** The state is written with all invitations in each batch, about 80 bytes for each one. */

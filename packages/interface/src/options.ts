@@ -1,10 +1,20 @@
 /** Options that several packages use. */
 
+/** The options of every call that waits. */
 export interface AbortOptions {
   /** Ends the waiting. If something was already proposed, it may still be committed. */
   readonly signal?: AbortSignal | undefined
 }
 
+/**
+ * How new the result of a read must be. By default, a follower may lag behind the leader.
+ *
+ * @example
+ * ```ts
+ * const { revision } = await client.pin(cid)
+ * await otherClient.get(cid, { minRevision: revision }) // sees the pin, on any peer
+ * ```
+ */
 export interface ReadOptions extends AbortOptions {
   /** Wait until this peer has applied the log up to this revision (a log index). */
   readonly minRevision?: number
@@ -16,6 +26,7 @@ export interface ReadOptions extends AbortOptions {
   readonly consistency?: 'local' | 'linearizable'
 }
 
+/** The options of a change of one pin. */
 export interface WriteOptions extends AbortOptions {
   /** Change the pin only if its `modifiedIndex` is still this. 0: only if the pin does not exist. */
   readonly ifModifiedIndex?: number
@@ -44,6 +55,7 @@ export interface PinManyOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   readonly ifUnchangedSince?: number | undefined
 }
 
+/** The options for the removal of a peer. */
 export interface RemoveOptions extends AbortOptions {
   /**
    * Remove the peer even if nothing can be written afterwards until other voters are back.
@@ -55,6 +67,8 @@ export interface RemoveOptions extends AbortOptions {
 
 /** `start` may be called once, `stop` any number of times. */
 export interface Startable {
+  /** Begins the work. Call `stop` afterwards, even if this fails. */
   start(options?: AbortOptions): Promise<void>
+  /** Resolves when the work has ended and its resources are closed. */
   stop(): Promise<void>
 }

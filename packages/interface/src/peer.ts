@@ -1,5 +1,5 @@
-import type { StoredInvitation } from './invitation.ts'
 /** The ids of peers, and the replicated membership. */
+import type { StoredInvitation } from './invitation.ts'
 import type { Suffrage } from './suffrage.ts'
 import type { StoredUser } from './user.ts'
 
@@ -53,6 +53,7 @@ export interface Membership {
   readonly returning: readonly Member[]
 }
 
+/** The membership of a peer that has not joined a cluster yet. */
 export const NO_MEMBERS: Membership = Object.freeze({
   members: [],
   replication: EVERYWHERE,
@@ -80,6 +81,7 @@ export interface MembershipAt {
   readonly membership: Membership
 }
 
+/** A member as this peer sees it now. Unlike `Member`, this is observed and not replicated. */
 export interface MemberStatus {
   readonly peerId: PeerId
   readonly name: string

@@ -3,6 +3,11 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from './options.ts'
 
+/**
+ * One request of the Pinning Service API. It is stored in the metadata of its pin.
+ *
+ * @see https://ipfs.github.io/pinning-services-api-spec/
+ */
 export interface ServiceRequest {
   /** 32 hexadecimal digits: the time in Unix nanoseconds, then a random number. So the ids sort by time. */
   readonly id: string

@@ -19,6 +19,15 @@ export const PIN_STATUSES = [
   'unexpectedly_unpinned',
 ] as const
 
+/**
+ * The status of a pin on one peer, with the names of IPFS Cluster.
+ *
+ * - `pin_queued`, `pinning`, `pinned`: the steps of fetching the content. Only `pinned` is a complete copy.
+ * - `unpin_queued`, `unpinning`, `unpinned`: the steps of removing a pin.
+ * - `pin_error`, `unpin_error`: the last attempt has failed.
+ * - `remote`: the pin is allocated only to other peers.
+ * - `cluster_error`: the peer could not be asked.
+ */
 export type PinStatus = (typeof PIN_STATUSES)[number]
 
 /** The progress of fetching one pin. */

@@ -6,11 +6,13 @@ import type { AbortOptions } from './options.ts'
 /** Each scope includes the ones before it. `read`: see everything. `pin`: add and remove pins and content. `admin`: change peers, users and settings. */
 export type Scope = 'read' | 'pin' | 'admin'
 
+/** All scopes, the smallest first. */
 export const SCOPES: readonly Scope[] = Object.freeze(['read', 'pin', 'admin'])
 
 /** The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name them. */
 export const LOCAL_USER = 'local'
 
+/** Somebody who has a token for the HTTP API. All times are Unix milliseconds. */
 export interface User {
   readonly name: string
   readonly scope: Scope
@@ -33,6 +35,7 @@ export interface SignedLink {
   readonly code: string
 }
 
+/** A new user with its token. */
 export interface AddedUser {
   readonly user: User
   /** The secret with which the user identifies itself. The cluster does not store it, so nobody can read it again. */
@@ -40,6 +43,7 @@ export interface AddedUser {
   readonly revision: number
 }
 
+/** The users of a cluster. `add` and `remove` are writes: they throw the same errors as `Consensus.changeSettings`. */
 export interface Users {
   /** Sorted by name. Reads only memory, as `authenticate`. */
   list(): readonly User[]

@@ -1,6 +1,7 @@
 /** Converts the forms of content that callers may pass to `add()` to one form. */
 import type { AddEntry, AddSource, AddSourceEntry } from '@pinset/interface'
 
+/** Turns the content of each entry into a stream of bytes. Strings become UTF-8. */
 export async function* entriesFromSource(source: AddSource): AsyncGenerator<AddEntry, void> {
   for await (const { content, ...entry } of source) {
     yield content === undefined ? entry : { ...entry, content: chunksOf(content) }

@@ -1,6 +1,7 @@
 /** How files are cut into blocks. The texts are those of `ipfs add --chunker`. */
 import { InvalidRequestError } from '@pinset/interface'
 
+/** How a file is cut into blocks. All sizes are bytes. */
 export type Chunker =
   /** Blocks of one size. */
   | { readonly kind: 'size'; readonly bytes: number }
@@ -13,7 +14,15 @@ const MAX_BYTES = 2 * 1024 * 1024 - 256
 const DEFAULT_BYTES = 262_144
 const MIN_RABIN_BYTES = 16
 
-/** @throws {InvalidRequestError} */
+/**
+ * Parses `size-N`, `rabin-MIN-AVG-MAX`, `rabin-AVG`, `buzhash` or `default`.
+ *
+ * @throws {InvalidRequestError} when the text has another form, or a size is out of range.
+ * @example
+ * ```ts
+ * parseChunker('size-1024') // { kind: 'size', bytes: 1024 }
+ * ```
+ */
 export function parseChunker(text: string): Chunker {
   const [, kind, numbers = ''] = /^(default|size|rabin|buzhash)((?:-\d{1,7})*)$/.exec(text) ?? []
   const sizes = numbers.split('-').slice(1).map(Number)

@@ -12,7 +12,9 @@ import { readIdentity } from './repo/keys.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
 import { stopAll } from './stop-all.ts'
 
+/** The options of `startPeer`. */
 export interface StartPeerOptions {
+  /** A data directory that `initPeer` or `pinset init` has created. */
   readonly directory: string
   readonly logger: Logger
   /** Environment variables such as `PINSET_API_LISTEN`. They count more than `config.json`. @default none */
@@ -21,11 +23,14 @@ export interface StartPeerOptions {
   readonly signal?: AbortSignal
 }
 
+/** A peer in this process. Call `stop()` before the process ends. */
 export interface RunningPeer {
   readonly peerId: PeerId
+  /** Read this property for each call. It is a new object after the peer has restarted by itself. */
   readonly cluster: Cluster
   /** The URL of the HTTP API. */
   readonly api: string
+  /** The multiaddrs on which this peer listens for other peers. */
   readonly addresses: readonly string[]
   /** Rejects if the peer fails to restart by itself. Never resolves. */
   readonly failed: Promise<never>
@@ -34,7 +39,7 @@ export interface RunningPeer {
    * the new leader. The function must end when its signal is aborted, because `stop()` waits for it.
    */
   whileLeading(leaderTask: LeaderTask): void
-  /** Idempotent. */
+  /** Stops the APIs, consensus and the IPFS node, and unlocks the directory. Idempotent. */
   stop(): Promise<void>
 }
 
@@ -56,6 +61,13 @@ export interface RunFile extends ApiUrls {
  *
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
+ * @example
+ * ```ts
+ * const peer = await startPeer({ directory: './my-peer', logger: console })
+ * await peer.cluster.ready()
+ * await peer.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
+ * await peer.stop()
+ * ```
  */
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)

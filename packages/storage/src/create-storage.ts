@@ -26,6 +26,12 @@ const FIRST_STATE = 1
  * Create the databases of a peer. They are created in a temporary directory, which is then renamed. So after a crash, there are all or none.
  *
  * @throws {InvalidRequestError} the peer already has databases. They were not changed.
+ * @example
+ * ```ts
+ * const environment = new LevelEnvironment(directory)
+ * await createStorage(environment, { storageId: randomUUID(), cluster: null }) // only once
+ * const storage = await openStorage(environment)
+ * ```
  */
 export async function createStorage(environment: KeyValueEnvironment, init: StorageInit): Promise<void> {
   checkInit(init)

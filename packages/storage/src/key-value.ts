@@ -6,11 +6,13 @@
  */
 import type { AbortOptions } from '@pinset/interface'
 
+/** An entry of a database. */
 export interface KeyValue {
   readonly key: Uint8Array
   readonly value: Uint8Array
 }
 
+/** One change in an atomic batch. Deleting a missing key does nothing. */
 export type BatchOperation =
   | { readonly kind: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: 'delete'; readonly key: Uint8Array }
@@ -30,7 +32,9 @@ export interface KeyRange extends AbortOptions {
 export const DEFAULT_CHUNK_ENTRIES = 256
 export const DEFAULT_CHUNK_BYTES = 64 * 1024
 
+/** Reads a database, or a snapshot of it. Keys are sorted by their bytes. */
 export interface KeyValueReader {
+  /** The value of a key. Undefined: no such key. */
   get(key: Uint8Array): Promise<Uint8Array | undefined>
   /** All values are from the same point in time. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>
@@ -72,6 +76,7 @@ export interface CheckOptions extends AbortOptions {
   readonly all?: boolean
 }
 
+/** The options of `KeyValueEnvironment.open`. */
 export interface OpenOptions {
   /** True: the database must not exist yet. False: it must exist. */
   readonly create: boolean

@@ -9,10 +9,12 @@ import { createLibp2pNetwork } from './network/libp2p-network.ts'
 import { NetworkTransport } from './transport.ts'
 import type { NetworkTransportInit, Transport } from './transport.ts'
 
+/** What the transport uses. */
 export interface TransportComponents {
   readonly logger: Logger
 }
 
+/** The settings of a transport. `electionTimeoutMs` must be the same as in consensus. */
 export interface TransportInit extends NetworkTransportInit {
   readonly privateKey: PrivateKey
   /** Each has 32 bytes. See `setSecrets`. */
@@ -23,7 +25,19 @@ export interface TransportInit extends NetworkTransportInit {
   readonly announce?: readonly string[]
 }
 
-/** The transport does nothing before `start()`. @throws {InvalidRequestError} an address or a secret is not valid. */
+/**
+ * Creates a libp2p node with TCP, noise and yamux. It neither listens nor dials before `start()`.
+ *
+ * @throws {InvalidRequestError} when an address or a secret is invalid.
+ * @example
+ * ```ts
+ * const transport = await createTransport(
+ *   { logger },
+ *   { privateKey, secrets: [secret], listen: ['/ip4/0.0.0.0/tcp/9096'], electionTimeoutMs: 1000 },
+ * )
+ * await transport.start(consensus.admission)
+ * ```
+ */
 export async function createTransport({ logger }: TransportComponents, init: TransportInit): Promise<Transport> {
   const { privateKey, secrets } = init
   if (secrets.some(({ length }) => length !== SECRET_BYTES))

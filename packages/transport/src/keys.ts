@@ -11,6 +11,7 @@ export const SECRET_BYTES = 32
 const SWARM_KEY_HEADER = '/key/swarm/psk/1.0.0/'
 const SWARM_KEY_CODEC = '/base16/'
 
+/** A new Ed25519 key. It is the identity of a peer, so keep it secret and use it for one peer only. */
 export async function generatePrivateKey(): Promise<PrivateKey> {
   return await generateKeyPair('Ed25519')
 }
@@ -24,10 +25,16 @@ export function privateKeyFromBytes(bytes: Uint8Array): PrivateKey {
   }
 }
 
+/**
+ * The key in the protobuf format of libp2p, without encryption.
+ *
+ * @see https://github.com/libp2p/specs/blob/master/peer-ids/peer-ids.md
+ */
 export function privateKeyToBytes(key: PrivateKey): Uint8Array {
   return privateKeyToProtobuf(key)
 }
 
+/** The libp2p peer id of this key, such as `12D3KooW…`. */
 export function peerIdOf(key: PrivateKey): PeerId {
   return peerIdFromPrivateKey(key).toString() as PeerId
 }
@@ -44,6 +51,7 @@ export function parsePeerId(text: string): PeerId {
   }
 }
 
+/** A new secret for a cluster: 32 random bytes. */
 export function generateSecret(): Uint8Array {
   return new Uint8Array(randomBytes(SECRET_BYTES))
 }

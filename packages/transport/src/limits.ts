@@ -42,6 +42,7 @@ export interface TransportLimits {
   readonly rememberedPeers: number
 }
 
+/** The limits that count where `TransportInit.limits` has none. */
 export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   maxHelloBytes: 8 * 1024,
   maxFrameBytes: 1024 * 1024,

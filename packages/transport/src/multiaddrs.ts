@@ -4,6 +4,7 @@ import { InvalidRequestError, type MultiaddrText, type PeerId } from '@pinset/in
 
 import { parsePeerId, shown } from './keys.ts'
 
+/** A valid address of a peer, in its parts. @see https://github.com/multiformats/multiaddr */
 export interface ParsedMultiaddr {
   /** In the canonical form, with the `/p2p/` part if there is one. */
   readonly text: MultiaddrText
@@ -14,7 +15,11 @@ export interface ParsedMultiaddr {
 
 const EXAMPLE = '/ip4/192.0.2.7/tcp/9096/p2p/12D3KooW…'
 
-/** @throws {InvalidRequestError} says what is wrong, and shows a valid example. */
+/**
+ * Parses an address such as `/ip4/192.0.2.7/tcp/9096`, with or without a `/p2p/` part.
+ *
+ * @throws {InvalidRequestError} says what is wrong, and shows a valid example.
+ */
 export function parseMultiaddr(text: string): ParsedMultiaddr {
   const trimmed = text.trim()
   if (!trimmed.startsWith('/')) throw invalid(text, 'it must begin with "/"')

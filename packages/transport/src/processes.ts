@@ -24,15 +24,17 @@ interface Known {
 const MAX_PEERS = 1_000
 const MAX_PROCESSES = 16
 
+/** Detects two processes that run as the same peer, with copies of one data directory. Remembers up to 1,000 peers. */
 export class Processes {
   readonly #peers = new Map<PeerId, Known>()
   #step = 0
 
-  /** Call this before a stream sends its first frame, and pass the result to `answered`. */
+  /** Call this before a stream sends its first frame, and pass the result to `responded`. */
   ask(): number {
     return ++this.#step
   }
 
+  /** Records which process has responded to a handshake. @param askedAtStep - the result of `ask`. */
   responded(peer: PeerId, { storageId, processId }: ProcessIdentity, askedAtStep: number): void {
     const known = this.#peers.get(peer)
     const before = known?.storageId === storageId ? known.processIds : []

@@ -31,6 +31,7 @@ export interface IpfsConnectionsComponents {
   readonly logger: Logger
 }
 
+/** Finds pairs of members whose IPFS nodes run but cannot connect, and raises an alert for each new pair. */
 export class IpfsConnections {
   readonly #components: IpfsConnectionsComponents
   readonly #self: Omit<Node, 'ipfs'>
@@ -60,7 +61,7 @@ export class IpfsConnections {
     return () => this.#listeners.delete(listener)
   }
 
-  /** @param responses - of all other members, from this moment. */
+  /** Updates the list of disconnected pairs. @param responses - of all other members, from this moment. */
   async check(responses: readonly MemberResponse<PeerResponse>[], signal: AbortSignal): Promise<void> {
     const others = responses.flatMap(({ peerId, peerName: name, response }) =>
       response?.ipfs ? [{ peerId, name, ipfs: response.ipfs, disconnected: response.ipfsDisconnected }] : [],

@@ -25,6 +25,10 @@ export interface IpfsSiblings extends Background {
   refresh(): void
 }
 
+/**
+ * Asks the other members regularly for the addresses of their IPFS nodes, and passes them to the IPFS node of this
+ * peer. Runs until `stop()`.
+ */
 export function followSiblings(
   { consensus, rpc, ipfs, ipfsConnections, logger }: IpfsSiblingsComponents,
   { ownPeerId }: { readonly ownPeerId: PeerId },

@@ -24,6 +24,7 @@ export type IpfsHealth =
   | { readonly identity: IpfsIdentity; readonly error: '' }
   | { readonly identity: null; readonly error: string }
 
+/** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
   readonly #ipfs: Pick<IpfsConnector, 'id' | 'storage'>
   readonly #logger: Logger

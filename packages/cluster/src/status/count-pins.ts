@@ -3,6 +3,11 @@ import type { AbortOptions, Consensus, PeerId, PinCounts } from '@pinset/interfa
 
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
+/**
+ * Counts all pins (`total`), and the pins with each status on this peer (`here`). Reads no pins.
+ *
+ * @throws the same errors as `Consensus.state`.
+ */
 export async function countPins(
   {
     consensus,

@@ -68,6 +68,10 @@ interface Subject {
   readonly record: PinRecord | undefined
 }
 
+/**
+ * Makes the IPFS node follow the pinset: it queues pins and unpins, retries failures, and reconciles the node with the
+ * pinset. Its queue is on disk. A slow or broken node never delays consensus.
+ */
 export class PinTracker implements Startable {
   readonly #components: PinTrackerComponents
   readonly #init: Required<PinTrackerInit>

@@ -1,7 +1,3 @@
-import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
-import { field, message, type ValueOf } from '@pinset/protocol'
-import type { CID } from 'multiformats/cid'
-
 /**
  * The rows of the state: their keys and values.
  *
@@ -11,6 +7,10 @@ import type { CID } from 'multiformats/cid'
  * - `idempotency`: idempotency key → fingerprint and outcome.
  * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
  */
+import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
+import { field, message, type ValueOf } from '@pinset/protocol'
+import type { CID } from 'multiformats/cid'
+
 import type { Operation } from '../codec/entry-codec.ts'
 import { hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
@@ -32,6 +32,7 @@ const pinRow = message('pin row', {
 export type PinRow = ValueOf<typeof pinRow>
 export const { encode: encodePinRow, decode: decodePinRow } = pinRow
 
+/** The key of the row of a pin: the bytes of its CID. So CIDv0 and CIDv1 of the same content are different pins. */
 export function pinRowKey(cid: CID): RowKey {
   return { table: 'pin', key: cid.bytes }
 }

@@ -20,6 +20,7 @@ import type {
   IpfsVerification,
 } from './ipfs-connector.ts'
 
+/** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {
   readonly id: PeerId
   readonly name: string
@@ -127,6 +128,7 @@ export interface ListedPin extends PinRequest {
   readonly onlyIfAbsent?: boolean
 }
 
+/** The options of `ClusterPins.pinMany`. */
 export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number | undefined
@@ -168,6 +170,7 @@ export interface PinListProgress extends Pick<PinManyProgress, 'recorded' | 'cha
   readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]
 }
 
+/** The options of `ClusterPins.statusAll`. */
 export interface StatusFilter extends ReadOptions {
   /** Ask only this peer. */
   readonly local?: boolean
@@ -187,6 +190,7 @@ export interface Traffic {
 
 /** The peers of a cluster. */
 export interface ClusterPeers {
+  /** Describes this peer and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
   /** Asks all members in parallel. A member that does not answer is in the list, with its error. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
@@ -194,6 +198,11 @@ export interface ClusterPeers {
   links(options?: AbortOptions): Promise<readonly PeerLinks[]>
   /** Asks the peer at this address who it is. It need not be a member. @throws {PeerUnreachableError} with the reason. */
   identify(address: MultiaddrText, options?: AbortOptions): Promise<PeerIdentity>
+  /**
+   * Adds the running peer at this address, such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3KooW…`, and describes it.
+   *
+   * @throws the same errors as `Consensus.addPeer`.
+   */
   addPeer(address: MultiaddrText, options?: AbortOptions): Promise<PeerInfo>
   /**
    * Removes a peer, after other peers have got its pins and their content. With `force`, it does not wait for that. Ends when the peer is removed.
@@ -223,6 +232,19 @@ export interface ClusterPins {
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
   checkPinOptions(options: PinOptions): void
+  /**
+   * Pins a CID, or replaces the options of its pin. Resolves when a majority has the pin on disk. The peers fetch the
+   * content afterwards.
+   *
+   * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
+   *
+   * @throws the same errors as `Consensus.logPin`.
+   * @example
+   * ```ts
+   * const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
+   * if (outcome.kind !== 'pinned') throw new Error(`not pinned: ${outcome.kind}`)
+   * ```
+   */
   pin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
@@ -239,14 +261,48 @@ export interface ClusterPins {
     requests: AsyncIterable<Request>,
     options?: PinListOptions,
   ): AsyncIterable<PinManyProgress<Request>>
+  /**
+   * Removes a pin. A CID without a pin gives the outcome `not-pinned`. The content stays on the disks until a garbage
+   * collection.
+   *
+   * @throws the same errors as `Consensus.logPin`.
+   */
   unpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
+  /** Reads the pins of these CIDs at one revision. @throws the same errors as `Consensus.state`. */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
+  /**
+   * Opens a view of the whole pinset at one revision. The caller must close it.
+   *
+   * @throws the same errors as `Consensus.state`.
+   * @example
+   * ```ts
+   * await using view = await cluster.state()
+   * for await (const { pin } of view.pins()) console.log(pin.name)
+   * ```
+   */
   state(options?: ReadOptions): Promise<PinsetView>
+  /**
+   * Asks every member whether its IPFS node has the content. An unreachable member gets the status `cluster_error`.
+   * With `local`, only this peer is asked.
+   */
   status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  /** Like `status`, for all pins that match the filter. */
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
+  /** Lets the members retry a failed pin now. Returns the status without waiting for the content. */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
 
-  /** Imports content into the IPFS node of this peer. Does not pin it. */
+  /**
+   * Imports content into the IPFS node of this peer while the caller iterates; `await` alone imports nothing. Does not
+   * pin the content: pass the CID of the root to `pin`.
+   *
+   * @throws {NoSpaceError} when the disk is full.
+   * @throws {IpfsError} when the IPFS node fails.
+   * @example
+   * ```ts
+   * for await (const { cid } of cluster.add([{ path: 'hello.txt', content: 'hello' }]))
+   *   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
+   * ```
+   */
   add(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
   /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
   readonly content: IpfsContent
@@ -264,6 +320,7 @@ export interface ClusterPins {
 export interface Cluster extends ClusterPeers, ClusterPins {
   readonly invitations: Invitations
   readonly users: Users
+  /** The version of Pinset, such as `0.1.0`. */
   version(): string
   /** The latest alerts since this peer was started, the oldest first. */
   alerts(): readonly Alert[]
@@ -275,6 +332,7 @@ export interface Cluster extends ClusterPeers, ClusterPins {
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
   newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */
   clusterStatus(): ClusterStatus
   /** The metrics of this peer in the text format of Prometheus. */
   metrics(options?: AbortOptions): Promise<string>

@@ -1,8 +1,8 @@
+/** The replicated pinset, for the other parts of a peer. */
 import type { CID } from 'multiformats/cid'
 
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, WriteOptions } from '../options.ts'
-/** The replicated pinset, for the other parts of a peer. */
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
 import type { Pin, PinRecord, PinRequest } from '../pin.ts'
@@ -20,17 +20,20 @@ export interface ExpiredOutcome {
   readonly kind: 'expired'
 }
 
+/** The state of the pinset does not allow the operation. It changed nothing. */
 export interface RefusedOutcome {
   readonly kind: 'refused'
   readonly reason: string
 }
 
+/** What a committed pin operation did. Only `pinned` is a success. `changed` is false if an equal pin existed. */
 export type PinOutcome =
   | { readonly kind: 'pinned'; readonly pin: Pin; readonly modifiedIndex: number; readonly changed: boolean }
   | RefusedOutcome
   | ConflictOutcome
   | ExpiredOutcome
 
+/** What a committed unpin operation did. Only `unpinned` has changed the pinset; `pin` is the removed pin. */
 export type UnpinOutcome =
   | { readonly kind: 'unpinned'; readonly pin: Pin }
   | { readonly kind: 'not-pinned' }
@@ -58,6 +61,7 @@ export interface FoundPins {
   readonly records: readonly (PinRecord | undefined)[]
 }
 
+/** Narrows a list of pins. */
 export type PinSelection =
   /** Pins that this peer has to hold, without the pins that all peers hold. Reads the whole pinset: 5 µs for each pin. */
   | { readonly by: 'allocation'; readonly peerId: PeerId }
@@ -68,6 +72,7 @@ export type PinSelection =
   /** Pins that expire before this time, the earliest first. Uses an index too. `after` has no effect. */
   | { readonly by: 'due'; readonly beforeMs: number }
 
+/** The options of `PinsetView.pins`. */
 export interface PinsOptions extends AbortOptions {
   readonly select?: PinSelection
   /** Begin after this CID. */
@@ -88,9 +93,11 @@ export interface PinsetView extends AsyncDisposable {
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
   /** The requests of the Pinning Service API that this user has made, the newest first. Reads only an index. */
   requests(options: RequestsOptions): AsyncIterable<IndexedRequest>
+  /** Releases the view. `await using` calls this, too. */
   close(): Promise<void>
 }
 
+/** Whether this peer belongs to its cluster. */
 export type PeerRelation =
   /** This peer is in the newest membership of its log. */
   | 'member'
@@ -99,6 +106,12 @@ export type PeerRelation =
   /** This peer has no membership yet. It waits to be added, or for the first snapshot or entries. */
   | 'joining'
 
+/**
+ * The Raft role of a peer. A `pre-candidate` asks whether it could win an election. A `learner` has no vote. A `halted`
+ * peer serves only local reads.
+ *
+ * @see https://github.com/ongardie/dissertation, sections 3.3, 4.2.1 and 9.6
+ */
 export type ConsensusRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'halted'
 
 /** The state of consensus as this peer sees it. Reads only memory. */
@@ -159,6 +172,7 @@ export interface BackupStatus {
  */
 export type LeaderTask = (leading: { readonly term: number; readonly signal: AbortSignal }) => Promise<void>
 
+/** The events of `Consensus.events`, by name. */
 export interface ConsensusEvents {
   'leader:change': { readonly leader: PeerId | null; readonly term: number }
   'membership:change': MembershipAt
@@ -190,6 +204,7 @@ export interface ConsensusEvents {
 
 /** Typed events. Listeners are called synchronously, after the new state is readable. They must not throw. */
 export interface Emitter<Events> {
+  /** Adds a listener. @returns a function that removes the listener. */
   on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void
 }
 
@@ -267,6 +282,7 @@ export interface Consensus extends Startable {
   transferLeadership(to: PeerId | null): Promise<PeerId | null>
   /** Runs this leader task whenever this peer leads. Writes of a leader task must use its signal. Then only the leader of the current term makes them. */
   whileLeading(leaderTask: LeaderTask): void
+  /** The leader that this peer knows. Null: none, for example during an election. */
   leader(): PeerId | null
   /** Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of the call. */
   ready(options?: AbortOptions): Promise<void>
@@ -280,6 +296,8 @@ export interface Consensus extends Startable {
    * @throws {OverloadedError} when too many views are open.
    */
   state(options?: ReadOptions): Promise<PinsetView>
+  /** The newest membership in the log of this peer. It may not be committed yet. Reads only memory. */
   peers(): MembershipAt
+  /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */
   status(): ClusterStatus
 }

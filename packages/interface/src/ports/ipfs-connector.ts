@@ -6,12 +6,14 @@ import type { MultiaddrText } from '../peer.ts'
 import type { PinMode } from '../pin.ts'
 import type { PinProgress } from '../status.ts'
 
+/** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
 export interface IpfsIdentity {
   readonly id: string
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
 }
 
+/** The options of `IpfsConnector.pin`. */
 export interface IpfsPinOptions extends AbortOptions {
   readonly mode: PinMode
   readonly name?: string
@@ -19,6 +21,7 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly origins?: readonly MultiaddrText[]
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. The old pin stays. */
   readonly oldVersion?: CID | null
+  /** Called while blocks arrive, with the totals so far. */
   readonly onProgress?: (progress: PinProgress) => void
   /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
   readonly onSearch?: (found: string) => void
@@ -32,6 +35,7 @@ export type IpfsPinState =
   | { readonly kind: 'pinned'; readonly mode: PinMode; readonly isOwn: boolean }
   | { readonly kind: 'unpinned' }
 
+/** A pin of the IPFS node. `isOwn` is true if this cluster made it. */
 export interface IpfsPin {
   readonly cid: CID
   readonly mode: PinMode
@@ -58,8 +62,14 @@ export interface FileAttributes {
 
 /** Hash functions that all IPFS nodes know. */
 export const HASH_NAMES = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blake2b-256', 'blake3'] as const
+/** The multicodec name of a hash function. @see https://github.com/multiformats/multicodec */
 export type HashName = (typeof HASH_NAMES)[number]
 
+/**
+ * How files become blocks. The same options give the same CIDs as `ipfs add`.
+ *
+ * @see https://specs.ipfs.tech/unixfs/
+ */
 export interface AddOptions extends AbortOptions {
   /**
    * `car`: each file is an archive of blocks with one root, and its blocks are imported. The options below apply only to `unixfs`.
@@ -87,6 +97,7 @@ export interface AddOptions extends AbortOptions {
   readonly onProgress?: (path: string, bytes: number) => void
 }
 
+/** A file or directory that was imported. The directory of `wrapWithDirectory` has an empty `path`. */
 export interface AddedEntry {
   readonly path: string
   readonly cid: CID
@@ -116,6 +127,7 @@ export interface GetOptions extends ContentOptions {
   readonly format?: 'tar' | 'car' | 'raw'
 }
 
+/** The kind and the size of a UnixFS file or directory. */
 export interface IpfsStat {
   readonly cid: CID
   readonly kind: 'file' | 'directory'
@@ -125,6 +137,7 @@ export interface IpfsStat {
   readonly dagBytes: number
 }
 
+/** An entry of a UnixFS directory. */
 export interface IpfsLink {
   readonly name: string
   readonly cid: CID
@@ -142,6 +155,7 @@ export interface IpfsGarbage {
   readonly freedBytes: number | null
 }
 
+/** The limit for the CIDs in the result of a garbage collection or a verification. */
 export const MAX_GARBAGE_LISTED = 1000
 
 /** What a check of stored blocks has found. */
@@ -153,11 +167,13 @@ export interface IpfsVerification {
   /** Damaged or missing blocks that no other node has, at most `MAX_GARBAGE_LISTED`. */
   readonly lost: readonly CID[]
 }
+/** The limit for the ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
 /** The advice in the error of a pin whose content does not arrive. */
 export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
 
+/** The disk usage of an IPFS node. */
 export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */
@@ -213,6 +229,7 @@ export interface IpfsRpc {
 export interface IpfsConnector extends IpfsContent {
   /** Ends all calls. */
   stop(): Promise<void>
+  /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
 
   /**
@@ -235,6 +252,7 @@ export interface IpfsConnector extends IpfsContent {
    * `isOwn`, but not in the pinset.
    */
   add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncIterable<AddedEntry>
+  /** How many bytes the node stores, and how many more fit. */
   storage(options?: AbortOptions): Promise<IpfsStorage>
   /** Deletes unpinned blocks. May take hours. */
   collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>

@@ -18,6 +18,7 @@ export interface KnownCluster {
   readonly canRejoin: boolean
 }
 
+/** The open database of one peer, without the Raft log. `openStorage` of `@pinset/storage` returns one. */
 export interface PeerDatabase {
   readonly identity: DatabaseIdentity
   /** The state in use. `adoptState` replaces this object. */

@@ -5,6 +5,7 @@ import type { MultiaddrText, PeerId } from '../peer.ts'
 /** Who may call a method. `open`: every peer with the cluster's secret. `member`: members of the newest membership. `self`: only this process. */
 export type RpcPolicy = 'open' | 'member' | 'self'
 
+/** Converts a request or a response to the bytes on the wire, and back. */
 export interface Codec<Value> {
   encode(value: Value): Uint8Array
   /** @throws when the bytes are invalid. The request is then refused. */
@@ -22,6 +23,7 @@ export interface RpcMethod<Request, Response> {
   readonly timeoutMs: number
 }
 
+/** What a handler knows about its caller. */
 export interface RpcContext {
   /** The authenticated peer that calls. For a call to oneself, this peer. */
   readonly from: PeerId
@@ -29,6 +31,7 @@ export interface RpcContext {
   readonly signal: AbortSignal
 }
 
+/** Computes the response of a method. An error that it throws goes to the caller. */
 export type RpcHandler<Request, Response> = (request: Request, context: RpcContext) => Promise<Response>
 
 /**
@@ -38,6 +41,11 @@ export type RpcHandler<Request, Response> = (request: Request, context: RpcConte
  * `PeerUnreachableError`, the handler may have run or not.
  */
 export interface Rpc {
+  /**
+   * Calls a method of a peer, which may be this peer. Waits at most `method.timeoutMs`.
+   *
+   * @throws {PeerUnreachableError} when there is no connection, or it ends before the response.
+   */
   call<Request, Response>(
     peer: PeerId,
     method: RpcMethod<Request, Response>,

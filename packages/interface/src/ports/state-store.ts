@@ -8,14 +8,17 @@ import type { PeerId } from '../peer.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
 export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry'] as const
+/** The name of a table of the replicated state. */
 export type StateTable = (typeof STATE_TABLES)[number]
 
+/** Identifies a row. */
 export interface RowKey {
   readonly table: StateTable
   /** At most 1 KiB. */
   readonly key: Uint8Array
 }
 
+/** A row of the replicated state. Only `consensus` can read its bytes. */
 export interface Row extends RowKey {
   /** At most 64 KiB. */
   readonly value: Uint8Array
@@ -26,8 +29,10 @@ export interface Row extends RowKey {
  * snapshots.
  */
 export const STATE_INDEXES = ['version', 'due', 'name', 'service-request'] as const
+/** The name of a secondary index. */
 export type StateIndex = (typeof STATE_INDEXES)[number]
 
+/** An entry of a secondary index. It has no value. */
 export interface IndexKey {
   readonly index: StateIndex
   /** At most 1 KiB. */
@@ -83,6 +88,7 @@ export const EMPTY_STATE_META: StateMeta = Object.freeze({
   allocatedPeers: [],
 })
 
+/** One atomic batch: the changed rows and index keys, and the meta data after them. */
 export interface StateWrite {
   readonly puts: readonly Row[]
   readonly deletes: readonly RowKey[]
@@ -104,10 +110,13 @@ export interface StateSnapshot extends AsyncDisposable {
   rows(range?: RowRange): AsyncIterable<readonly Row[]>
   /** Chunks of index keys in order. */
   indexKeys(range: IndexRange): AsyncIterable<readonly Uint8Array[]>
+  /** The values of these rows, in the order of the keys. Undefined: no such row. */
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
+  /** Releases the snapshot, so that the database can delete old rows. */
   close(): Promise<void>
 }
 
+/** The values of some rows, in the order of their keys, and the log index at which they were read. */
 export interface RowsAt {
   readonly appliedIndex: number
   readonly values: readonly (Uint8Array | undefined)[]
@@ -117,11 +126,13 @@ export interface RowsAt {
 export interface StateStore {
   /** The meta data of the last write that has begun. Reads may not see the running writes yet. */
   readonly meta: StateMeta
+  /** The values of these rows, in the order of the keys. Undefined: no such row. */
   getMany(keys: readonly RowKey[]): Promise<readonly (Uint8Array | undefined)[]>
   /** Does the same as `getMany`, and returns the applied index of these values. */
   getManyAt(keys: readonly RowKey[]): Promise<RowsAt>
   /** Writes one atomic batch. With `sync`, this batch and all earlier ones are safely on disk when the promise resolves. */
   write(write: StateWrite, options: { readonly sync: boolean }): Promise<void>
+  /** Opens a consistent view of the state. The caller must close it. */
   snapshot(): Promise<StateSnapshot>
 }
 

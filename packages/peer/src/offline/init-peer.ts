@@ -29,6 +29,7 @@ import {
 import { createIdentity, readIdentity, parseSecret, writeClusterKey } from '../repo/keys.ts'
 import { ipfsHint } from './ipfs-hint.ts'
 
+/** How a new peer gets its cluster. */
 export type InitMode =
   /** Create a new cluster with this peer as its only member. */
   | { readonly kind: 'found' }
@@ -37,7 +38,9 @@ export type InitMode =
   /** Wait until a member runs `pinset peers add`. `secret` is the text of a swarm key file, or its 64 hex digits. */
   | { readonly kind: 'wait'; readonly secret: string }
 
+/** The options of `initPeer`. They are those of `pinset init`. */
 export interface InitPeerOptions {
+  /** The data directory. It must be missing or empty, unless `force` is true. */
   readonly directory: string
   /** @default the name of this machine */
   readonly name?: string | undefined
@@ -57,6 +60,7 @@ export interface InitPeerOptions {
   readonly env?: Environment | undefined
 }
 
+/** The result of `initPeer`. */
 export interface InitializedPeer {
   readonly peerId: PeerId
   readonly directory: string
@@ -79,7 +83,18 @@ const BUILDING = '.initialising'
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
 
-/** @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer. */
+/**
+ * Creates the data directory of a new peer: its key, its settings and its database. Call this once; `startPeer` then
+ * runs the peer.
+ *
+ * @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer.
+ * @throws {LockedError} with `force`, when the old peer still runs.
+ * @example
+ * ```ts
+ * await initPeer({ directory: './first' }) // a new cluster
+ * await initPeer({ directory: './second', mode: { kind: 'join', token } }) // on another machine
+ * ```
+ */
 export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }

@@ -22,6 +22,7 @@ import { VERSION } from '../version.ts'
 /** The time for the other members to answer. Busy machines sometimes need more than 3 seconds. */
 const ANSWER_MS = 10_000
 
+/** What `recoverCluster` keeps and what it gives up. */
 export interface RecoveryPlan {
   readonly peerId: PeerId
   readonly name: string
@@ -42,6 +43,7 @@ export interface RecoveryPlan {
   readonly replication: ReplicationFactors
 }
 
+/** The options of `recoverCluster`. */
 export interface RecoverClusterOptions {
   readonly directory: string
   /** Settings in environment variables. */

@@ -5,6 +5,7 @@
  */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
 
+/** The libp2p protocol ids of the streams between peers. */
 export const PROTOCOLS = { raft: '/pinset/raft/1', snapshot: '/pinset/snapshot/1', rpc: '/pinset/rpc/1' } as const
 
 export type Protocol = keyof typeof PROTOCOLS
