@@ -100,7 +100,7 @@ async function step(what: string, action: () => Promise<unknown>): Promise<void>
     copies += added
   }
   say(
-    `${what} (${seconds.toFixed(1)} s): ${moved} pins got new holders, ${copies} copies, ${copies * FILE_BYTES} bytes\n`,
+    `${what} (${seconds.toFixed(1)} s): ${moved} pins were reallocated, ${copies} copies, ${copies * FILE_BYTES} bytes\n`,
   )
   for (const { name, runFile } of peers) {
     const held = [...after.values()].filter((allocatedPeers) => allocatedPeers.includes(runFile.peerId)).length

@@ -24,11 +24,11 @@ export interface Scheduler {
   schedule(task: () => void): void
 }
 
-/** What the leader needs to know to choose the allocated peers of a pin. */
+/** What the leader needs to know to allocate a pin. */
 export interface AllocationRequest extends ReplicationFactors {
   readonly cid: CID
   readonly userAllocations: readonly PeerId[]
-  /** The present allocated peers of the pin, and of the pin that it updates. */
+  /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
 }
 
@@ -43,7 +43,7 @@ export interface PinsetConsensusComponents {
   readonly clock: Clock
   readonly logger: Logger
   /**
-   * Chooses the allocated peers of a pin, in the order of their ids. Runs on the leader before the pin is in the log.
+   * Chooses the peers that keep a pin, sorted by id. Runs on the leader before the pin is in the log.
    *
    * @throws {RefusedError} too few peers can hold the pin.
    * @throws {OverloadedError} this peer does not know the others well enough yet. The request is repeated.

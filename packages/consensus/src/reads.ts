@@ -55,9 +55,9 @@ export class Reader {
   readonly #stopping = new AbortController()
   /** How often the leader was asked for its commit index. */
   #requests = 0
-  /** The newest question that a read waits for. */
+  /** The newest request that a read waits for. */
   #wanted = 0
-  /** The newest question that was answered, and the response. */
+  /** The newest request that was answered, and the response. */
   #confirmed = { request: 0, index: 0 }
   #isAsking = false
   #retryAtMs = 0
@@ -105,7 +105,7 @@ export class Reader {
     }
   }
 
-  /** Ask the leader again when the last question has failed. Call this at every tick. */
+  /** Ask the leader again when the last request has failed. Call this at every tick. */
   tick(): void {
     if (this.#replica.clock.nowMs() >= this.#retryAtMs) this.#ask()
   }
@@ -146,7 +146,7 @@ export class Reader {
   /** A commit index that the leader has confirmed after this call began. @throws {NoLeaderError} */
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
     const { clock, conditions, limits } = this.#replica
-    // The leader may have answered the present question before this read began. So wait for the next one.
+    // The leader may have answered the present request before this read began. So wait for the next one.
     const request = this.#requests + 1
     this.#wanted = request
     this.#ask()

@@ -122,6 +122,6 @@ function matchIndexOf(raft: RaftStatus, peerId: PeerId): number | null {
 
 /** Addresses without the part that repeats the peer id. */
 function placesOf(addresses: readonly string[]): string {
-  const places = addresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''))
-  return places.length === 0 ? '' : ` (${places.join(' ')})`
+  const hosts = addresses.map((address) => address.replace(/\/p2p\/[^/]+$/, ''))
+  return hosts.length === 0 ? '' : ` (${hosts.join(' ')})`
 }

@@ -17,7 +17,7 @@ export type PinsetChange = {
   readonly actor?: string
 } & (
   | {
-      /** A new pin, or a pin with other options or allocated peers. */
+      /** A new pin, or a pin with other options or allocations. */
       readonly kind: 'pin'
       readonly pin: Pin
       readonly isNew: boolean

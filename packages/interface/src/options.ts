@@ -30,7 +30,7 @@ export interface ReadOptions extends AbortOptions {
 export interface WriteOptions extends AbortOptions {
   /** Change the pin only if its `modifiedIndex` is still this. 0: only if the pin does not exist. */
   readonly ifModifiedIndex?: number
-  /** A UUIDv7. A write with the same key within 15 minutes changes nothing and returns the first answer again. */
+  /** A UUIDv7. A write with the same key within 15 minutes changes nothing and returns the first response again. */
   readonly idempotencyKey?: string
   /** The name of the user who asked for the change. It is kept in the log. */
   readonly actor?: string | undefined

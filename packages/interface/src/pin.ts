@@ -34,10 +34,10 @@ export interface PinRequest extends PinOptions {
 
 /** A pin in the replicated pinset. */
 export interface Pin extends PinRequest {
-  /** The allocated peers: peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
+  /** The peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
   readonly allocations: readonly PeerId[]
   /**
-   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or allocated peers keep it. An upload
+   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or allocations keep it. An upload
    * and `pinUpdate` renew it, and an imported list brings its own.
    */
   readonly timestampMs: number

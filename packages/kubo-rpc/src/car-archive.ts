@@ -14,7 +14,7 @@ export interface CarArchive {
   readonly root: CID
   /** A new block that links to the root. No other archive has this block. */
   readonly wrapper: CID
-  /** The same archive, but with `holder` as its root. */
+  /** The same archive, but with `wrapper` as its root. */
   readonly bytes: AsyncIterable<Uint8Array>
 }
 

@@ -36,7 +36,7 @@ export interface RpcCall {
   readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
   /** The call fails after this time if the node neither sends nor receives anything. */
   readonly idleTimeoutMs: number
-  /** A possible reason for the silence, added to the error message. */
+  /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
   /** True if the header `X-Content-Length` is the exact length of the response. */
   readonly hasExactLength?: boolean
@@ -108,7 +108,7 @@ export class RpcClient {
     return request
   }
 
-  /** For answers with one value. */
+  /** For responses with one value. */
   async value<Value>(command: string, call: RpcCall): Promise<Value> {
     let value: Value | undefined
     for await (const line of this.values<Value>(command, call)) value ??= line
@@ -116,7 +116,7 @@ export class RpcClient {
     return value
   }
 
-  /** For answers with one value per line. */
+  /** For responses with one value per line. */
   async *values<Value>(command: string, call: RpcCall): AsyncGenerator<Value> {
     const lines = readLines(this.bytes(command, call), {
       maxCharacters: MAX_LINE_CHARACTERS,
@@ -125,7 +125,7 @@ export class RpcClient {
     for await (const { text } of lines) yield this.#parse(command, text) as Value
   }
 
-  /** For answers with bytes. The node sends them only as fast as the caller reads. */
+  /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
     { query = {}, body, idleTimeoutMs, idleHint = 'Does the node still work?', hasExactLength, signal }: RpcCall,

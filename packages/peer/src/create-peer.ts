@@ -52,8 +52,8 @@ export interface Peer {
   readonly counters: Counters
   readonly ipfs: IpfsRpc
   readonly addresses: readonly string[]
-  /** Resolves when the peer has to be stopped and started again, because of a damaged database, or because a full disk has room again. */
-  readonly ended: Promise<'damaged' | 'has-room'>
+  /** Resolves when the peer has to be stopped and started again, because of a damaged database, or because a full disk has free space again. */
+  readonly ended: Promise<'damaged' | 'has-free-space'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
   stop(): Promise<void>
@@ -124,7 +124,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       { consensus, rpc: transport, clock, logger },
       { repinAfterMs: parseDuration(config.cluster.repinAfter) },
     )
-    const ended = Promise.withResolvers<'damaged' | 'has-room'>()
+    const ended = Promise.withResolvers<'damaged' | 'has-free-space'>()
     consensus.events.on('database:abandon', () => ended.resolve('damaged'))
     counters.follow(consensus)
     if (invitation !== null) deleteWhenJoined(consensus, directory, logger)
@@ -144,7 +144,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     )
     owned.push(async () => endJournal())
     const waiting = waitForFreeSpace([storage, tracker], [directory.consensus, directory.path], () =>
-      ended.resolve('has-room'),
+      ended.resolve('has-free-space'),
     )
     owned.push(() => waiting.stop())
     return {

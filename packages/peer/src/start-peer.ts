@@ -57,7 +57,7 @@ export interface RunFile extends ApiUrls {
  * reads.
  *
  * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a full disk, they start again with
- * the same database when there is room. The API does not answer during this time.
+ * the same database when there is free space. The API does not answer during this time.
  *
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
@@ -95,7 +95,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       for (;;) {
         const reason = await Promise.race([parts.peer.ended, stopped])
         if (stopping.signal.aborted) return
-        if (reason === 'has-room') {
+        if (reason === 'has-free-space') {
           logger.info('The disk has room again, so this peer takes part again')
         } else if (hasNewDatabase) {
           // The disk may damage every new database, so this peer creates only one.

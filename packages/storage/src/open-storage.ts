@@ -37,7 +37,7 @@ interface OpenStorageInit {
   readonly mayReplace?: boolean
 }
 
-interface Place {
+interface OpenContext {
   readonly environment: KeyValueEnvironment
   readonly clusterFile: ClusterFile
 }
@@ -52,11 +52,11 @@ interface Place {
  */
 export async function openStorage(environment: KeyValueEnvironment, init: OpenStorageInit = {}): Promise<Storage> {
   const file = await readClusterFile(environment)
-  const place = { environment, clusterFile: new ClusterFile(environment, file) }
+  const context = { environment, clusterFile: new ClusterFile(environment, file) }
   const isThere = (await environment.list(DIRECTORY)) !== null
   if (file?.canRejoin === true && init.mayReplace !== false) {
-    const found = isThere ? await tryOpen(place, file) : 'it is missing'
-    return typeof found === 'string' ? await replace(place, file, found, init) : found
+    const found = isThere ? await tryOpen(context, file) : 'it is missing'
+    return typeof found === 'string' ? await replace(context, file, found, init) : found
   }
   if (!isThere) {
     throw new NotFoundError(
@@ -64,18 +64,18 @@ export async function openStorage(environment: KeyValueEnvironment, init: OpenSt
     )
   }
   try {
-    return await openDatabases(place, null)
+    return await openDatabases(context, null)
   } catch (err) {
-    if (isDamage(err)) return await openReadOnly(place, err, init)
+    if (isDamage(err)) return await openReadOnly(context, err, init)
     throw err
   }
 }
 
 /** The storage, or the reason why it must not be used. */
-async function tryOpen(place: Place, file: ClusterRecord): Promise<Storage | string> {
+async function tryOpen(context: OpenContext, file: ClusterRecord): Promise<Storage | string> {
   if (file.storageId === null) return 'it may have lost data that this peer had confirmed'
   try {
-    const storage = await openDatabases(place, null)
+    const storage = await openDatabases(context, null)
     if (storage.identity.storageId === file.storageId) return storage
     await storage.close()
     return 'it is not the last database of this peer'
@@ -86,12 +86,12 @@ async function tryOpen(place: Place, file: ClusterRecord): Promise<Storage | str
 }
 
 async function replace(
-  place: Place,
+  context: OpenContext,
   file: ClusterRecord,
   why: string,
   { newStorageId = randomUUID }: OpenStorageInit,
 ): Promise<Storage> {
-  const { environment, clusterFile } = place
+  const { environment, clusterFile } = context
   const next = { ...file, storageId: newStorageId() }
   // After this, the old database is never used again, even after a crash.
   await clusterFile.write(next)
@@ -100,14 +100,14 @@ async function replace(
     await environment.rename(DIRECTORY, SET_ASIDE_DIRECTORY)
   }
   await createStorage(environment, { storageId: next.storageId, cluster: null })
-  return await openDatabases(place, why)
+  return await openDatabases(context, why)
 }
 
 function isDamage(err: unknown): err is Error {
   return err instanceof CorruptError || err instanceof DatabaseMissingError
 }
 
-async function openDatabases({ environment, clusterFile }: Place, setAside: string | null): Promise<Storage> {
+async function openDatabases({ environment, clusterFile }: OpenContext, setAside: string | null): Promise<Storage> {
   const open: KeyValueStore[] = []
   const openPart = async (name: string, options: Omit<OpenOptions, 'create'> = {}): Promise<KeyValueStore> => {
     const store = await environment.open(databasePath(name), { ...options, create: false })
@@ -150,7 +150,7 @@ async function removeLeftovers(environment: KeyValueEnvironment, current: string
  * @throws {CorruptError} all states are damaged.
  */
 async function openReadOnly(
-  { environment, clusterFile }: Place,
+  { environment, clusterFile }: OpenContext,
   damage: Error,
   { mayReplace = true, newStorageId = randomUUID }: OpenStorageInit,
 ): Promise<Storage> {

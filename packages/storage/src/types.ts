@@ -8,7 +8,7 @@ export interface Storage extends PeerDatabase {
   readonly log: RaftLogStore
   /** Why this start has replaced the database of the peer; null if it has not. */
   readonly setAside: string | null
-  /** True if a write has failed because the disk was full. When there is room again, close and open the storage. */
+  /** True if a write has failed because the disk was full. When there is free space again, close and open the storage. */
   readonly isDiskFull: boolean
   /** Slowly compare the data on disk with its checksums. Damage is reported to `onFailure`, not thrown. */
   check(options: CheckOptions): Promise<void>

@@ -37,7 +37,7 @@ interface OpenLink {
   readonly openedMs: number
   /** Number of transfers and calls that use this connection. */
   busy: number
-  /** Being closed because there are too many connections of strangers. */
+  /** Being closed because there are too many connections of non-members. */
   leaving: boolean
 }
 
@@ -289,7 +289,7 @@ export class ConnectionManager {
     return !state.wanted && state.raftLink === null && !this.#init.isMember(state.peer)
   }
 
-  /** Close the oldest idle connection if strangers have too many. Connections of members, and those that this peer has dialled, are never closed here. */
+  /** Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has dialled, are never closed here. */
   #limitNonMembers(newest: Link): void {
     const { limits, notices } = this.#init
     const open = [...this.#peers.values()]
@@ -300,7 +300,7 @@ export class ConnectionManager {
     const closed = rivals.find(({ busy }) => busy === 0) ?? rivals[0]
     if (closed === undefined) return
     const message = `There are more than ${limits.nonMemberLinks} connections of peers that are not members; the oldest idle ones are closed`
-    notices.warn('strangers', 'too many', message)
+    notices.warn('non-members', 'too many', message)
     closed.leaving = true
     closed.link.close()
   }

@@ -3,7 +3,7 @@
  * acknowledged pins could be lost.
  *
  * Each process has a random id. A process that answers again after another process has answered is not an old one that was restarted: both are
- * running. Then both are refused, until a third process answers. Only answers count, because a message of a dead process can arrive late.
+ * running. Then both are refused, until a third process answers. Only responses count, because a message of a dead process can arrive late.
  */
 import type { PeerId } from '@pinset/interface'
 

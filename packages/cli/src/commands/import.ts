@@ -74,7 +74,7 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   await confirm(context, `make the pinset equal to ${path}: ${differences} (${explained})`, { yes })
   const written = await record(context, list, send({ replace, unchangedSince: revision }))
   context.note(differences + hint)
-  // For example, the leader has given newly allocated peers to a pin.
+  // For example, the leader has reallocated a pin.
   const left = added + removed + changed - written.changed
   if (left > 0)
     context.note(

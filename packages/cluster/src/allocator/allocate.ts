@@ -30,8 +30,9 @@ interface Ranked {
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
  *
- * Peers that the user has chosen come first, then present allocated peers. Other peers are added only if fewer than `min` present allocated peers are left. A present
- * allocated peer is dropped only if there are more than `max` peers. Otherwise peers with different tags are preferred, and then peers with more free space.
+ * Peers that the user has chosen come first, then the current allocations. Other peers are added only if fewer
+ * than `min` of these are left. A current allocation is dropped only if there are more than `max`.
+ * Otherwise peers with different tags are preferred, and then peers with more free space.
  *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */

@@ -1,7 +1,7 @@
 /**
- * Runs on the leader: chooses the allocated peers of pins, and gives pins newly allocated peers when a peer is gone or leaves.
+ * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone or leaves.
  *
- * The formerly allocated peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
+ * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
 import { type AllocationRequest, type Clock, delay } from '@pinset/consensus'
 import {
@@ -34,14 +34,14 @@ export interface AllocatorComponents {
 }
 
 export interface AllocatorInit {
-  /** A peer that is out of reach for longer counts as lost. Its pins get newly allocated peers where too few copies are left. */
+  /** A peer that is out of reach for longer counts as lost. Its pins are reallocated where too few copies are left. */
   readonly repinAfterMs: number
 }
 
 const CHECK_MS = 1_000
 /** A peer that is silent for longer gets no new pins. */
 const MAX_IDLE_MS = 10_000
-/** The pause before this peer tries again to find newly allocated peers for pins that did not get any. */
+/** The pause before this peer tries again to reallocate pins for which it found no peers. */
 const RETRY_MS = 60_000
 /** A request to leave is valid for this time. The peer that removes the other repeats it. */
 const LEAVING_MS = 30_000
@@ -49,25 +49,25 @@ const LEAVING_MS = 30_000
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
 const RECENT_MS = 100
 const NO_CANDIDATES: RecentCandidates = { candidates: [], membershipIndex: 0, untilMs: 0 }
-/** Pins that get newly allocated peers at the same time. */
+/** Pins that are reallocated at the same time. */
 const PAGE_PINS = 256
 
-/** An allocated peer whose pins need other allocated peers. */
+/** A peer whose pins must be reallocated. */
 interface LostPeer {
   readonly peerId: PeerId
-  /** True: the peer leaves or was removed, so all of its pins need another allocated peer. False: only the pins that have too few copies left. */
+  /** True: the peer leaves or was removed, so all of its pins are reallocated. False: only the pins that have too few copies left. */
   readonly leaves: boolean
 }
 
 interface MoveResult {
-  /** How many pins did not get newly allocated peers. */
+  /** How many pins could not be reallocated. */
   readonly failures: number
   /** Why they did not. Empty: all did. */
   readonly problem: string
 }
 
 interface Attempt extends MoveResult {
-  /** When to look at the pins of this allocated peer again. */
+  /** When to look at the pins of this peer again. */
   readonly againMs: number
 }
 
@@ -83,13 +83,13 @@ export class Allocator {
   readonly #reports: PeerReports
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
-  /** By lost allocated peer. */
+  /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
   #recent = NO_CANDIDATES
   #isRebalancing = false
   /** When to look again at the pins that peers with a full disk cannot complete. */
   #fullAgainMs = 0
-  /** Pins whose present allocated peers do not matter for their next allocation. */
+  /** Pins whose current allocations do not matter for their next allocation. */
   readonly #afresh = new Set<string>()
 
   constructor(components: AllocatorComponents, { repinAfterMs }: AllocatorInit) {
@@ -98,7 +98,7 @@ export class Allocator {
     this.#reports = new PeerReports(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
-  /** Chooses the allocated peers of a pin, for consensus. */
+  /** Chooses the allocations of a pin, for consensus. */
   allocate(request: AllocationRequest): readonly PeerId[] {
     const candidates = this.#recentCandidates()
     const isAfresh = this.#afresh.size > 0 && this.#afresh.has(cidKey(request.cid))
@@ -109,7 +109,7 @@ export class Allocator {
     )
   }
 
-  /** How many copies need another allocated peer, and did not get any at the last attempt. Has no meaning if this peer does not lead. */
+  /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
   get unplacedCopies(): number {
     return [...this.#attempts.values()].reduce((sum, { failures }) => sum + failures, 0)
   }
@@ -241,13 +241,13 @@ export class Allocator {
   }
 
   /**
-   * Gives newly allocated peers to some pins.
+   * Reallocates some pins.
    *
    * @param peerId - only pins of this peer. Null: all pins.
    */
   async #movePins(peerId: PeerId | null, needsMove: (pin: Pin) => boolean, signal: AbortSignal): Promise<MoveResult> {
     const { clock, logger } = this.#components
-    this.#recent = NO_CANDIDATES // An older list may have the lost peer as an allocated peer.
+    this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
     let problem = ''
     let failures = 0
     let moved = 0
@@ -271,8 +271,9 @@ export class Allocator {
       await delay(clock, clock.nowMs() - sinceMs, signal)
     }
     if (moved > 0)
-      logger.info('Pins have new holders', { pins: moved, ...(peerId === null ? {} : { formerPeer: peerId }) })
-    if (problem !== '') logger.warn('Some pins need new holders, but did not get any', { pins: failures, problem })
+      logger.info('Pins were reallocated', { pins: moved, ...(peerId === null ? {} : { formerPeer: peerId }) })
+    if (problem !== '')
+      logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
     return { failures, problem }
   }
 
@@ -293,7 +294,7 @@ export class Allocator {
     return allocations.filter((peerId) => !this.#isGone(peerId)).length < replicationFactorMin
   }
 
-  /** Pins the CID again, so that the leader chooses the allocated peers again. Returns why this failed, or an empty text. */
+  /** Pins the CID again, so that the leader allocates it again. Returns why this failed, or an empty text. */
   async #move({ pin, modifiedIndex }: PinRecord, signal: AbortSignal): Promise<string> {
     const { allocations: _, timestampMs: _time, ...request } = pin
     const { consensus, clock } = this.#components
@@ -319,7 +320,7 @@ export class Allocator {
   }
 }
 
-/** The allocated peers that this pin would get now if it was new. The present ones if too few peers can hold it. */
+/** The allocations that this pin would get now if it was new. The present ones if too few peers can hold it. */
 function newAllocationsOf(pin: Pin, candidates: readonly Candidate[]): readonly PeerId[] {
   const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations } = pin
   const healthy = candidates.filter(({ problem }) => problem === null)

@@ -34,7 +34,7 @@ export interface MovePinsAwayComponents {
 }
 
 /**
- * @throws {RefusedError} some pins cannot get other allocated peers, or a dead peer may have the only copy of some content.
+ * @throws {RefusedError} some pins cannot be reallocated, or a dead peer may have the only copy of some content.
  * @throws {NoLeaderError} when there was no leader in time.
  */
 export async function* movePinsAway(
@@ -80,7 +80,7 @@ function nullIfUnreachable(error: unknown): null {
   throw error
 }
 
-/** The peer keeps its copy of a pin until the newly allocated peers have the content. Others may not have found yet what was just added there. */
+/** The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just added there. */
 function waitingCopies({ addedPins, pins: { byStatus } }: PeerResponse): number {
   return addedPins + (byStatus.unpin_queued ?? 0) + (byStatus.unpinning ?? 0)
 }
@@ -139,7 +139,7 @@ async function checkCopies(
   )
 }
 
-/** Pins that no other peer has, in pages. They include pins of other allocated peers, because this peer may have uploaded or held them. */
+/** Pins that no other peer has, in pages. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
 async function* pinsWithoutOtherCopy(
   { consensus, statuses }: MovePinsAwayComponents,
   peerId: PeerId,

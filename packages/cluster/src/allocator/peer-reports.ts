@@ -29,11 +29,11 @@ export interface PeerReportsInit {
 interface Report {
   /** The last response. Null: none yet. */
   response: PeerResponse | null
-  /** The time of the last response. Before it: of the first question. */
+  /** The time of the last response. Before it: of the first request. */
   respondedMs: number
-  /** The time of the last answer with a working IPFS node. Before it: of the first question. */
+  /** The time of the last response with a working IPFS node. Before it: of the first request. */
   workingMs: number
-  /** Questions without a response since the last response. */
+  /** Requests without a response since the last response. */
   failures: number
   /** When to ask again. Infinite while a request is open. */
   dueMs: number

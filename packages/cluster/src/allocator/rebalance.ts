@@ -1,11 +1,11 @@
-/** Compares the allocated peers of all pins with a new allocation. Pins differ, for example, after a peer was added. */
+/** Compares the current allocations of all pins with new ones. Pins differ, for example, after a peer was added. */
 import type { PeerId, Pin, PinsetView, RebalancePlan } from '@pinset/interface'
 
 import type { PeerResponse } from '../rpc/methods.ts'
 
 export async function planRebalancing(
   view: PinsetView,
-  /** The allocated peers in a new allocation. */
+  /** The allocations that the pin would get now. */
   allocatedPeersOf: (pin: Pin) => readonly PeerId[],
   signal: AbortSignal,
 ): Promise<Omit<RebalancePlan, 'bytes'>> {

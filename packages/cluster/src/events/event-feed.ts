@@ -31,7 +31,7 @@ export interface EventFeedComponents {
 export interface EventFeedInit {
   /** Memory for the latest events. A pin needs about 2.3 kB. @default 32 MiB */
   readonly maxBytes?: number
-  /** The pause between two questions to a member. @default 500 */
+  /** The pause between two requests to a member. @default 500 */
   readonly pauseMs?: number
 }
 

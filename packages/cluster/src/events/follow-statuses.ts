@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
 
 export interface FollowOptions {
-  /** The pause between two questions to a member. */
+  /** The pause between two requests to a member. */
   readonly pauseMs: number
   /** Called with events of the kinds `status` and `missed`. */
   readonly report: (events: readonly ClusterEvent[]) => void

@@ -25,7 +25,7 @@ export const MAX_CIDS_PER_REQUEST = 128
 /** Limit of CIDs in one list of unfinished pins. */
 export const MAX_UNFINISHED = 1024
 
-/** If more pins than this change between two questions, the response says only that too many have changed. */
+/** If more pins than this change between two requests, the response says only that too many have changed. */
 export const MAX_CHANGED_PINS = 512
 
 export interface PeerResponse {

@@ -30,7 +30,7 @@ export class ChangedPins {
     this.#forgotten = this.#last
   }
 
-  /** @param after - `last` of the previous answer, or 0 for the first question. */
+  /** @param after - `last` of the previous response, or 0 for the first request. */
   since(after: number): Changes {
     const isComplete = after >= this.#forgotten && after <= this.#last
     const changed = isComplete ? [...this.#kept.values()].filter(({ number }) => number > after) : []

@@ -1,8 +1,10 @@
 /**
- * The hand-over rule: a peer that is no longer an allocated peer of a pin keeps its copy until at least `replicationFactorMin` of the present allocated peers have
- * pinned the content. So no pin ever has fewer copies than its minimum, whatever moves it: new factors, repinning, or the removal of a peer.
+ * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps its copy until at least
+ * `replicationFactorMin` of the allocated peers have pinned the content.
+ * So no pin ever has fewer copies than its minimum, whatever moves it: new factors, repinning, or the removal of a peer.
  *
- * Only a peer whose own log says that it is an allocated peer answers `pinned`. So peers that leave at the same time never count each other, even if one of
+ * A peer reports `pinned` only if its own log allocates the pin to it.
+ * So peers that leave at the same time never count each other, even if one of
  * them lags behind.
  */
 import { type IpfsConnector, type Logger, messageOf, type PeerId, type Pin, type Rpc } from '@pinset/interface'
@@ -82,13 +84,13 @@ export class HandOver {
     const nodes = await this.#nodesWith(pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn))
     return pins.map((pin) => {
       const having = nodes.get(pin)
-      // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that allocated peer.
+      // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
       if (having === undefined || (identity !== null && having.has(identity.id))) return 'done'
       return having.size >= Math.max(1, pin.replicationFactorMin) ? 'unpin' : 'wait'
     })
   }
 
-  /** The IPFS nodes on which present allocated peers have pinned the content. */
+  /** The IPFS nodes on which the allocated peers have pinned the content. */
   async #nodesWith(pins: readonly Pin[]): Promise<ReadonlyMap<Pin, ReadonlySet<string>>> {
     const nodes = new Map(pins.map((pin) => [pin, new Set<string>()]))
     const shares = pins.flatMap((pin) => pin.allocations.map((allocatedPeer) => ({ allocatedPeer, pin })))

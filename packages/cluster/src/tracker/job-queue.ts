@@ -11,7 +11,7 @@ export type QueueName = (typeof LINE_NAMES)[number]
 
 export interface Attempt {
   readonly abort: AbortController
-  /** When the job has to make room, if other jobs wait, as in `performance.now()`. */
+  /** When the job is preempted, if other jobs wait, as in `performance.now()`. */
   untilMs: number
   readonly done: Promise<void>
   progress: PinProgress | undefined
@@ -31,7 +31,7 @@ export interface Job {
   /** The line in which the job waits or runs. */
   queue: QueueName
   attempt: Attempt | null
-  /** How often the job had to make room although data arrived. Each turn is longer than the one before, or a huge pin would never be complete. */
+  /** How often the job was preempted although data arrived. Each turn is longer than the one before, or a huge pin would never be complete. */
   turns: number
   /** The row in the table. Null: no row. Undefined: not read yet. */
   stored: Work | null | undefined
@@ -69,7 +69,7 @@ export function waitMs({ dueMs }: Work): number {
   return leftMs > MAX_WAIT_MS ? 0 : leftMs
 }
 
-export interface LineInit {
+export interface QueueInit {
   readonly slots: number
   /** How long a job may run while others wait. */
   readonly sliceMs: number
@@ -82,7 +82,7 @@ const ROUND_PAUSE = 10
 
 export class JobQueue {
   readonly running = new Set<Job>()
-  readonly #init: LineInit
+  readonly #init: QueueInit
   /** The last element is the next job. */
   readonly #waiting: { readonly job: Job; readonly order: number }[] = []
   #readUpTo: CID | null = null
@@ -92,12 +92,12 @@ export class JobQueue {
   #readingMs = 0
   #pausedUntilMs = 0
 
-  constructor(init: LineInit) {
+  constructor(init: QueueInit) {
     this.#init = init
   }
 
   /** How many more jobs fit into memory. */
-  get room(): number {
+  get freeCapacity(): number {
     return this.#init.capacity - this.#waiting.length
   }
 
@@ -137,7 +137,7 @@ export class JobQueue {
     return this.#waiting.length > 0
   }
 
-  /** Removes all waiting jobs from the line. They need no place. */
+  /** Removes all waiting jobs from the queue. They need no slot. */
   takeAll(): readonly Job[] {
     return this.#waiting.splice(0).map(({ job }) => job)
   }
@@ -151,7 +151,7 @@ export class JobQueue {
 
   /** When to read the next page, as in `performance.now()`. Infinity while memory is more than half full. */
   nextReadMs(): number {
-    if (this.room < this.#init.capacity / 2) return Infinity
+    if (this.freeCapacity < this.#init.capacity / 2) return Infinity
     return this.#readUpTo === null ? Math.max(this.#storedDueMs, this.#pausedUntilMs) : 0
   }
 
@@ -181,7 +181,7 @@ export class JobQueue {
     if (job.attempt !== null) job.attempt.untilMs = performance.now() + this.#init.sliceMs * 2 ** job.turns
   }
 
-  /** The next running job that has to make room for a waiting job, and the time for this. */
+  /** The next running job that is preempted for a waiting job, and the time for this. */
   nextToLeave(): { readonly job: Job; readonly atMs: number } | undefined {
     let leaving = 0
     let first: Job | undefined

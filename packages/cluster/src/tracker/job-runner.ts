@@ -1,5 +1,5 @@
 /**
- * Runs jobs on the IPFS node. Each queue has its own places. A job that takes long gives its place to the next job of its queue and continues later,
+ * Runs jobs on the IPFS node. Each queue has its own slots. A long job is preempted by the next job of its queue and continues later,
  * so slow or missing content never delays other pins.
  */
 import { CHECK_THE_CID, type IpfsConnector, type Logger, type PinProgress } from '@pinset/interface'
@@ -16,7 +16,7 @@ export interface JobRunnerComponents {
   readonly logger: Logger
 }
 
-const GIVE_WAY = new Error('others wait for this place')
+const GIVE_WAY = new Error('others wait for this slot')
 
 /** In one hour, the log names at most so many failed pins. */
 const MAX_NAMED = 10
@@ -32,7 +32,7 @@ export class JobRunner {
     this.#components = components
   }
 
-  /** Starts jobs in all free places. @returns when to call this again, as in `performance.now()`. */
+  /** Starts jobs in all free slots. @returns when to call this again, as in `performance.now()`. */
   fillSlots({ mayUnpin }: { readonly mayUnpin: boolean }): number {
     const { jobs, watch } = this.#components
     let nextMs = Infinity
@@ -68,7 +68,7 @@ export class JobRunner {
     await this.abort(reason)
   }
 
-  /** The job continues in another queue if there is a place. Otherwise its attempt ends. */
+  /** The job continues in another queue if a slot is free. Otherwise its attempt ends. */
   #giveWay(job: Job, queue: JobQueue): void {
     const { queues } = this.#components.jobs
     const name = job.work.wanted === 'unpin' ? 'unpin' : job.attempt?.progress === undefined ? 'silent' : 'arriving'

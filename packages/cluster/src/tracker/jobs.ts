@@ -272,7 +272,7 @@ export class Jobs {
       this.setSearch(cid, 'not-found')
   }
 
-  /** Adds jobs for CIDs without a job. Resolves when there is room for more. @returns the number of new jobs. */
+  /** Adds jobs for CIDs without a job. Resolves when the queue can take more. @returns the number of new jobs. */
   async addMissing(cids: readonly CID[], wanted: Work['wanted'], dueMs = 0): Promise<number> {
     const missing = await this.withoutJob(cids, wanted)
     // The pinset may have changed since the comparison, so it is read again.
@@ -401,7 +401,7 @@ export class Jobs {
     const page = await table.page(STATUSES_OF_LINE[name], after, PAGE_ROWS)
     const waiting = page.filter((work) => queueOf(work) === name && !this.#inMemory.has(cidKey(work.cid)))
     const due = waiting.filter((work) => waitMs(work) === 0)
-    const loaded = due.slice(0, queue.room)
+    const loaded = due.slice(0, queue.freeCapacity)
     for (const work of waiting) if (!loaded.includes(work)) queue.storedIsDue(waitMs(work))
     try {
       await this.#load(loaded)

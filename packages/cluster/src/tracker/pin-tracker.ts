@@ -227,7 +227,7 @@ export class PinTracker implements Startable {
     return this.#failure !== null || this.#reconciler.isBehind
   }
 
-  /** True if the tracker has stopped because the disk was full. When there is room again, create a new tracker. */
+  /** True if the tracker has stopped because the disk was full. When there is free space again, create a new tracker. */
   get isDiskFull(): boolean {
     return this.#isDiskFull
   }

@@ -39,7 +39,7 @@ export interface Work {
 /**
  * Whether this peer can tell that nobody ever had the content. Then the removal of a dead peer costs no copy.
  *
- * - `new`: this peer saw the CID being pinned without an upload, and is an allocated peer since then.
+ * - `new`: this peer saw the CID being pinned without an upload, and the pin has been allocated to it since then.
  * - `not-found`: it also began to search while all members answered, and its IPFS node was connected to theirs. No data has come.
  * - `unknown`: anything else. Another peer may have the content.
  */

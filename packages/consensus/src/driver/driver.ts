@@ -105,7 +105,7 @@ export class Driver {
     if (!this.#stopped && this.#inbox.add(input)) this.wake()
   }
 
-  /** Another node wants to send a snapshot. `response` is called once: whether the core accepts it. Wait for the response before the next offer. */
+  /** Another node wants to send a snapshot. `respond` is called once: whether the core accepts it. Wait for the response before the next offer. */
   offer(message: InstallSnapshot, respond: (isAccepted: boolean) => void): void {
     if (this.#stopped || this.#haltCause !== null || !this.#inbox.add({ kind: 'message', message })) {
       respond(false)
@@ -128,7 +128,7 @@ export class Driver {
     this.#turnListeners.push(listener)
   }
 
-  /** Answers with the place of the new entry in the log, which is not committed yet. */
+  /** Returns the log position of the new entry, which is not committed yet. */
   propose(data: Uint8Array, asker: Asker<EntryId>): void {
     this.#ask(asker, (context) => ({ kind: 'propose', data, context }))
   }
@@ -232,7 +232,7 @@ export class Driver {
     this.#persister.queue(ready.persist)
     for (const { seq, message } of ready.sendAfter) this.#persister.sendAfter(seq, message)
     if (ready.receive !== null) this.#endOffer(true)
-    // Callers learn the places of their entries before these entries are applied.
+    // Callers learn the positions of their entries before these entries are applied.
     this.#contexts.respond(ready)
     if (ready.apply.length > 0) this.#handler.apply(ready.apply)
     if (ready.restore !== null) this.#handler.restore(ready.restore)

@@ -58,7 +58,7 @@ export interface Asker<Reply> {
   dropped(dropped: Dropped): void
 }
 
-/** Questions that the core has not answered yet, by the number that the core returns with its response (`context`). */
+/** Requests that the core has not answered yet, by the number that the core returns with its response (`context`). */
 export class Contexts {
   readonly #askers = new Map<number, Asker<unknown>>()
   #next = 1

@@ -38,7 +38,7 @@ import {
 } from './rows.ts'
 
 const REASONS: readonly string[] = Object.values(REFUSALS)
-/** A pin must fit into an operation, because the leader writes it again when it chooses other allocated peers. */
+/** A pin must fit into an operation, because the leader writes it again when it reallocates the pin. */
 const MAX_CONTENT_BYTES = LOG_LIMITS.maxOperationBytes - 1024
 
 type Mutable<Value> = { -readonly [Key in keyof Value]: Value[Key] }

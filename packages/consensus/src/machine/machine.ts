@@ -33,7 +33,7 @@ export interface Applied {
   readonly entries: readonly AppliedEntry[]
   /** The pins that changed, as they are after all entries. */
   readonly pinned: readonly Pin[]
-  /** The pins in `pinned` that had other allocated peers before. */
+  /** The pins in `pinned` that had other allocations before. */
   readonly moved: readonly Pin[]
   readonly unpinned: readonly CID[]
   /** All changes of pins in the order of the log. */

@@ -24,7 +24,7 @@ import {
 interface Origin {
   readonly key: RowKey
   lowWater: number
-  /** The answers above the low-water mark, by serial. */
+  /** The responses above the low-water mark, by serial. */
   readonly open: Map<number, FinishedRequest>
   changed: boolean
 }

@@ -2,7 +2,7 @@
  * Indexes of the pinset: by due time, by name, and by the requests of the Pinning Service API. Each peer computes them from the pins, so they are not
  * part of the digest and of snapshots. A peer builds them again when a newer version needs other keys.
  *
- * There is no index by allocated peer. One more key costs 9 µs on each peer, and every pin would need several.
+ * There is no index by allocation. One more key costs 9 µs on each peer, and every pin would need several.
  */
 import {
   type IndexedRequest,

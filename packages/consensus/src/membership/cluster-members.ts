@@ -2,7 +2,7 @@
  * Decides who may connect to this peer, and finds out about new members.
  *
  * A peer that hears no leader asks the members that it knows for the newest committed membership. The response names new members, or shows that this
- * peer was removed. The peer asks and believes only members, because a stranger may know the secret.
+ * peer was removed. The peer asks and believes only members, because a non-member may know the secret.
  */
 import { type Admission, type Dialer, type PeerId, type Rpc, type StreamIdentity } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
@@ -98,7 +98,7 @@ export class ClusterMembers implements Admission {
 
   async #watch(): Promise<void> {
     const { clock, peerset, timing } = this.#replica
-    // Election timeouts until the next question. The first one comes soon, because this peer may have been removed while it was down.
+    // Election timeouts until the next request. The first one comes soon, because this peer may have been removed while it was down.
     let left = 1
     for (;;) {
       await delay(clock, timing.electionTimeoutMs, this.#stopping.signal)

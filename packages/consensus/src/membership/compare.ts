@@ -2,7 +2,7 @@
  * Compares the states of the members by their checksums at the same index.
  *
  * Each difference between two peers is logged once. If a majority of the voters agree with each other and not with this peer, this peer has lost
- * data and halts. Without a majority, nobody knows which side is right. The answers also contain the time of the other peers (`member-clocks.ts`).
+ * data and halts. Without a majority, nobody knows which side is right. The responses also contain the time of the other peers (`member-clocks.ts`).
  */
 import { DataLossError, type Member, type PeerId, type Rpc } from '@pinset/interface'
 

@@ -59,7 +59,7 @@ export function withoutReturning(current: Membership, former: Member): Membershi
   return { ...current, returning }
 }
 
-/** Expired invitations make room for new ones. Null: there are too many. */
+/** A new invitation evicts the expired ones. Null: there are too many. */
 export function addInvitation(current: Membership, invitation: StoredInvitation, passedMs: number): Membership | null {
   const { maxInvitations } = INVITATION_LIMITS
   const valid = current.invitations.filter(({ expireAtMs }) => expireAtMs > passedMs)

@@ -3,7 +3,7 @@
  *
  * - A peer joins one cluster, for ever. Later only its log says who the members are.
  * - It joins only a cluster that lists it with its present database.
- * - With an invitation, it believes only the peers in the invitation, because a stranger may know the secret.
+ * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret.
  * - It records the cluster on disk before it reports success.
  * - It asks again until it has joined, halted or stopped.
  */

@@ -58,7 +58,7 @@ export function nextSettings(current: Membership, change: SettingsChange, passed
   }
 }
 
-/** Expired users make room for new ones. */
+/** A new user evicts the expired ones. */
 function addUser(current: Membership, user: StoredUser, passedMs: number): SettingsDecision {
   const { name, tokenHash } = user
   const users = current.users.filter(({ expireAtMs }) => expireAtMs === null || expireAtMs > passedMs)

@@ -144,7 +144,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Report the failure, unless the core has asked for a snapshot again: then it gets only the response to this new question. */
+  /** Report the failure, unless the core has asked for a snapshot again: then it gets only the response to this new request. */
   #reportFailure(to: NodeId): void {
     if (this.#opening.has(to) || this.#open.get(to)?.offered === true) return
     this.#components.input({ kind: 'snapshotSent', to, received: false })

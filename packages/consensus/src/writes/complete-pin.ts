@@ -1,4 +1,4 @@
-/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocated peers and the same options. */
+/** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocations and the same options. */
 import {
   InvalidRequestError,
   NotFoundError,

@@ -15,7 +15,7 @@ const MAX_CALLS = 4
 
 interface Waiting {
   readonly encoded: Uint8Array
-  readonly respond: (respond: LeaderResponse) => void
+  readonly respond: (response: LeaderResponse) => void
 }
 
 /** What takes requests when this peer leads. */
@@ -42,7 +42,7 @@ export class Forwarder {
     this.#own = own
   }
 
-  send(leader: PeerId, request: Sent, respond: (respond: LeaderResponse) => void): void {
+  send(leader: PeerId, request: Sent, respond: (response: LeaderResponse) => void): void {
     const { peerId, proposer, changes } = this.#own
     if (leader === peerId) {
       if ('change' in request) void changes.make(request.change, request.requestId).then(respond)

@@ -33,13 +33,13 @@ interface Incomplete {
   readonly asked: ProposedOperation
   /** The present pins that the leader needs to complete the request. */
   readonly cids: readonly CID[]
-  readonly respond: (respond: LeaderResponse) => void
+  readonly respond: (response: LeaderResponse) => void
 }
 
 interface Taken {
   readonly operation: Operation
   readonly bytes: Uint8Array
-  readonly respond: (respond: LeaderResponse) => void
+  readonly respond: (response: LeaderResponse) => void
 }
 
 const NO_PINS: ReadonlyMap<string, Pin> = new Map()
@@ -73,8 +73,8 @@ export class Proposer {
     replica.driver.onTurnBegins(() => this.#proposeWaiting())
   }
 
-  /** Take a request. `response` is called once: when it is in the log, or when it certainly is not. */
-  submit(asked: ProposedOperation, respond: (respond: LeaderResponse) => void): void {
+  /** Take a request. `respond` is called once: when it is in the log, or when it certainly is not. */
+  submit(asked: ProposedOperation, respond: (response: LeaderResponse) => void): void {
     const queued = this.#waiting.length + this.#incomplete.length
     if (queued >= this.#replica.limits.maxQueuedOperations) {
       respond({ kind: 'not-now', detail: `${queued} operations wait on the leader` })
@@ -122,7 +122,7 @@ export class Proposer {
   async #presentPins(requests: readonly Incomplete[]): Promise<ReadonlyMap<string, Pin>> {
     const { conditions, clock, limits, storage } = this.#replica
     const cids = requests.flatMap((request) => request.cids)
-    // An updated pin must be found, even if it was recorded a moment ago. To choose allocated peers, older pins are good enough.
+    // An updated pin must be found, even if it was recorded a moment ago. For allocations, older pins are good enough.
     const isUpdate = requests.some(({ asked: { request } }) => request.kind === 'pin' && request.pin.pinUpdate !== null)
     const commitIndex = isUpdate ? this.#replica.status().commitIndex : 0
     // A new leader knows what is committed once it has applied an entry of its own term.
@@ -139,7 +139,7 @@ export class Proposer {
     )
   }
 
-  #accept(asked: ProposedOperation, pins: ReadonlyMap<string, Pin>, respond: (respond: LeaderResponse) => void): void {
+  #accept(asked: ProposedOperation, pins: ReadonlyMap<string, Pin>, respond: (response: LeaderResponse) => void): void {
     const { isLeader, driver } = this.#replica
     if (!isLeader || this.#closed !== '') {
       respond({ kind: 'not-now', detail: this.#closed || 'this peer does not lead' })
@@ -229,8 +229,8 @@ export class Proposer {
       data,
       taken.map(({ operation }) => operation),
     )
-    const tell = (respond: LeaderResponse): void => {
-      for (const each of taken) each.respond(respond)
+    const tell = (response: LeaderResponse): void => {
+      for (const each of taken) each.respond(response)
     }
     this.#replica.driver.propose(data, {
       done: () => tell({ kind: 'taken' }),
@@ -258,7 +258,7 @@ export function admitProposal(
   return null
 }
 
-/** A request of the Pinning Service leaves the allocated peers of a present pin as they are. So it must not need more peers than this pin has. */
+/** A request of the Pinning Service leaves the allocations of an existing pin as they are. So it must not need more peers than this pin has. */
 function withPresentFactors(
   { serviceRequest }: Pick<ProposedOperation, 'serviceRequest'>,
   pin: PinRequest,

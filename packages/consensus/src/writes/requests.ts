@@ -34,8 +34,8 @@ export type Sent = ProposedOperation | ChangeMembershipRequest
 /** @property outcome - null for a change of the membership. */
 export type Responded = Committed<OperationOutcome | null>
 
-/** Gives a request to the leader. `response` is called once, at any time. */
-type Send = (leader: PeerId, request: Sent, response: (response: LeaderResponse) => void) => void
+/** Gives a request to the leader. `respond` is called once, at any time. */
+type Send = (leader: PeerId, request: Sent, respond: (response: LeaderResponse) => void) => void
 
 /** What requests use of the replica. */
 type Own = Pick<

@@ -42,7 +42,7 @@ export interface PeerInfo {
   readonly error: string
 }
 
-/** Who answers at an address. */
+/** The peer at an address. */
 export interface PeerIdentity {
   readonly peerId: PeerId
   readonly name: string
@@ -72,15 +72,15 @@ export interface Alert {
 
 /** What is left to do before a peer can be removed. */
 export interface RemovalProgress {
-  /** Pins that need another allocated peer. */
+  /** Pins that must still be reallocated. */
   readonly pins: number
-  /** Pins whose content the newly allocated peers do not have yet. */
+  /** Pins whose content the new peers do not have yet. */
   readonly copies: number
 }
 
-/** The difference between the present allocated peers of all pins and a new allocation. */
+/** The difference between the current allocations of all pins and new ones. */
 export interface RebalancePlan {
-  /** Pins that get other allocated peers. */
+  /** Pins that are reallocated. */
   readonly pins: number
   /** Copies that peers have to make. */
   readonly copies: number

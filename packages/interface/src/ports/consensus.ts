@@ -184,9 +184,9 @@ export interface ConsensusEvents {
    */
   'pin:apply': {
     readonly revision: number
-    /** New pins, and pins with other options or allocated peers. */
+    /** New pins, and pins with other options or allocations. */
     readonly pinned: readonly Pin[]
-    /** The pins in `pinned` that had other allocated peers before. */
+    /** The pins in `pinned` that had other allocations before. */
     readonly moved: readonly Pin[]
     readonly unpinned: readonly CID[]
     /** Every single change, also those that a later change of the same batch has replaced. */

@@ -20,7 +20,7 @@ import type { WriteGuard } from './write-guard.ts'
 const MAX_SMALL_BYTES = 16 << 10
 const MAX_READS = 40
 const MAX_WRITES = 16
-/** Limit of memory for blocks that wait to be written. Above this limit, callers of `room` wait. */
+/** Limit of memory for blocks that wait to be written. Above this limit, `drained` applies backpressure. */
 const MAX_WAITING_BYTES = 32 << 20
 /** Memory of a waiting block in addition to its bytes. */
 const WAITING_BYTES = 16 << 10

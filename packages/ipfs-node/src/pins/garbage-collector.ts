@@ -1,5 +1,5 @@
 /**
- * Deletes unpinned blocks, but only when the disk needs the room. So a removed pin can come back with its content.
+ * Deletes unpinned blocks, but only when the disk needs the space. So a removed pin can come back with its content.
  *
  * - Every minute, it looks whether the disk is almost full. A write that does not fit starts a collection at once.
  * - One collection runs at a time, and none if neither pins nor blocks have changed since the last one.
@@ -11,7 +11,7 @@ import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Pins } from './pins.ts'
 
 const LOOK_MS = 60_000
-/** Writes that wait for room try again each time this many blocks were deleted. */
+/** Writes that wait for free space try again each time this many blocks were deleted. */
 const STEP_BLOCKS = 100
 /** After a collection, wait until this many times its duration has passed since its beginning. */
 const TIME_SHARE = 10
@@ -52,7 +52,7 @@ export class GarbageCollector {
     this.#hasRemovedPins = true
   }
 
-  /** Call this when a write does not fit on the disk. @returns true if something was deleted. The write may need more room, so call this again. */
+  /** Call this when a write does not fit on the disk. @returns true if something was deleted. The write may need more space, so call this again. */
   async freeUpSpace(): Promise<boolean> {
     const isAllowed = this.#running !== undefined || this.#hasRemovedPins || this.#isRested
     if (isAllowed && (await Promise.race([this.#collect(), this.#step.promise]))) return true

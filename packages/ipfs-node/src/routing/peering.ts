@@ -1,7 +1,7 @@
 /**
  * Keeps connections to the given nodes, and never stops dialling them. (The keep-alive of libp2p stops after five attempts.)
  *
- * At its limit, libp2p refuses all new connections. So `Peering` makes room before: it closes the oldest connection of a foreign node.
+ * At its limit, libp2p refuses all new connections. So `Peering` acts before that: it evicts the oldest connection of a foreign node.
  */
 import type { Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'

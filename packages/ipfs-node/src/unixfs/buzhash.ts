@@ -1,5 +1,5 @@
 /**
- * Cuts a file where its content says so (buzhash), in the same places as Kubo. So a file that has changed a little still shares most of its blocks
+ * Cuts a file where its content says so (buzhash), at the same offsets as Kubo. So a file that has changed a little still shares most of its blocks
  * with its old version.
  *
  * A block ends where a hash of the last 32 bytes ends with 17 zero bits.

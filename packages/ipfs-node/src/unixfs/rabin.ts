@@ -1,5 +1,5 @@
 /**
- * Cuts a file where its content says so (Rabin fingerprints), in the same places as Kubo.
+ * Cuts a file where its content says so (Rabin fingerprints), at the same offsets as Kubo.
  *
  * The last 16 bytes are read as a polynomial over GF(2). A block ends where the lowest bits of its remainder are zero. Each polynomial has up to 61
  * bits, which are kept in two numbers of 32 bits: `high` and `low`.
@@ -44,12 +44,12 @@ export async function* rabin(
         high = 0
         low = 1
       }
-      const place = length & (WINDOW_BYTES - 1)
+      const position = length & (WINDOW_BYTES - 1)
       block[length] = byte
       length += 1
       if (length <= min - WINDOW_BYTES) continue
-      const leaving = window[place] as number
-      window[place] = byte
+      const leaving = window[position] as number
+      window[position] = byte
       high ^= LEAVING.high[leaving] as number
       low ^= LEAVING.low[leaving] as number
       const index = high >>> INDEX_SHIFT

@@ -20,7 +20,7 @@ import { type Identity, readIdentity } from '../repo/keys.ts'
 import { VERSION } from '../version.ts'
 
 /** The time for the other members to answer. Busy machines sometimes need more than 3 seconds. */
-const ANSWER_MS = 10_000
+const RESPONSE_TIMEOUT_MS = 10_000
 
 /** What `recoverCluster` keeps and what it gives up. */
 export interface RecoveryPlan {
@@ -145,7 +145,7 @@ async function askOthers(
   )
   try {
     await transport.start(admission)
-    const signal = AbortSignal.timeout(ANSWER_MS)
+    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
     const responses = members.map(async (member): Promise<Reply> => {
       const asked = member.addresses.map((address) =>
         transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),

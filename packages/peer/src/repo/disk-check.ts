@@ -28,7 +28,7 @@ export function startDiskCheck(storage: Pick<Storage, 'check'>, logger: Logger):
   })
 }
 
-/** Calls `report` when a database has stopped because of a full disk, and all paths have room again. */
+/** Calls `report` when a database has stopped because of a full disk, and all paths have free space again. */
 export function waitForFreeSpace(
   databases: readonly { readonly isDiskFull: boolean }[],
   paths: readonly string[],
@@ -38,15 +38,15 @@ export function waitForFreeSpace(
     for (;;) {
       await delay(FREE_SPACE_PAUSE_MS, undefined, { signal, ref: false })
       if (!databases.some(({ isDiskFull }) => isDiskFull)) continue
-      const rooms = await Promise.all(paths.map((path) => hasCapacity(path)))
-      if (!rooms.includes(false)) return report()
+      const results = await Promise.all(paths.map((path) => hasCapacity(path)))
+      if (!results.includes(false)) return report()
     }
   })
 }
 
 /** Also writes a file, because a quota, or a file system without free inodes, can refuse new files although there are free bytes. */
 export async function hasCapacity(path: string): Promise<boolean> {
-  const file = join(path, 'room')
+  const file = join(path, 'free-space-test')
   try {
     const { bavail, bsize } = await statfs(path)
     if (bavail * bsize < FREE_SPACE_BYTES) return false

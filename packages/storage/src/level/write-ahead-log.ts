@@ -36,9 +36,9 @@ export function findDamageOffset(file: Uint8Array): number | null {
   let at = 0
   while (at < file.length) {
     const blockEnd = Math.min(file.length, at - (at % BLOCK_BYTES) + BLOCK_BYTES)
-    const room = BLOCK_BYTES - (at % BLOCK_BYTES)
-    if (room < HEADER_BYTES) {
-      at += room
+    const leftBytes = BLOCK_BYTES - (at % BLOCK_BYTES)
+    if (leftBytes < HEADER_BYTES) {
+      at += leftBytes
       continue
     }
     const end = recordEnd(file, at, blockEnd)
@@ -57,12 +57,12 @@ export function* readLogRecords(file: Uint8Array): Generator<Uint8Array, void, v
   let fragments: Uint8Array[] = []
   let at = 0
   while (at < file.length) {
-    const room = BLOCK_BYTES - (at % BLOCK_BYTES)
-    if (room < HEADER_BYTES) {
-      at += room
+    const leftBytes = BLOCK_BYTES - (at % BLOCK_BYTES)
+    if (leftBytes < HEADER_BYTES) {
+      at += leftBytes
       continue
     }
-    const end = recordEnd(file, at, Math.min(file.length, at + room))
+    const end = recordEnd(file, at, Math.min(file.length, at + leftBytes))
     if (end === null) return
     const type = file[at + 6] ?? 0
     if (type === FULL || type === FIRST) fragments = []

@@ -27,7 +27,7 @@ export interface Libp2pNetworkInit {
   readonly maxPending: number
 }
 
-/** `ConnectionManager` limits the connections. libp2p cannot tell members from strangers. */
+/** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
 const MAX_CONNECTIONS = Number.POSITIVE_INFINITY
 /** High, because libp2p resets streams above the limit without an error, and replaced streams still count for a moment. */
 const MAX_STREAMS_PER_PROTOCOL = 64
@@ -162,7 +162,7 @@ class Libp2pNetwork implements Network {
     const link = this.#links.get(connection)
     if (link === undefined || link.closed) return
     link.closed = true
-    // libp2p would remember every stranger for ever. `ConnectionManager` has the addresses of members.
+    // libp2p would remember every non-member for ever. `ConnectionManager` has the addresses of members.
     this.#node.peerStore.delete(connection.remotePeer).catch(() => {})
     this.#handler?.onLinkClosed(link)
   }

@@ -116,7 +116,7 @@ export class RpcServer {
       return
     }
     welcome(frames, own)
-    // Strangers can open many streams, so each must need little memory. The methods for strangers have short requests.
+    // Non-members can open many streams, so each must need little memory. The methods for non-members have short requests.
     const isMember = this.#context.admission.isMember(other.peer)
     frames.allowFrames(isMember ? this.#context.limits.maxBodyBytes + ENVELOPE_BYTES : ENVELOPE_BYTES)
     const session: Session = { frames, other, calls, hold: () => this.#context.links.hold(link), release: null }
