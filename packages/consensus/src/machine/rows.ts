@@ -1,16 +1,16 @@
-/**
- * The rows of the state: their keys and values.
- *
- * - `pin`: CID → content, time and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
- * - `origin`: peer and database → the low-water mark and the responses above it.
- * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
- * - `idempotency`: idempotency key → fingerprint and outcome.
- * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
- */
 import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
 import { field, message, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
+/**
+ * The rows of the state: their keys and values.
+ *
+ * - `pin`: CID → content, time and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
+ * - `origin`: peer and database → the low-water mark and the answers above it.
+ * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
+ * - `idempotency`: idempotency key → fingerprint and outcome.
+ * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
+ */
 import type { Operation } from '../codec/entry-codec.ts'
 import { hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
@@ -102,7 +102,7 @@ export interface FinishedRequest extends Omit<ValueOf<typeof openRequest>, 'offs
 
 interface OriginRow {
   readonly lowWater: number
-  /** The responses above `lowWater`, by serial. */
+  /** The answers above `lowWater`, by serial. */
   readonly open: Map<number, FinishedRequest>
 }
 
