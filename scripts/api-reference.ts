@@ -1,7 +1,7 @@
 /**
  * Writes the tables of endpoints and options into docs/API.md: `node scripts/api-reference.ts`. With `--check`, it only compares.
  */
-import { type RouteDefinition, type Options, PIN_OPTIONS, SECTIONS } from '@pinset/endpoints'
+import { type RouteDefinition, type Options, parameterSchema, PIN_OPTIONS, SECTIONS } from '@pinset/endpoints'
 
 import { updateWrittenPart } from './written-part.ts'
 
@@ -14,7 +14,7 @@ function isForOldClients(description = ''): boolean {
 
 function endpointRow({ method, path, scope, summary, query }: RouteDefinition): string {
   const own = Object.entries(query)
-    .filter(([, option]) => !ofPins.has(option) && !isForOldClients(option.schema['description'] as string | undefined))
+    .filter(([, option]) => !ofPins.has(option) && !isForOldClients(parameterSchema(option).description))
     .map(([name]) => name)
   const takesPinOptions = Object.values(query).some((option) => ofPins.has(option))
   const options = [...(takesPinOptions ? ['[pin options](#pin-options)'] : []), ...own.map((name) => `\`${name}\``)]
@@ -24,12 +24,12 @@ function endpointRow({ method, path, scope, summary, query }: RouteDefinition): 
 function optionTable(title: string, queries: readonly Options[]): string {
   const rows = new Set<string>()
   for (const query of queries) {
-    for (const [name, { schema }] of Object.entries(query)) {
+    for (const [name, option] of Object.entries(query)) {
       const {
         description,
         enum: words,
         examples = [],
-      } = schema as {
+      } = parameterSchema(option) as {
         readonly description?: string
         readonly enum?: readonly string[]
         readonly examples?: readonly string[]

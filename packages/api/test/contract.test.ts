@@ -1,4 +1,4 @@
-import { type RouteDefinition, REST } from '@pinset/endpoints'
+import { parameterSchema, type RouteDefinition, REST } from '@pinset/endpoints'
 import { NoLeaderError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
@@ -66,10 +66,10 @@ describe('every endpoint', async () => {
   it.each(ENDPOINTS)('%s refuses wrong and unknown options, and changes nothing', async (_name, endpoint) => {
     await prepareForSamples(cluster)
     const sample = await sampleRequest(endpoint)
-    const typed = Object.entries(endpoint.query).filter(
-      ([, { schema }]) =>
-        schema['type'] !== 'string' || schema['enum'] !== undefined || schema['examples'] !== undefined,
-    )
+    const typed = Object.entries(endpoint.query).filter(([, option]) => {
+      const schema = parameterSchema(option)
+      return schema.type !== 'string' || schema.enum !== undefined || schema.examples !== undefined
+    })
     const names = [...typed.map(([name]) => name), ...(endpoint.forPages === true ? [] : ['unknown'])]
     for (const name of names) {
       const response = await ask({ ...sample, path: `${sample.path.replace(/\?.*/u, '')}?${name}=%00` })

@@ -1,5 +1,5 @@
 /** A valid request for any declared endpoint, made from its declaration. */
-import { type RouteDefinition, type JsonSchema, signedPath } from '@pinset/endpoints'
+import { type RouteDefinition, bodySchema, type JsonSchema, parameterSchema, signedPath } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 
 import { multipart, type RawRequest } from './api-fixture.ts'
@@ -32,8 +32,9 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
   const values: Readonly<Record<string, string>> = { cid, peer: PEERS[1], name, id: 'x', signature, '*': cid }
   const path = endpoint.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams()
-  for (const [name, { schema }] of Object.entries(endpoint.query))
-    if (isFull || NEEDED.has(name)) query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(schema)))
+  for (const [name, option] of Object.entries(endpoint.query))
+    if (isFull || NEEDED.has(name))
+      query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(parameterSchema(option))))
   const body = bodyOf(endpoint, cid)
   return { ...body, method: endpoint.method, path: query.size === 0 ? path : `${path}?${query.toString()}` }
 }
@@ -45,10 +46,13 @@ const NEEDED = new Set(['min', 'max', 'address'])
 /** Options whose declaration does not say enough. */
 const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024' }
 
-function bodyOf({ body, path }: RouteDefinition, cid: string): RawRequest {
+function bodyOf(endpoint: RouteDefinition, cid: string): RawRequest {
+  const { body, path } = endpoint
   if (body === null) return {}
   if (body === 'upload') return path === '/add' ? multipart([{ path: 'a', content: CONTENT }]) : { body: cid }
-  return { headers: { 'content-type': 'application/json' }, body: JSON.stringify(valueOf(body.schema)) }
+  const schema = bodySchema(body)
+  const value = valueOf(schema.$defs?.[schema.$ref?.split('/').at(-1) ?? ''] ?? schema)
+  return { headers: { 'content-type': 'application/json' }, body: JSON.stringify(value) }
 }
 
 /** A valid value. */

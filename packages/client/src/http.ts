@@ -4,7 +4,7 @@
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { RouteDefinition, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
+import type { RouteDefinition, Format, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 
 import type { Reply, ResponseHeaders, Fetch } from './client.ts'
@@ -110,6 +110,7 @@ export class Http {
     const isUpload = body instanceof ReadableStream || body instanceof Blob
     const isJson = !isUpload && body !== undefined && endpoint.body !== null && endpoint.body !== 'upload'
     const address = `${url}${pathOf(endpoint, request)}${queryText(endpoint, request)}`
+    const json = isJson ? JSON.stringify(written('the body is wrong', endpoint.body, body)) : undefined
     let res: Reply
     try {
       res = await this.#init.fetch(address, {
@@ -123,7 +124,7 @@ export class Http {
         redirect: 'manual',
         ...(isUpload ? { body } : {}),
         ...(body instanceof ReadableStream ? { duplex: 'half' as const } : {}),
-        ...(isJson ? { body: JSON.stringify(endpoint.body.write(body)) } : {}),
+        ...(json === undefined ? {} : { body: json }),
         ...(signal === undefined ? {} : { signal }),
       })
     } catch (error) {
@@ -196,11 +197,21 @@ function queryText(endpoint: RouteDefinition, { query = {} }: AnyRequest): strin
     if (name === 'meta-*') {
       for (const [key, item] of Object.entries(value ?? {})) text.set(`meta-${key}`, String(item))
     } else if (value !== undefined) {
-      const written = endpoint.query[name]?.write(value) ?? ''
-      if (written !== '') text.set(name, written)
+      const option = endpoint.query[name]
+      const given = option === undefined ? '' : written(`option ${name} is invalid`, option, value)
+      if (given !== '') text.set(name, given)
     }
   }
   return text.size === 0 ? '' : `?${text.toString()}`
+}
+
+/** @throws {InvalidRequestError} with the message that the API has for such a value. */
+function written<Written>(problem: string, format: Format<unknown, Written>, value: unknown): Written {
+  try {
+    return format.write(value)
+  } catch (error) {
+    throw new InvalidRequestError(`${problem}: ${messageOf(error)}`, { cause: error })
+  }
 }
 
 /** Undefined if the text is not an error of a peer. */

@@ -36,6 +36,17 @@ describe('errors.ts', () => {
     expect(thrown).toMatchObject({ message: 'm', status, code: error.code })
   })
 
+  it('a wrong option or body is an invalid request, not a problem of the connection', async () => {
+    const option = await toFailure(client.pin(await cidOf('a'), { replicationFactorMin: -2 }))
+    const body = await toFailure(client.addUser({ name: 'a', scope: 'all' as 'read', expireAtMs: null }))
+
+    expect([option, body]).toEqual([expect.any(InvalidRequestError), expect.any(InvalidRequestError)])
+    expect([option, body]).toMatchObject([
+      { message: 'option replication-min is invalid: "-2" is not a whole number from -1 to 1000000' },
+      { message: 'the body is wrong: scope: must be read or pin or admin' },
+    ])
+  })
+
   it('a conflict has the current index of the pin', async () => {
     cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
     const thrown = await toFailure(client.pin(await cidOf('a'), {}, { ifModifiedIndex: 3 }))

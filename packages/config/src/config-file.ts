@@ -5,7 +5,6 @@ import {
   findNodeAtLocation,
   getNodeValue,
   modify,
-  type Node,
   type ParseError,
   parseTree,
   printParseErrorCode,
@@ -14,7 +13,7 @@ import {
 import { describeErrno, tryReadFile, writeFileAtomic } from './atomic-file.ts'
 import { FORMAT_VERSION, migrate } from './migrations.ts'
 import { nearest } from './nearest.ts'
-import { ALL_SETTINGS, type NamedSetting } from './settings.ts'
+import { ALL_SETTINGS, CONFIG, type NamedSetting } from './settings.ts'
 
 export interface ConfigFile {
   readonly path: string
@@ -27,9 +26,6 @@ export interface ConfigFile {
 }
 
 const PARSE_OPTIONS = { allowTrailingComma: true }
-
-/** Fields that `pinset` writes, and that are not settings. */
-const OTHER_FIELDS = new Set(['version', 'peerId'])
 
 /** @returns undefined if there is no such file. @throws {InvalidRequestError} with the file, the line and what to do. */
 export async function readConfigFile(path: string): Promise<ConfigFile | undefined> {
@@ -117,29 +113,22 @@ interface Problem {
 function contentProblem(text: string): Problem | null {
   const root = parseTree(text, [], PARSE_OPTIONS)
   if (root === undefined) return null
-  for (const setting of ALL_SETTINGS) {
-    const node = findNodeAtLocation(root, [...setting.path])
-    if (node === undefined || setting.accepts(getNodeValue(node))) continue
+  // `pinset` writes these two fields. They are not settings.
+  const { version: _version, peerId: _peerId, ...settings } = getNodeValue(root) as Record<string, unknown>
+  const [issue] = CONFIG.safeParse(settings).error?.issues ?? []
+  if (issue === undefined) return null
+  const isUnknown = issue.code === 'unrecognized_keys'
+  const path = [...issue.path, ...(isUnknown ? issue.keys.slice(0, 1) : [])].map(String)
+  const setting = ALL_SETTINGS.find((each) => each.path.every((name, depth) => name === path[depth]))
+  const offset = findNodeAtLocation(root, [...(setting?.path ?? path)])?.offset ?? 0
+  if (setting !== undefined) {
     const example = JSON.stringify(setting.fromText(setting.example))
-    return { offset: node.offset, text: `${setting.name} must be ${setting.values}; write ${example}, for example` }
+    return { offset, text: `${setting.name} must be ${setting.values}; write ${example}, for example` }
   }
-  return unknownField(root, [])
-}
-
-/** Finds a field that is not in the table of settings, for example because its name has a typing error. */
-function unknownField(object: Node, above: readonly string[]): Problem | null {
-  for (const { children: [key, value] = [] } of object.children ?? []) {
-    const path = [...above, String(key?.value)]
-    const name = path.join('.')
-    if (OTHER_FIELDS.has(name) || ALL_SETTINGS.some((setting) => setting.name === name)) continue
-    const isGroup = ALL_SETTINGS.some((setting) => setting.name.startsWith(`${name}.`))
-    const offset = key?.offset ?? 0
-    if (!isGroup) return { offset, text: unknownSetting(name) }
-    if (value?.type !== 'object') return { offset, text: `${name} must have the form { "NAME": VALUE }` }
-    const problem = unknownField(value, path)
-    if (problem !== null) return problem
-  }
-  return null
+  const name = path.join('.')
+  if (!isUnknown) return { offset, text: `${name} must have the form { "NAME": VALUE }` }
+  if (!ALL_SETTINGS.some((each) => each.name === name)) return { offset, text: unknownSetting(name) }
+  return { offset, text: `write ${name} as "${name.replaceAll('.', '": { "')}": VALUE, without dots in the names` }
 }
 
 export function unknownSetting(name: string): string {

@@ -4,7 +4,7 @@ import { parseDuration } from '@pinset/model'
 
 import { type ConfigFile, valueInFile } from './config-file.ts'
 import { type Environment, valueInEnvironment } from './environment.ts'
-import { ALL_SETTINGS, type Config, type NamedSetting } from './settings.ts'
+import { ALL_SETTINGS, CONFIG, type Config, type NamedSetting } from './settings.ts'
 
 export interface SettingValue {
   readonly setting: NamedSetting
@@ -39,7 +39,7 @@ function toConfig(values: readonly SettingValue[]): Config {
     for (const name of setting.path.slice(0, -1)) group = (group[name] ??= {}) as Record<string, unknown>
     group[setting.path.at(-1) ?? ''] = value
   }
-  return config as Config
+  return CONFIG.parse(config)
 }
 
 /** Settings that contradict each other. */

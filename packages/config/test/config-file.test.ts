@@ -70,6 +70,8 @@ describe('config-file.ts', () => {
     ],
     [{ api: { hostName: [] } }, 'line 4: there is no setting "api.hostName"; do you mean "api.hostNames"?'],
     [{ colour: 'red' }, 'line 3: there is no setting "colour"; `pinset config` lists them'],
+    [{ 'api.listen': '0.0.0.0:9094' }, 'line 3: write api.listen as "api": { "listen": VALUE, without dots'],
+    [{ api: { hostNames: ['nas', 7] } }, 'line 4: api.hostNames must be a list of at most 32 host names'],
     [{ api: 9094 }, 'line 3: api must have the form { "NAME": VALUE }'],
     [{ tags: { site: 'ä'.repeat(33) } }, 'line 3: tags must be at most 8 pairs NAME=VALUE, with at most 64 bytes'],
   ])('a wrong setting is reported with its line and an example: %j', async (settings, problem) => {

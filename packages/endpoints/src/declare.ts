@@ -4,7 +4,7 @@
  */
 import type { Scope } from '@pinset/interface'
 
-import type { Json } from './json.ts'
+import type { Json } from './format.ts'
 import { CID_TEXT, type Parameter, type ParameterValue, PEER_ID, TEXT } from './parameter.ts'
 
 /** The values that a path can contain. `*` is the rest of the path. */

@@ -7,202 +7,237 @@ import {
   type CopyCounts,
   type GlobalPinInfo,
   type IpfsLink,
-  type IpfsStorage,
   type PeerGarbage,
   type PeerId,
   type PeerInfo,
   type PeerVerification,
   type Pin,
   PIN_STATUSES,
-  type PinInfo,
   type PinProgress,
   type PinRequest,
   type PinsetAgreement,
   type Traffic,
 } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
+import { cidText } from '@pinset/model'
+import * as z from 'zod/mini'
 
 import {
-  boolean,
   cid,
-  emptyAsNull,
   integer,
-  type Json,
-  list,
-  named,
   nanoseconds,
-  object,
-  objectOf,
-  oneOf,
-  optional,
-  orNull,
   peerId,
-  record,
+  peerIds,
+  status,
   text,
   textRecord,
   texts,
   time,
-  via,
-} from './json.ts'
+  unixTime,
+} from './fields.ts'
+import { convert, fallback, format, type Json, nullIfEmpty, omitEmpty, optional, renamed } from './format.ts'
+import { peerIdFromText, timeToText } from './values.ts'
 
-const peerIds = list(peerId)
-export const unixTime = via(
-  time,
-  (milliseconds: number) => milliseconds,
-  (milliseconds) => milliseconds ?? 0,
-)
-export const status = oneOf(PIN_STATUSES, 'undefined')
+const metadata = nullIfEmpty(textRecord, {})
 
 const REQUEST_FIELDS = {
-  replicationFactorMin: named('replication_factor_min', integer),
-  replicationFactorMax: named('replication_factor_max', integer),
+  replication_factor_min: integer,
+  replication_factor_max: integer,
   name: text,
-  mode: oneOf(['recursive', 'direct'], 'recursive'),
-  userAllocations: named('user_allocations', emptyAsNull(peerIds)),
-  expireAtMs: named('expire_at', time),
-  metadata: emptyAsNull(textRecord),
-  pinUpdate: named('pin_update', orNull(cid)),
-  origins: emptyAsNull(texts),
+  mode: fallback(z.enum(['recursive', 'direct']), 'recursive'),
+  user_allocations: nullIfEmpty(peerIds, []),
+  expire_at: time,
+  metadata,
+  pin_update: z.prefault(z.nullable(cid), null),
+  origins: nullIfEmpty(texts, []),
   cid,
+}
+const REQUEST_NAMES = {
+  replication_factor_min: 'replicationFactorMin',
+  replication_factor_max: 'replicationFactorMax',
+  user_allocations: 'userAllocations',
+  expire_at: 'expireAtMs',
+  pin_update: 'pinUpdate',
+  timestamp: 'timestampMs',
 } as const
 
 /** A pin without its allocated peers. It may have no date. */
-export const PIN_REQUEST = object<PinRequest>({ ...REQUEST_FIELDS, timestampMs: optional('timestamp', unixTime) })
+export const PIN_REQUEST: Json<PinRequest> = {
+  ...format(renamed({ ...REQUEST_FIELDS, timestamp: optional(unixTime) }, REQUEST_NAMES)),
+  write: requestToJson,
+}
 
-const PIN_FIELDS = object<Pin>(
-  { ...REQUEST_FIELDS, allocations: peerIds, timestampMs: named('timestamp', unixTime) },
-  { shard_size: 0, type: 'pin', reference: null },
+const PIN_SCHEMA = convert(
+  renamed(
+    { ...REQUEST_FIELDS, allocations: peerIds, timestamp: unixTime, max_depth: fallback(integer, -1) },
+    REQUEST_NAMES,
+    { shard_size: 0, type: 'pin', reference: null },
+  ),
+  ({ max_depth: depth, ...pin }): Pin => (depth === 0 ? { ...pin, mode: 'direct' } : pin),
+  (pin) => ({ ...pin, max_depth: pin.mode === 'direct' ? 0 : -1 }),
 )
 
-/** IPFS Cluster has the mode twice. */
+/** A pin of the pinset. IPFS Cluster has the mode twice: `max_depth` is 0 for a direct pin, and -1 for a recursive pin. */
 export const PIN: Json<Pin> = {
-  schema: PIN_FIELDS.schema,
+  ...format(PIN_SCHEMA, 'Pin'),
   write(pin) {
-    const json = PIN_FIELDS.write(pin) as Record<string, unknown>
+    const json = requestToJson(pin)
+    json['allocations'] = pin.allocations
+    json['shard_size'] = 0
+    json['type'] = 'pin'
+    json['reference'] = null
     json['max_depth'] = pin.mode === 'direct' ? 0 : -1
     return json
   },
-  read(json) {
-    const pin = PIN_FIELDS.read(json)
-    return objectOf(json)['max_depth'] === 0 ? { ...pin, mode: 'direct' } : pin
-  },
 }
 
-export const PROGRESS = object<PinProgress>({
-  blocks: integer,
-  bytes: integer,
-  totalBytes: optional('total_bytes', integer),
-})
+/** Exports and backups write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */
+function requestToJson(pin: PinRequest): Record<string, unknown> {
+  return {
+    replication_factor_min: pin.replicationFactorMin,
+    replication_factor_max: pin.replicationFactorMax,
+    name: pin.name,
+    mode: pin.mode,
+    user_allocations: pin.userAllocations.length === 0 ? null : pin.userAllocations,
+    expire_at: timeToText(pin.expireAtMs),
+    metadata: Object.keys(pin.metadata).length === 0 ? null : pin.metadata,
+    pin_update: pin.pinUpdate === null ? null : cidText(pin.pinUpdate),
+    origins: pin.origins.length === 0 ? null : pin.origins,
+    cid: cidText(pin.cid),
+    timestamp: pin.timestampMs === undefined ? undefined : timeToText(pin.timestampMs),
+  }
+}
+
+/** How much of a pin has arrived. */
+export const PROGRESS = format<PinProgress>(
+  renamed({ blocks: integer, bytes: integer, total_bytes: optional(integer) }, { total_bytes: 'totalBytes' }),
+  'Progress',
+)
 
 /** A list of peers is an object with their ids as names. */
-function byPeer<Value extends { readonly peerId: PeerId }>(
-  format: Json<Value> | Json<Omit<Value, 'peerId'>>,
-): Json<readonly Value[]> {
-  return via(
-    record(format as Json<Omit<Value, 'peerId'>>),
+function byPeer<Value extends object>(
+  schema: z.ZodMiniType<Value>,
+): z.ZodMiniType<readonly (Value & { readonly peerId: PeerId })[]> {
+  return convert(
+    z.record(text, schema),
+    (peers) => Object.entries(peers).map(([id, peer]) => ({ ...peer, peerId: peerIdFromText(id) })),
     (peers) => Object.fromEntries(peers.map((peer) => [peer.peerId, peer])),
-    (peers) => Object.entries(peers).map(([id, peer]) => ({ ...peer, peerId: peerId.read(id) }) as Value),
   )
 }
 
-export const PIN_STATUS = object<Omit<GlobalPinInfo, 'revision'>>({
-  cid,
-  name: text,
-  allocations: peerIds,
-  origins: texts,
-  createdMs: named('created', unixTime),
-  metadata: emptyAsNull(textRecord),
-  peers: named(
-    'peer_map',
-    byPeer<PinInfo>(
-      object<Omit<PinInfo, 'peerId'>>({
-        peerName: named('peername', text),
-        ipfsPeerId: optional('ipfs_peer_id', text, ''),
-        ipfsAddresses: optional('ipfs_peer_addresses', texts, []),
-        status,
-        timestampMs: named('timestamp', unixTime),
-        error: text,
-        attemptCount: named('attempt_count', integer, 0),
-        priorityPin: named('priority_pin', boolean, false),
-        /** Addition: only while content is being fetched. */
-        progress: optional('progress', PROGRESS),
-      }),
-    ),
-    [],
-  ),
-})
+const STATUS_ON_PEER = renamed(
+  {
+    peername: text,
+    ipfs_peer_id: omitEmpty(text, ''),
+    ipfs_peer_addresses: omitEmpty(texts, []),
+    status,
+    timestamp: unixTime,
+    error: text,
+    attempt_count: z.prefault(integer, 0),
+    priority_pin: z.prefault(z.boolean(), false),
+    /** Addition: only while content is being fetched. */
+    progress: optional(PROGRESS.schema),
+  },
+  {
+    peername: 'peerName',
+    ipfs_peer_id: 'ipfsPeerId',
+    ipfs_peer_addresses: 'ipfsAddresses',
+    timestamp: 'timestampMs',
+    attempt_count: 'attemptCount',
+    priority_pin: 'priorityPin',
+  },
+)
 
-const STORAGE = object<IpfsStorage>({
-  usedBytes: named('used_bytes', integer),
-  freeBytes: named('free_bytes', integer),
-})
-
-interface PeerJson extends Omit<PeerInfo, 'ipfs' | 'ipfsError' | 'storage' | 'pins'> {
-  readonly ipfs: { readonly id: string; readonly addresses: readonly string[]; readonly error: string }
-  readonly storage?: IpfsStorage
-  readonly pins?: Readonly<Record<string, number>>
-  readonly arrivingBytes?: number
-  readonly arrivingTotalBytes?: number
-}
-
-export const PEER: Json<PeerInfo> = via(
-  object<PeerJson>(
+/** The status of a pin on each peer. */
+export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
+  renamed(
     {
-      id: peerId,
-      addresses: texts,
-      clusterPeers: named('cluster_peers', peerIds),
-      clusterPeersAddresses: named('cluster_peers_addresses', texts),
-      version: text,
-      rpcProtocol: named('rpc_protocol_version', text),
-      error: text,
-      // Go clients refuse a response with an empty peer id.
-      ipfs: named('ipfs', object({ id: optional('id', text, ''), addresses: texts, error: text }), {
-        id: '',
-        addresses: [],
-        error: '',
-      }),
-      name: named('peername', text),
-      /** Addition: the storage of the IPFS node. */
-      storage: optional('storage', STORAGE),
-      /** Addition: properties of this peer. */
-      tags: optional('tags', textRecord, {}),
-      /** Addition: the number of pins with each status on this peer. Missing if the peer does not answer. */
-      pins: optional('pins', record(integer)),
-      /** Addition: bytes fetched so far of the pins that are being fetched. */
-      arrivingBytes: optional('arriving_bytes', integer),
-      arrivingTotalBytes: optional('arriving_total_bytes', integer),
+      cid,
+      name: text,
+      allocations: peerIds,
+      origins: texts,
+      created: unixTime,
+      metadata,
+      peer_map: byPeer(STATUS_ON_PEER),
     },
-    { commit: '' },
+    { created: 'createdMs', peer_map: 'peers' },
   ),
-  ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
-    ...peer,
-    ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
-    ...(storage === null ? {} : { storage }),
-    ...(pins === null
-      ? {}
-      : {
-          pins: pins.byStatus,
-          arrivingBytes: pins.arrivingBytes,
-          ...(pins.arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes: pins.arrivingTotalBytes }),
-        }),
-  }),
-  ({ ipfs, storage, pins, arrivingBytes = 0, arrivingTotalBytes, ...peer }) => ({
-    ...peer,
-    ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses },
-    ipfsError: ipfs.error,
-    storage: storage ?? null,
-    pins:
-      pins === undefined
-        ? null
+  'PinStatus',
+)
+
+const PEER_FIELDS = renamed(
+  {
+    id: peerId,
+    addresses: texts,
+    cluster_peers: peerIds,
+    cluster_peers_addresses: texts,
+    version: text,
+    rpc_protocol_version: text,
+    error: text,
+    // Go clients refuse a response with an empty peer id.
+    ipfs: z.prefault(z.object({ id: omitEmpty(text, ''), addresses: texts, error: text }), {
+      id: '',
+      addresses: [],
+      error: '',
+    }),
+    peername: text,
+    /** Addition: the storage of the IPFS node. */
+    storage: optional(
+      renamed({ used_bytes: integer, free_bytes: integer }, { used_bytes: 'usedBytes', free_bytes: 'freeBytes' }),
+    ),
+    /** Addition: properties of this peer. */
+    tags: omitEmpty(textRecord, {}),
+    /** Addition: the number of pins with each status on this peer. Missing if the peer does not answer. */
+    pins: optional(z.record(text, integer)),
+    /** Addition: bytes fetched so far of the pins that are being fetched. */
+    arriving_bytes: optional(integer),
+    arriving_total_bytes: optional(integer),
+  },
+  {
+    cluster_peers: 'clusterPeers',
+    cluster_peers_addresses: 'clusterPeersAddresses',
+    rpc_protocol_version: 'rpcProtocol',
+    peername: 'name',
+    arriving_bytes: 'arrivingBytes',
+    arriving_total_bytes: 'arrivingTotalBytes',
+  },
+  { commit: '' },
+)
+
+/** A peer and its IPFS node. */
+export const PEER = format<PeerInfo>(
+  convert(
+    PEER_FIELDS,
+    ({ ipfs, storage, pins, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
+      ...peer,
+      ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses },
+      ipfsError: ipfs.error,
+      storage: storage ?? null,
+      pins:
+        pins === undefined
+          ? null
+          : {
+              // A newer version may have other statuses.
+              byStatus: Object.fromEntries(
+                Object.entries(pins).filter(([name]) => PIN_STATUSES.some((known) => known === name)),
+              ),
+              arrivingBytes,
+              ...(arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes }),
+            },
+    }),
+    ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
+      ...peer,
+      ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
+      ...(storage === null ? {} : { storage }),
+      ...(pins === null
+        ? {}
         : {
-            // A newer version may have other statuses.
-            byStatus: Object.fromEntries(
-              Object.entries(pins).filter(([name]) => PIN_STATUSES.some((known) => known === name)),
-            ),
-            arrivingBytes,
-            ...(arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes }),
-          },
-  }),
+            pins: pins.byStatus,
+            arrivingBytes: pins.arrivingBytes,
+            ...(pins.arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes: pins.arrivingTotalBytes }),
+          }),
+    }),
+  ),
+  'Peer',
 )
 
 /** A value that IPFS Cluster measures on a peer. */
@@ -220,26 +255,44 @@ const METRIC_FIELDS = {
   name: text,
   peer: peerId,
   value: text,
-  expireMs: named('expire', nanoseconds),
-  valid: boolean,
+  expire: nanoseconds,
+  valid: z.boolean(),
   weight: integer,
-  receivedMs: named('received_at', nanoseconds),
+  received_at: nanoseconds,
 }
+const METRIC_NAMES = { expire: 'expireMs', received_at: 'receivedMs' } as const
 
-export const MONITOR_METRIC = object<MonitorMetric>(METRIC_FIELDS, { partitionable: false })
-
-export const ALERT = object<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
-  { ...METRIC_FIELDS, triggeredMs: named('triggered_at', unixTime), message: optional('message', text) },
-  { partitionable: false },
+/** One metric of one peer. */
+export const MONITOR_METRIC = format<MonitorMetric>(
+  renamed(METRIC_FIELDS, METRIC_NAMES, { partitionable: false }),
+  'Metric',
 )
 
-export const TRAFFIC = record(
-  object<Traffic>({
-    receivedBytes: named('total_in', integer),
-    sentBytes: named('total_out', integer),
-    receivedBytesPerSecond: named('rate_in', integer),
-    sentBytesPerSecond: named('rate_out', integer),
-  }),
+/** A metric that has expired, and when. */
+export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
+  renamed(
+    { ...METRIC_FIELDS, triggered_at: unixTime, message: optional(text) },
+    { ...METRIC_NAMES, triggered_at: 'triggeredMs' },
+    { partitionable: false },
+  ),
+  'Alert',
+)
+
+/** Bytes and bytes per second, by protocol. */
+export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
+  z.record(
+    text,
+    renamed(
+      { total_in: integer, total_out: integer, rate_in: integer, rate_out: integer },
+      {
+        total_in: 'receivedBytes',
+        total_out: 'sentBytes',
+        rate_in: 'receivedBytesPerSecond',
+        rate_out: 'sentBytesPerSecond',
+      },
+    ),
+  ),
+  'Traffic',
 )
 
 /** The connections between peers and IPFS nodes. The keys are peer ids. Only the keys of `ipfsLinks` are ids of IPFS nodes. */
@@ -252,14 +305,28 @@ export interface ConnectGraph {
   readonly ipfsLinks: Readonly<Record<string, readonly string[]>>
 }
 
-export const CONNECT_GRAPH = object<ConnectGraph>({
-  self: named('cluster_id', peerId),
-  names: named('id_to_peername', textRecord),
-  clusterLinks: named('cluster_links', record(peerIds)),
-  trust: named('cluster_trust_links', record(boolean)),
-  ipfsIds: named('cluster_to_ipfs', textRecord),
-  ipfsLinks: named('ipfs_links', record(texts)),
-})
+/** The response of `GET /health/graph`. */
+export const CONNECT_GRAPH = format<ConnectGraph>(
+  renamed(
+    {
+      cluster_id: peerId,
+      id_to_peername: textRecord,
+      cluster_links: z.record(text, peerIds),
+      cluster_trust_links: z.record(text, z.boolean()),
+      cluster_to_ipfs: textRecord,
+      ipfs_links: z.record(text, texts),
+    },
+    {
+      cluster_id: 'self',
+      id_to_peername: 'names',
+      cluster_links: 'clusterLinks',
+      cluster_trust_links: 'trust',
+      cluster_to_ipfs: 'ipfsIds',
+      ipfs_links: 'ipfsLinks',
+    },
+  ),
+  'ConnectGraph',
+)
 
 export interface AddedRoot extends AddedEntry {
   readonly allocations: readonly PeerId[]
@@ -267,82 +334,95 @@ export interface AddedRoot extends AddedEntry {
   readonly formerName?: string
 }
 
-export const ADDED = object<AddedRoot>({
-  path: named('name', text),
-  cid,
-  contentBytes: optional('bytes', integer, 0),
-  dagBytes: optional('size', integer, 0),
-  allocations: optional('allocations', peerIds, []),
-  /** Addition. */
-  formerName: optional('former_name', text),
-})
-
-const GARBAGE_KEY = via(
-  object<{ readonly key: CID }>({ key: cid }),
-  (key: CID) => ({ key }),
-  ({ key }) => key,
+/** A file or directory that was added. */
+export const ADDED = format<AddedRoot>(
+  renamed(
+    {
+      name: text,
+      cid,
+      bytes: omitEmpty(integer, 0),
+      size: omitEmpty(integer, 0),
+      allocations: omitEmpty(peerIds, []),
+      /** Addition. */
+      former_name: optional(text),
+    },
+    { name: 'path', bytes: 'contentBytes', size: 'dagBytes', former_name: 'formerName' },
+  ),
+  'Added',
 )
 
-export const GARBAGE = via(
-  object<{ readonly peers: readonly PeerGarbage[] }>({
-    peers: named(
-      'peer_map',
-      byPeer<PeerGarbage>(
-        object<PeerGarbage>({
-          peerId: named('peer', peerId),
-          peerName: named('peername', text),
-          cids: named('keys', list(GARBAGE_KEY)),
-          error: text,
-          /** Addition: `keys` lists only some of the deleted blocks. */
-          blocks: named('blocks', integer, 0),
-          /** Addition. Null: not known. */
-          freedBytes: named('freed_bytes', orNull(integer)),
-        }),
+const PEER_NAMES = { peer: 'peerId', peername: 'peerName' } as const
+
+const GARBAGE_OF_PEER = renamed(
+  {
+    peer: peerId,
+    peername: text,
+    keys: z.array(
+      convert(
+        z.object({ key: cid }),
+        ({ key }) => key,
+        (key) => ({ key }),
+      ),
+    ),
+    error: text,
+    /** Addition: `keys` lists only some of the deleted blocks. */
+    blocks: z.prefault(integer, 0),
+    /** Addition. Null: not known. */
+    freed_bytes: z.prefault(z.nullable(integer), null),
+  },
+  { ...PEER_NAMES, keys: 'cids', freed_bytes: 'freedBytes' },
+)
+
+/** What each IPFS node has deleted. */
+export const GARBAGE = format<readonly PeerGarbage[]>(
+  convert(
+    z.object({ peer_map: byPeer<PeerGarbage>(GARBAGE_OF_PEER) }),
+    (json) => json.peer_map,
+    (peers) => ({ peer_map: peers }),
+  ),
+  'Garbage',
+)
+
+/** Addition: the damaged blocks that each peer has found. */
+export const VERIFICATION = format<readonly PeerVerification[]>(
+  byPeer(
+    renamed(
+      { peer: peerId, peername: text, blocks: integer, repaired: integer, lost: z.array(cid), error: text },
+      PEER_NAMES,
+    ),
+  ),
+  'Verification',
+)
+
+/** Addition: whether each member has the same pinset. */
+export const PINSET_AGREEMENT = format<PinsetAgreement>(
+  z.object({
+    revision: integer,
+    pins: integer,
+    members: z.array(
+      renamed(
+        { peer: peerId, peername: text, pinset: z.enum(['same', 'different', 'behind', 'unreachable']) },
+        PEER_NAMES,
       ),
     ),
   }),
-  (peers: readonly PeerGarbage[]) => ({ peers }),
-  ({ peers }) => peers,
+  'PinsetAgreement',
 )
 
-/** Addition. */
-export const VERIFICATION = byPeer<PeerVerification>(
-  object<PeerVerification>({
-    peerId: named('peer', peerId),
-    peerName: named('peername', text),
-    blocks: integer,
-    repaired: integer,
-    lost: list(cid),
-    error: text,
-  }),
+/** Addition: how many pins lack copies. */
+export const COPY_COUNTS = format<CopyCounts>(
+  z.object({ unfinished: integer, failed: integer, withoutCopy: integer, unreachable: integer, isExact: z.boolean() }),
+  'CopyCounts',
 )
-
-/** Addition. */
-export const PINSET_AGREEMENT = object<PinsetAgreement>({
-  revision: integer,
-  pins: integer,
-  members: list(
-    object<PinsetAgreement['members'][number]>({
-      peerId: named('peer', peerId),
-      peerName: named('peername', text),
-      pinset: oneOf(['same', 'different', 'behind', 'unreachable']),
-    }),
-  ),
-})
-
-/** Addition. */
-export const COPY_COUNTS = object<CopyCounts>({
-  unfinished: integer,
-  failed: integer,
-  withoutCopy: integer,
-  unreachable: integer,
-  isExact: boolean,
-})
 
 /** Addition: an entry of a directory. */
-export const LINK = object<IpfsLink>({
-  name: text,
-  cid,
-  kind: named('type', oneOf(['file', 'directory', 'symlink', 'unknown'], 'unknown')),
-  contentBytes: named('size', integer),
-})
+export const LINK = format<IpfsLink>(
+  renamed(
+    { name: text, cid, type: fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown'), size: integer },
+    { type: 'kind', size: 'contentBytes' },
+  ),
+  'DirectoryEntry',
+)
+
+/** Any JSON. The handlers of the IPFS proxy return the JSON of Kubo themselves. */
+export const KUBO_JSON = format(z.unknown())

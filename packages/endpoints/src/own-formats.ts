@@ -1,13 +1,10 @@
 /** Formats that IPFS Cluster does not have. */
 import {
   type AddedUser,
-  type BackupStatus,
   type ClusterEvent,
   type ClusterStatus,
   type CreatedInvitation,
   type Invitation,
-  type IpfsDisconnection,
-  type MemberStatus,
   type OpenInvitation,
   type PeerIdentity,
   type PinListProgress,
@@ -17,146 +14,165 @@ import {
   SCOPES,
   type User,
 } from '@pinset/interface'
+import * as z from 'zod/mini'
 
-import { unixTime, status, PIN, PROGRESS } from './formats.ts'
-import {
-  boolean,
-  cid,
-  integer,
-  list,
-  named,
-  object,
-  oneOf,
-  oneOfKinds,
-  optional,
-  orNull,
-  peerId,
-  text,
-  texts,
-  time,
-  via,
-} from './json.ts'
+import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'
+import { convert, format, omitEmpty, optional, renamed } from './format.ts'
+import { PIN, PROGRESS } from './formats.ts'
+import { ZERO_TIME } from './values.ts'
 
-export const REPLICATION = object<ReplicationFactors>({ min: integer, max: integer })
+/** How many peers keep a pin. -1: all. */
+export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, max: integer }), 'Replication')
 
-const suffrage = oneOf(['voter', 'learner'])
+const suffrage = z.enum(['voter', 'learner'])
+const scope = z.enum(SCOPES)
 
-export const PEER_IDENTITY = object<PeerIdentity>({
-  peerId: named('id', peerId),
-  name: text,
-  clusterId: named('cluster_id', orNull(text)),
-})
-
-const INVITATION_FIELDS = {
-  id: text,
-  name: text,
-  wanted: named('role', suffrage),
-  createdMs: named('created', unixTime),
-  expireAtMs: named('expire_at', unixTime),
-}
-export const INVITATION = object<OpenInvitation>(INVITATION_FIELDS)
-export const NEW_INVITATION = object<Omit<Invitation, 'createdMs'>>({
-  name: named('name', text, ''),
-  wanted: named('role', suffrage, 'voter'),
-  expireAtMs: INVITATION_FIELDS.expireAtMs,
-})
-export const CREATED_INVITATION = via(
-  object<OpenInvitation & Pick<CreatedInvitation, 'revision' | 'ticket'>>({
-    ...INVITATION_FIELDS,
-    ticket: text,
-    revision: integer,
-  }),
-  ({ invitation, ...rest }: CreatedInvitation) => ({ ...invitation, ...rest }),
-  ({ ticket, revision, ...invitation }) => ({ invitation, ticket, revision }),
+/** Who responds at an address. */
+export const PEER_IDENTITY = format<PeerIdentity>(
+  renamed({ id: peerId, name: text, cluster_id: z.nullable(text) }, { id: 'peerId', cluster_id: 'clusterId' }),
+  'PeerIdentity',
 )
 
-const USER_FIELDS = {
-  name: text,
-  scope: oneOf(SCOPES),
-  createdMs: named('created', unixTime),
-  expireAtMs: named('expire_at', time),
-}
-export const USER = object<User>(USER_FIELDS)
-export const ME = object<Pick<User, 'name' | 'scope'>>({ name: text, scope: oneOf(SCOPES) })
-export const NEW_USER = object<Omit<User, 'createdMs'>>({
-  name: text,
-  scope: oneOf(SCOPES),
-  expireAtMs: named('expire_at', time, null),
-})
-export const ADDED_USER = via(
-  object<User & Pick<AddedUser, 'revision' | 'token'>>({ ...USER_FIELDS, token: text, revision: integer }),
-  ({ user, ...rest }: AddedUser) => ({ ...user, ...rest }),
-  ({ token, revision, ...user }) => ({ user, token, revision }),
-)
+const TIME_NAMES = { created: 'createdMs', expire_at: 'expireAtMs' } as const
+const INVITATION_NAMES = { ...TIME_NAMES, role: 'wanted' } as const
+const INVITATION_FIELDS = { id: text, name: text, role: suffrage, created: unixTime, expire_at: unixTime }
 
-const MEMBERS = list(
-  object<MemberStatus>({
-    peerId,
-    name: text,
-    suffrage,
-    wanted: suffrage,
-    addresses: texts,
-    reachable: boolean,
-    matchIndex: orNull(integer),
-    appliedIndex: orNull(integer),
-    respondedAtMs: orNull(integer),
-    allocatedPins: integer,
-  }),
+/** An invitation that still works, without its ticket. */
+export const INVITATION = format<OpenInvitation>(renamed(INVITATION_FIELDS, INVITATION_NAMES), 'Invitation')
+/** The body of `POST /invitations`. */
+export const NEW_INVITATION = format<Omit<Invitation, 'createdMs'>>(
+  renamed({ name: z.prefault(text, ''), role: z.prefault(suffrage, 'voter'), expire_at: unixTime }, INVITATION_NAMES),
+  'NewInvitation',
 )
-
-export const CLUSTER_STATUS = object<ClusterStatus>({
-  clusterId: orNull(text),
-  epoch: integer,
-  peerId,
-  relation: oneOf(['member', 'removed', 'joining']),
-  isLeftBehind: boolean,
-  role: oneOf(['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted']),
-  leader: orNull(peerId),
-  term: integer,
-  commitIndex: integer,
-  appliedIndex: integer,
-  head: text,
-  stateDigest: text,
-  membershipIndex: integer,
-  pending: boolean,
-  members: MEMBERS,
-  quorum: object({ size: integer, reachable: integer, tolerates: integer }),
-  replication: REPLICATION,
-  secretIsChanging: boolean,
-  haltedReason: optional('haltedReason', orNull(text), null),
-  backup: optional('backup', object<BackupStatus>({ lastMs: orNull(integer), failure: orNull(text) })),
-  ipfsDisconnections: optional(
-    'ipfsDisconnections',
-    list(object<IpfsDisconnection>({ peerIds: list(peerId), message: text })),
+/** An invitation with its ticket. */
+export const CREATED_INVITATION = format<CreatedInvitation>(
+  convert(
+    renamed({ ...INVITATION_FIELDS, ticket: text, revision: integer }, INVITATION_NAMES),
+    ({ ticket, revision, ...invitation }) => ({ invitation, ticket, revision }),
+    ({ invitation, ...rest }) => ({ ...invitation, ...rest }),
   ),
-})
+  'CreatedInvitation',
+)
 
-const CHANGE = { revision: integer, more: optional('more', boolean), actor: optional('actor', text) }
+const USER_FIELDS = { name: text, scope, created: unixTime, expire_at: time }
 
-export const EVENT = oneOfKinds<ClusterEvent>({
-  begin: object({ revision: integer }),
-  pin: object({ ...CHANGE, pin: PIN, isNew: boolean, isUpload: optional('isUpload', boolean) }),
-  unpin: object({ ...CHANGE, cid, name: text }),
-  status: object({ peerId, cid, name: text, status, error: text, progress: optional('progress', PROGRESS) }),
-  missed: object({ peerId }),
-  members: object({ members: MEMBERS }),
-  leader: object({ leader: orNull(peerId), term: integer }),
-})
+/** A user, without the token. */
+export const USER = format<User>(renamed(USER_FIELDS, TIME_NAMES), 'User')
+/** The user who makes the request. */
+export const ME = format<Pick<User, 'name' | 'scope'>>(z.object({ name: text, scope }))
+/** The body of `POST /users`. */
+export const NEW_USER = format<Omit<User, 'createdMs'>>(
+  renamed({ name: text, scope, expire_at: z.prefault(time, ZERO_TIME) }, TIME_NAMES),
+  'NewUser',
+)
+/** A user with the token. */
+export const ADDED_USER = format<AddedUser>(
+  convert(
+    renamed({ ...USER_FIELDS, token: text, revision: integer }, TIME_NAMES),
+    ({ token, revision, ...user }) => ({ user, token, revision }),
+    ({ user, ...rest }) => ({ ...user, ...rest }),
+  ),
+  'AddedUser',
+)
 
-export const PIN_LIST_PROGRESS = object<PinListProgress>({
-  recorded: integer,
-  changed: integer,
-  skipped: integer,
-  revision: integer,
-  refused: list(object({ line: integer, cid: optional('cid', cid), reason: text })),
-  changes: optional('changes', list(object({ change: oneOf(['+', '~', '-']), cid, name: text }))),
-})
+const MEMBERS = z.array(
+  z
+    .object({
+      peerId,
+      name: text,
+      suffrage,
+      wanted: suffrage,
+      addresses: texts,
+      reachable: z.boolean(),
+      matchIndex: z.nullable(integer),
+      appliedIndex: z.nullable(integer),
+      respondedAtMs: z.nullable(integer),
+      allocatedPins: integer,
+    })
+    .register(z.globalRegistry, { id: 'Member' }),
+)
 
-export const REMOVAL_PROGRESS = object<RemovalProgress>({ pins: integer, copies: integer })
+/** The cluster as one peer sees it. Times are Unix milliseconds. */
+export const CLUSTER_STATUS = format<ClusterStatus>(
+  z.object({
+    clusterId: z.nullable(text),
+    epoch: integer,
+    peerId,
+    relation: z.enum(['member', 'removed', 'joining']),
+    isLeftBehind: z.boolean(),
+    role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted']),
+    leader: z.nullable(peerId),
+    term: integer,
+    commitIndex: integer,
+    appliedIndex: integer,
+    head: text,
+    stateDigest: text,
+    membershipIndex: integer,
+    pending: z.boolean(),
+    members: MEMBERS,
+    quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
+    replication: REPLICATION.schema,
+    secretIsChanging: z.boolean(),
+    haltedReason: omitEmpty(z.nullable(text), null),
+    backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
+    ipfsDisconnections: optional(z.array(z.object({ peerIds: peerIds, message: text }))),
+  }),
+  'ClusterStatus',
+)
 
-export const REBALANCE_PLAN = object<RebalancePlan>({
-  pins: integer,
-  copies: integer,
-  bytes: orNull(integer),
-  changes: list(object({ peerId, pins: integer })),
-})
+const CHANGE = { revision: integer, more: optional(z.boolean()), actor: optional(text) }
+
+/** The data of one server-sent event. */
+export const EVENT = format<ClusterEvent>(
+  z.discriminatedUnion('kind', [
+    z.object({ kind: z.literal('begin'), revision: integer }),
+    z.object({
+      kind: z.literal('pin'),
+      ...CHANGE,
+      pin: PIN.schema,
+      isNew: z.boolean(),
+      isUpload: optional(z.boolean()),
+    }),
+    z.object({ kind: z.literal('unpin'), ...CHANGE, cid, name: text }),
+    z.object({
+      kind: z.literal('status'),
+      peerId,
+      cid,
+      name: text,
+      status,
+      error: text,
+      progress: optional(PROGRESS.schema),
+    }),
+    z.object({ kind: z.literal('missed'), peerId }),
+    z.object({ kind: z.literal('members'), members: MEMBERS }),
+    z.object({ kind: z.literal('leader'), leader: z.nullable(peerId), term: integer }),
+  ]),
+  'Event',
+)
+
+/** How far `POST /pins` has come with its list. */
+export const PIN_LIST_PROGRESS = format<PinListProgress>(
+  z.object({
+    recorded: integer,
+    changed: integer,
+    skipped: integer,
+    revision: integer,
+    refused: z.array(z.object({ line: integer, cid: optional(cid), reason: text })),
+    changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text }))),
+  }),
+  'PinListProgress',
+)
+
+/** What other peers must still fetch before a peer is removed. */
+export const REMOVAL_PROGRESS = format<RemovalProgress>(z.object({ pins: integer, copies: integer }), 'RemovalProgress')
+
+/** What `POST /rebalance` moves. */
+export const REBALANCE_PLAN = format<RebalancePlan>(
+  z.object({
+    pins: integer,
+    copies: integer,
+    bytes: z.nullable(integer),
+    changes: z.array(z.object({ peerId, pins: integer })),
+  }),
+  'RebalancePlan',
+)

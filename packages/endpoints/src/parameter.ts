@@ -1,119 +1,125 @@
-/** Values in the path and in the query of a request. The client writes them, and the server reads them. */
-import { HASH_NAMES, InvalidRequestError, type PeerId } from '@pinset/interface'
+/** Values in the path and in the query of a request. The client writes them, and the server reads them. OpenAPI describes the output of each schema. */
+import { HASH_NAMES, InvalidRequestError } from '@pinset/interface'
 import { parseChunker, parseDuration } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import * as z from 'zod/mini'
 
-import { cid, type JsonSchema, peerId } from './json.ts'
+import { CID_DOCS, PEER_ID_DOCS, TIME_DOCS } from './fields.ts'
+import { convert, type Format, format } from './format.ts'
 import { cidFromText, peerIdFromText, timeFromText, timeToText } from './values.ts'
 
-export interface Parameter<Value> {
-  readonly schema: JsonSchema
-  /** @throws {InvalidRequestError} */
-  read(this: void, text: string): Value
-  write(this: void, value: Value): string
-}
+/** The format of an option, or of a part of the path. */
+export type Parameter<Value> = Format<Value, string>
 
+/** The value that a parameter has in the program. */
 export type ParameterValue<Of> = Of extends Parameter<infer Value> ? Value : never
 
-export function parameter<Value>(
-  schema: JsonSchema,
+/** A text with a syntax of its own. @param docs - keywords of JSON Schema. @param read - throws an error for a wrong text. */
+export function parsedText<Value>(
+  docs: z.core.GlobalMeta,
   read: (text: string) => Value,
   write: (value: Value) => string = String,
 ): Parameter<Value> {
-  return { schema, read, write }
+  const schema = convert(TEXT.schema, read, write)
+  z.globalRegistry.add(schema, { type: 'string', ...docs })
+  return format(schema)
 }
 
-/** Describes an option for the documentation. */
-export function about<Value>(description: string, option: Parameter<Value>): Parameter<Value> {
-  return { ...option, schema: { ...option.schema, description } }
+/** The same option, with a description for the documentation. */
+export function about<Value>(description: string, { schema }: Parameter<Value>): Parameter<Value> {
+  return format(schema.check(z.describe(description)))
 }
 
-function refuse(text: string, expected: string): never {
-  throw new InvalidRequestError(`${JSON.stringify(text.slice(0, 80))} is not ${expected}`)
+function isNot(input: unknown, expected: string): string {
+  return `${JSON.stringify(String(input).slice(0, 80))} is not ${expected}`
 }
 
-export const TEXT = parameter<string>({ type: 'string' }, (text) => text)
-export const CID_TEXT = parameter<CID>(cid.schema, cidFromText)
-export const PEER_ID = parameter<PeerId>(peerId.schema, peerIdFromText)
+/** The parameters of a schema or check, for a message that repeats the wrong text. */
+function expecting(expected: string): { readonly error: (issue: { readonly input?: unknown }) => string } {
+  return { error: ({ input }) => isNot(input, expected) }
+}
+
+/** Any text. */
+export const TEXT: Parameter<string> = format(z.string())
+/** A CID, such as `bafy…` or `Qm…`. */
+export const CID_TEXT = parsedText(CID_DOCS, cidFromText)
+/** A peer id, in base58 or as a CID. */
+export const PEER_ID = parsedText(PEER_ID_DOCS, peerIdFromText)
 
 /** Reads the same words as Go's `strconv.ParseBool`. */
-export const FLAG = parameter<boolean>({ type: 'boolean' }, (text) => {
-  if (['1', 't', 'T', 'true', 'TRUE', 'True'].includes(text)) return true
-  if (['0', 'f', 'F', 'false', 'FALSE', 'False'].includes(text)) return false
-  return refuse(text, 'true or false')
-})
+export const FLAG: Parameter<boolean> = format(
+  z.stringbool({
+    truthy: ['true', '1', 't', 'T', 'TRUE', 'True'],
+    falsy: ['false', '0', 'f', 'F', 'FALSE', 'False'],
+    case: 'sensitive',
+    ...expecting('true or false'),
+  }),
+)
 
+/** A whole number in decimal digits. Both limits are allowed. */
 export function number(minimum: number, maximum: number): Parameter<number> {
-  return parameter({ type: 'integer', minimum, maximum }, (text) => {
-    const value = Number(text)
-    if (!/^[+-]?\d{1,16}$/u.test(text) || value < minimum || value > maximum)
-      refuse(text, `a whole number from ${minimum} to ${maximum}`)
-    return value
-  })
+  const wrong = expecting(`a whole number from ${minimum} to ${maximum}`)
+  const digits = z.string().check(z.regex(/^[+-]?\d{1,16}$/u, wrong))
+  const value = z.int(wrong).check(z.gte(minimum, wrong), z.lte(maximum, wrong))
+  return format(z.codec(digits, value, { decode: Number, encode: String }))
 }
 
 /** A replication factor. -1: all peers. */
 export const FACTOR = number(-1, 1_000_000)
 
+/** An index of the log, as in the header `X-Pinset-Revision`. */
 export const REVISION = number(0, Number.MAX_SAFE_INTEGER)
 
+/** One of these words. */
 export function word<const Word extends string>(words: readonly Word[]): Parameter<Word> {
-  return parameter(
-    { type: 'string', enum: words },
-    (text) =>
-      words.find((each) => each === text) ??
-      refuse(text, words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or ')),
-  )
+  return format(z.enum(words, expecting(words.length > 2 ? `one of ${words.join(', ')}` : words.join(' or '))))
 }
 
-export const CHUNKER = parameter<string>(
-  { type: 'string', examples: ['size-1048576', 'rabin-262144-524288-1048576', 'buzhash'] },
-  (text) => {
-    parseChunker(text)
-    return text
-  },
-)
+/** How files are cut into blocks, as in `ipfs add --chunker`. */
+export const CHUNKER = parsedText({ examples: ['size-1048576', 'rabin-262144-524288-1048576', 'buzhash'] }, (text) => {
+  parseChunker(text)
+  return text
+})
 
+/** The name of a hash function, such as `sha2-256`. */
 export const HASH = word(HASH_NAMES)
+/** The version of new CIDs. */
 export const CID_VERSION = number(0, 1) as Parameter<0 | 1>
 
 /** Values with commas between them. Ignores empty values. */
-export function values<Value>(item: Parameter<Value>, maxItems = Infinity): Parameter<readonly Value[]> {
-  return parameter(
-    { type: 'array', items: item.schema, ...(maxItems === Infinity ? {} : { maxItems }) },
-    (text) => {
-      const texts = text.split(',').filter((each) => each !== '')
-      if (texts.length > maxItems) throw new InvalidRequestError(`it takes at most ${maxItems} values`)
-      return texts.map((each) => item.read(each))
-    },
-    (all) => all.map((each) => item.write(each)).join(','),
+export function values<Value>(item: Parameter<Value>, maxItems?: number): Parameter<readonly Value[]> {
+  const limit = maxItems === undefined ? [] : [z.maxLength(maxItems, `it takes at most ${maxItems} values`)]
+  return format(
+    z.codec(TEXT.schema, z.array(item.schema).check(...limit), {
+      decode(text) {
+        const texts = text.split(',').filter((each) => each !== '')
+        // Only the first wrong value is reported, because each issue takes time.
+        const wrong = texts.find((each) => !item.schema.safeParse(each).success)
+        return wrong === undefined ? texts : [wrong]
+      },
+      encode: (texts) => texts.join(','),
+    }),
   )
 }
 
 const RFC3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/u
 
 /** Unix milliseconds. Null: the zero time of Go, which means "never". */
-export const TIME = parameter<number | null>(
-  { type: 'string', format: 'date-time' },
+export const TIME = parsedText(
+  TIME_DOCS,
   (text) => {
-    if (!RFC3339.test(text) || Number.isNaN(Date.parse(text))) refuse(text, 'a time such as 2030-01-31T12:00:00Z')
-    return timeFromText(text)
+    if (RFC3339.test(text) && !Number.isNaN(Date.parse(text))) return timeFromText(text)
+    throw new InvalidRequestError(isNot(text, 'a time such as 2030-01-31T12:00:00Z'))
   },
   timeToText,
 )
 
 /** Milliseconds. */
-export const DURATION = parameter<number>(
-  { type: 'string', examples: ['90s', '24h', '30d'] },
-  parseDuration,
-  (milliseconds) => `${milliseconds}ms`,
-)
+export const DURATION = parsedText({ examples: ['90s', '24h', '30d'] }, parseDuration, (ms) => `${ms}ms`)
 
 /** The address of an IPFS node. */
-export const ORIGIN = parameter<string>(
-  { type: 'string', examples: ['/dns/ipfs.example.org/tcp/4001/p2p/12D3…'] },
-  (text) => {
-    if (!text.startsWith('/') || !/\/p2p\/[^/]+/u.test(text)) refuse(text, 'a multiaddr with a /p2p/ part')
-    return text
-  },
+export const ORIGIN: Parameter<string> = format(
+  z
+    .string()
+    .check(z.regex(/^(?=\/).*\/p2p\/[^/]/su, expecting('a multiaddr with a /p2p/ part')))
+    .register(z.globalRegistry, { examples: ['/dns/ipfs.example.org/tcp/4001/p2p/12D3…'] }),
 )

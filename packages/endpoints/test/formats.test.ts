@@ -14,6 +14,7 @@ import { base58btc } from 'multiformats/bases/base58'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
+import * as z from 'zod/mini'
 
 import {
   EVENT,
@@ -23,6 +24,7 @@ import {
   peerIdFromText,
   PIN,
   PIN_OPTIONS,
+  PIN_REQUEST,
   PIN_STATUS,
   pinOptionsFromQuery,
   pinOptionsToQuery,
@@ -137,6 +139,56 @@ describe('formats.ts', () => {
         expect(format.read(JSON.parse(JSON.stringify(format.write(value))))).toEqual(value)
       }),
     )
+  })
+
+  it('PIN and PIN_REQUEST write the same JSON as their schemas', () => {
+    fc.assert(
+      fc.property(pin, (value) => {
+        const { timestampMs: _timestampMs, ...undated } = value
+        expect(PIN.write(value)).toEqual(z.encode(PIN.schema, value))
+        for (const request of [value, undated])
+          expect(PIN_REQUEST.write(request)).toEqual(z.encode(PIN_REQUEST.schema, request))
+      }),
+    )
+  })
+
+  it('metadata keeps names that have a meaning in JavaScript', () => {
+    const text = '{"__proto__":"a","constructor":"b"}'
+    const [sample] = fc.sample(pin, 1) as [Pin]
+    const written = JSON.stringify(
+      EVENT.write({
+        kind: 'pin',
+        revision: 1,
+        isNew: true,
+        pin: { ...sample, metadata: JSON.parse(text) as Pin['metadata'] },
+      }),
+    )
+
+    expect(JSON.stringify(EVENT.read(JSON.parse(written)))).toContain(`"metadata":${text}`)
+  })
+
+  it('a text, list or map that IPFS Cluster leaves out, or writes as null, is empty', () => {
+    const json = { id: PEER_ID, addresses: null, error: null, ipfs: { addresses: null }, tags: { a: null } }
+
+    expect(PEER.read(json)).toMatchObject({
+      addresses: [],
+      clusterPeers: [],
+      error: '',
+      name: '',
+      ipfs: null,
+      tags: { a: '' },
+    })
+    expect(json.addresses).toBeNull()
+  })
+
+  it('a long list of wrong values has only one issue, because each issue takes time', () => {
+    const [sample] = fc.sample(pin, 1) as [Pin]
+    const issuesOf = (schema: z.ZodMiniType, input: unknown): unknown => z.safeParse(schema, input).error?.issues
+    const wrong = [{ origins: [1, 2, 3] }, { user_allocations: ['a', 'b', 'c'] }, { metadata: { a: 1, b: 2 } }]
+
+    for (const fields of wrong)
+      expect(issuesOf(PIN.schema, { ...(PIN.write(sample) as object), ...fields })).toHaveLength(1)
+    expect(issuesOf(PIN_OPTIONS['user-allocations'].schema, 'a,b,c')).toHaveLength(1)
   })
 
   it('any other JSON is refused', () => {

@@ -10,7 +10,7 @@ import {
   FLAG,
   HASH,
   json,
-  type Json,
+  KUBO_JSON,
   lines,
   post,
   TEXT,
@@ -19,9 +19,6 @@ import {
 import type { Scope } from '@pinset/interface'
 
 export const API_PATH = '/api/v0/'
-
-/** The handlers return the JSON of Kubo. */
-const KUBO_JSON: Json<unknown> = { schema: {}, write: (value) => value, read: (value) => value }
 
 /**
  * `arg` may come several times, so the handlers read it from the URL. The first argument may be in the URL and the others in the body, if they come

@@ -3,10 +3,12 @@
  */
 import { InvalidRequestError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import * as z from 'zod/mini'
 
 import { EMPTY, get, json, post, remove } from '../declare.ts'
-import { cid, integer, list, object, oneOf, optional, text, textRecord, texts } from '../json.ts'
-import { CID_TEXT, number, parameter, TEXT, values, word } from '../parameter.ts'
+import { cid, integer, text, textRecord, texts, TIME_DOCS } from '../fields.ts'
+import { format, omitEmpty } from '../format.ts'
+import { CID_TEXT, number, parsedText, TEXT, values, word } from '../parameter.ts'
 
 /** What a user wants to be pinned. */
 export interface WantedPin {
@@ -37,27 +39,26 @@ export interface RequestPage {
   readonly results: readonly RequestResult[]
 }
 
-const WANTED_PIN = object<WantedPin>({
-  cid,
-  name: optional('name', text, ''),
-  origins: optional('origins', texts, []),
-  meta: optional('meta', textRecord, {}),
-})
+const WANTED_PIN = format<WantedPin>(
+  z.object({ cid, name: omitEmpty(text, ''), origins: omitEmpty(texts, []), meta: omitEmpty(textRecord, {}) }),
+)
 
-const RESULT = object<RequestResult>({
-  requestid: text,
-  status: oneOf(REQUEST_STATUSES),
-  created: text,
-  pin: WANTED_PIN,
-  delegates: texts,
-  info: textRecord,
-})
+const RESULT = format<RequestResult>(
+  z.object({
+    requestid: text,
+    status: z.enum(REQUEST_STATUSES),
+    created: text,
+    pin: WANTED_PIN.schema,
+    delegates: texts,
+    info: textRecord,
+  }),
+)
 
 const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9})\d*)?(Z|[+-]\d\d:\d\d)$/u
 const LATEST = 2n ** 64n - 1n
 
 /** Unix nanoseconds. */
-const NANOSECONDS = parameter<bigint>({ type: 'string', format: 'date-time' }, (given) => {
+const NANOSECONDS = parsedText(TIME_DOCS, (given) => {
   // A client that does not escape "+" in the URL sends a space.
   const [, seconds = '', fraction = '', zone = ''] = RFC3339.exec(given.replace(' ', '+')) ?? []
   const timeMs = Date.parse(`${seconds}${zone}`)
@@ -68,11 +69,11 @@ const NANOSECONDS = parameter<bigint>({ type: 'string', format: 'date-time' }, (
 })
 
 /** A JSON object with texts. */
-const META = parameter<Readonly<Record<string, string>>>(
-  { type: 'string', examples: ['{"app":"photos"}'] },
+const META = parsedText(
+  { examples: ['{"app":"photos"}'] },
   (given) => {
     try {
-      return textRecord.read(JSON.parse(given))
+      return z.parse(textRecord, JSON.parse(given) ?? {})
     } catch (error) {
       throw new InvalidRequestError('it takes a JSON object whose values are texts', { cause: error })
     }
@@ -95,7 +96,7 @@ export const PINNING_SERVICE = {
       limit: number(1, 1000),
       meta: META,
     },
-    response: json(object<RequestPage>({ count: integer, results: list(RESULT) })),
+    response: json(format<RequestPage>(z.object({ count: integer, results: z.array(RESULT.schema) }))),
   }),
   addRequest: post({ path: '/pins', summary: 'Pin a CID', scope: 'pin', body: WANTED_PIN, response: json(RESULT) }),
   request: get({ path: '/pins/:id', summary: 'One request', scope: 'read', response: json(RESULT) }),

@@ -1,9 +1,19 @@
 /** The endpoints for peers, their cluster and its users. */
-import type { PeerId } from '@pinset/interface'
+import * as z from 'zod/mini'
 
 import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare.ts'
-import { ALERT, CONNECT_GRAPH, COPY_COUNTS, MONITOR_METRIC, PEER, PINSET_AGREEMENT, TRAFFIC } from '../formats.ts'
-import { anyObject, boolean, list, object, orNull, peerId, text, texts } from '../json.ts'
+import { peerId, text, texts } from '../fields.ts'
+import { format } from '../format.ts'
+import {
+  ALERT,
+  CONNECT_GRAPH,
+  COPY_COUNTS,
+  MONITOR_METRIC,
+  type MonitorMetric,
+  PEER,
+  PINSET_AGREEMENT,
+  TRAFFIC,
+} from '../formats.ts'
 import {
   ADDED_USER,
   CLUSTER_STATUS,
@@ -27,7 +37,7 @@ export const PEERS = {
     path: '/version',
     summary: 'The version of this peer',
     scope: 'read',
-    response: json(object<{ readonly version: string }>({ version: text })),
+    response: json(format(z.object({ version: text }))),
   }),
   peers: get({
     path: '/peers',
@@ -65,7 +75,7 @@ export const PEERS = {
     path: '/peers',
     summary: 'Admit the peer that answers at a multiaddr',
     scope: 'admin',
-    body: object<{ readonly address: string; readonly peer_id: string }>({ address: text, peer_id: text }),
+    body: format(z.object({ address: z.prefault(text, ''), peer_id: z.prefault(text, '') })),
     response: json(PEER),
   }),
   rmPeer: remove({
@@ -135,7 +145,7 @@ export const CLUSTER = {
     summary: 'Let another peer lead',
     scope: 'admin',
     query: { to: about('The peer that should lead. Default: the one with the newest log', PEER_ID) },
-    response: json(object<{ readonly leader: PeerId | null }>({ leader: orNull(peerId) })),
+    response: json(format(z.object({ leader: z.nullable(peerId) }))),
   }),
   newSecret: post({
     path: '/cluster/secret',
@@ -163,13 +173,13 @@ export const CLUSTER = {
     path: '/ready',
     summary: 'The peer is a member, has a leader and has applied what was committed',
     scope: 'read',
-    response: json(object<{ readonly ready: boolean }>({ ready: boolean })),
+    response: json(format(z.object({ ready: z.boolean() }))),
   }),
   description: get({
     path: '/openapi.json',
     summary: 'A description of all endpoints in OpenAPI 3.1',
     scope: 'open',
-    response: json(anyObject),
+    response: json(format<object>(z.record(text, z.unknown()))),
   }),
 }
 
@@ -185,7 +195,7 @@ export const HEALTH = {
     path: '/health/alerts',
     summary: 'When other peers stopped answering, or could not exchange content',
     scope: 'read',
-    response: json(list(ALERT)),
+    response: json(format(z.array(ALERT.schema))),
   }),
   bandwidth: get({
     path: '/health/bandwidth',
@@ -197,13 +207,13 @@ export const HEALTH = {
     path: '/monitor/metrics',
     summary: 'The names of the metrics below. `GET /metrics` has many more',
     scope: 'read',
-    response: json(texts),
+    response: json(format(texts)),
   }),
   monitorMetric: get({
     path: '/monitor/metrics/:name',
     summary: 'One metric of all peers: `ping` or `freespace`',
     scope: 'read',
-    response: json(list(MONITOR_METRIC)),
+    response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
   }),
 }
 
@@ -222,7 +232,7 @@ export const USERS = {
     path: '/token',
     summary: 'The token with which this request is made, for clients that begin with basic authentication',
     scope: 'read',
-    response: json(object<{ readonly token: string }>({ token: text })),
+    response: json(format(z.object({ token: text }))),
   }),
 }
 
@@ -231,7 +241,7 @@ export const PAGE = {
     path: '/',
     summary: 'The web page; for programs, a list of the endpoints',
     scope: 'open',
-    response: bytes('text/html'),
+    response: bytes('*/*'),
   }),
   pageFile: get({
     path: '/assets/:name',

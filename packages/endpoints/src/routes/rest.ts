@@ -1,10 +1,12 @@
 /**
  * The endpoints of the REST API. Paths, options and answers are those of IPFS Cluster.
  */
+import * as z from 'zod/mini'
+
 import { ADD_OPTIONS } from '../add-options.ts'
 import { bytes, get, json, lines, post, remove } from '../declare.ts'
+import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
-import { integer, object } from '../json.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
 import { about, CID_TEXT, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
 import { PIN_OPTIONS } from '../pin-options.ts'
@@ -125,7 +127,7 @@ export const PINS = {
     deadline: 'none',
     stream: 'list',
     query: { ...READ_OPTIONS, ...PIN_FILTERS },
-    response: json(object<{ readonly count: number }>({ count: integer })),
+    response: json(format(z.object({ count: z.int() }))),
   }),
   getPin: get({
     path: '/allocations/:cid',

@@ -1,0 +1,154 @@
+/**
+ * Formats: zod codecs between JSON, or the text of an option, and the values in the program. The same schema reads, writes and gives OpenAPI.
+ *
+ * The import is `zod/mini`, because the web page and every command load these schemas.
+ */
+import { InvalidRequestError, messageOf } from '@pinset/interface'
+import * as z from 'zod/mini'
+
+/** A schema, with a function for each direction. */
+export interface Format<Value, Written> {
+  readonly schema: z.ZodMiniType<Value>
+  /** Ignores unknown fields. @throws {InvalidRequestError} with the field and the problem, such as `name: must be a text`. */
+  read(this: void, written: Written): Value
+  /** Leaves out unknown properties. @throws {TypeError} with the field and the problem, if the value does not fit the schema. */
+  write(this: void, value: Value): Written
+}
+
+/** The format of a body. `write` returns a value for `JSON.stringify`, and `read` takes the result of `JSON.parse`. */
+export type Json<Value> = Format<Value, unknown>
+
+/** @param id - the name in the `components` of OpenAPI. Undefined: the schema is written where it is used. */
+export function format<Value, Written = unknown>(schema: z.ZodMiniType<Value>, id?: string): Format<Value, Written> {
+  if (id !== undefined) z.globalRegistry.add(schema, { id })
+  return {
+    schema,
+    read(written) {
+      let result = z.safeDecode(schema, written, MESSAGES)
+      if (!result.success) result = z.safeDecode(schema, withEmptyValues(written, result.error.issues), MESSAGES)
+      if (!result.success) throw new InvalidRequestError(firstProblem(result.error))
+      return result.data
+    },
+    write(value) {
+      const result = z.safeEncode(schema, value, MESSAGES)
+      if (!result.success) throw new TypeError(firstProblem(result.error))
+      return result.data as Written
+    },
+  }
+}
+
+const TYPES: Readonly<Record<string, string>> = {
+  string: 'a text',
+  number: 'an integer',
+  int: 'an integer',
+  boolean: 'true or false',
+  array: 'a list',
+}
+
+const MESSAGES: z.core.ParseContext<z.core.$ZodIssue> = {
+  error(issue) {
+    if (issue.code === 'invalid_type') return `must be ${TYPES[issue.expected] ?? 'an object'}`
+    if (issue.code === 'invalid_value') return `must be ${issue.values.join(' or ')}`
+    return issue.code === 'invalid_union' ? 'must be a known kind' : 'must be in the allowed range'
+  },
+}
+
+function firstProblem({ issues: [issue] }: z.core.$ZodError): string {
+  const field = issue?.path.filter((name) => typeof name === 'string').join('.')
+  return field ? `${field}: ${issue?.message}` : String(issue?.message)
+}
+
+const EMPTY_VALUES: Readonly<Record<string, unknown>> = { string: '', array: [], record: {} }
+
+/** IPFS Cluster leaves out empty texts, lists and maps, or writes them as null. Returns a copy of the JSON that has them. */
+function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): unknown {
+  type Parent = Record<PropertyKey, unknown>
+  const copy: Parent = { json: structuredClone(json) }
+  for (const issue of issues) {
+    if (issue.code !== 'invalid_type') continue
+    const path = ['json', ...issue.path]
+    const parent = path.slice(0, -1).reduce((each, name) => each[name] as Parent, copy)
+    parent[path.at(-1) ?? ''] ??= EMPTY_VALUES[issue.expected]
+  }
+  return copy['json']
+}
+
+/** The side of a codec that only the compiler checks. */
+const UNCHECKED = z.unknown()
+
+/** `z.codec` for two plain functions. An error of `decode` becomes an issue of the field. */
+export function convert<Schema extends z.ZodMiniType, Value>(
+  schema: Schema,
+  decode: (written: z.output<Schema>) => Value,
+  encode: (value: Value) => z.output<Schema>,
+): z.ZodMiniType<Value> {
+  return z.codec(schema, UNCHECKED as z.ZodMiniType<Value, Value>, {
+    decode(input, { issues }) {
+      try {
+        return decode(input)
+      } catch (error) {
+        issues.push({ code: 'custom', message: messageOf(error), input })
+        return z.NEVER
+      }
+    },
+    encode,
+  })
+}
+
+type Renamed<Fields, Names> = {
+  [Name in keyof Fields as Name extends keyof Names ? Names[Name] & string : Name]: Fields[Name]
+}
+
+/**
+ * An object whose fields have other names in the program.
+ *
+ * @param names - the name in the program, by the name in JSON.
+ * @param constants - fields that only other programs need. They are always written, and ignored in reading.
+ */
+export function renamed<Shape extends z.core.$ZodShape, const Names extends { [Name in keyof Shape]?: string }>(
+  shape: Shape,
+  names: Names,
+  constants: Readonly<Record<string, string | number | boolean | null>> = {},
+): z.ZodMiniType<Renamed<z.output<z.ZodMiniObject<Shape>>, Names>> {
+  const pairs = Object.keys(shape).map((name) => [name, names[name] ?? name] as const)
+  const literals = Object.entries(constants).map(([name, value]) => [name, fallback(z.literal(value), value)])
+  const copy = (source: Record<string, unknown>, from: 0 | 1, to: 0 | 1, target: typeof source): typeof source => {
+    for (const pair of pairs) if (source[pair[from]] !== undefined) target[pair[to]] = source[pair[from]]
+    return target
+  }
+  return convert(
+    z.object({ ...Object.fromEntries(literals), ...shape } as z.core.$ZodShape),
+    (json) => copy(json, 0, 1, {}),
+    (value) => copy(value, 1, 0, { ...constants }),
+  ) as never
+}
+
+/** `z.catch`: reads any other JSON as the given value. The linter takes that name for the method of promises. */
+export const fallback = z.catch
+
+/** `z.optional` for properties that are declared as `name?: Value`. Unlike `z.exactOptional`, it also writes a property that is undefined. */
+export const optional = z.optional as unknown as typeof z.exactOptional
+
+/** A field that is left out if it is empty, like `omitempty` in Go. @param empty - its value if it is missing. */
+export function omitEmpty<Value>(schema: z.ZodMiniType<Value>, empty: NoInfer<Value>): z.ZodMiniType<Value> {
+  return convert(
+    z.optional(schema),
+    (value) => value ?? empty,
+    (value) => (isEmpty(value) ? undefined : value),
+  )
+}
+
+/** A list or map that is null if it is empty, as in Go. @param empty - shared by all values, which makes them quick to compare. */
+export function nullIfEmpty<Value>(schema: z.ZodMiniType<Value>, empty: NoInfer<Value>): z.ZodMiniType<Value> {
+  Object.freeze(empty)
+  return convert(
+    z.nullable(schema),
+    (value) => (value === null || isEmpty(value) ? empty : value),
+    (value) => (isEmpty(value) ? null : value),
+  )
+}
+
+function isEmpty(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return !value
+  return (Array.isArray(value) ? value : Object.keys(value)).length === 0
+}

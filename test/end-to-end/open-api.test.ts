@@ -1,0 +1,63 @@
+import { REST, type RouteDefinition } from '@pinset/endpoints'
+import { expect, it } from 'vitest'
+
+import { responseValidator } from '../../packages/api/test/open-api-validator.ts'
+import { cidOf, TestCluster, until } from './harness.ts'
+
+it('the JSON of a real cluster is as its OpenAPI document says', async () => {
+  await using cluster = await TestCluster.of(2)
+  const [peer, other] = [await cluster.leader(), await cluster.follower()]
+  const problemsOf = responseValidator(await (await peer.fetch('/openapi.json')).text())
+  const checked = new Set<string>()
+  const check = (name: string, { status, headers }: Response, text: string): void => {
+    expect([200, 204], `${name}: ${text}`).toContain(status)
+    expect(problemsOf(name, { status, type: headers.get('content-type'), text }), name).toEqual([])
+    checked.add(name)
+  }
+  /** @param rest - replaces the parameter in the path, and may have a query. */
+  const ask = async (name: keyof typeof REST, rest = '', body?: string | FormData): Promise<string> => {
+    const { method, path } = REST[name]
+    const address = /[:*]/u.test(path) ? path.replace(/:[a-z]+|\*/u, rest) : `${path}${rest}`
+    const response = await peer.fetch(address, { method, ...(body === undefined ? {} : { body }) })
+    const text = await response.text()
+    check(name, response, text)
+    return text
+  }
+  const events = await peer.fetch('/events', { signal: null })
+  const eventText = events.body?.pipeThrough(new TextDecoderStream())
+
+  const files = new FormData()
+  files.set('file', new Blob(['content']), 'a.txt')
+  const { cid } = JSON.parse(await ask('add', '?name=a&meta-owner=alice&expire-in=1h', files)) as { cid: string }
+  await ask('add', '?stream-channels=false', files)
+  await until('both peers have the file', async () =>
+    Object.values(await peer.statuses(cid)).every((status) => status === 'pinned'),
+  )
+  for (const name of ['getPin', 'status', 'recover', 'list'] as const) await ask(name, cid)
+  await ask('pinMany', '', `${cidOf('b')}\nnonsense\n`)
+  await ask('pinMany', '?dry-run=true', `${cidOf('c')}\n`)
+  await ask('invite', '', JSON.stringify({ expire_at: new Date(Date.now() + 3_600_000) }))
+  await ask('addUser', '', JSON.stringify({ name: 'alice', scope: 'read' }))
+  await ask('identify', `?address=${other.runFile.addresses[0]}`)
+  await ask('setReplication', '?min=1&max=2')
+  for (const metric of ['ping', 'freespace']) await ask('monitorMetric', metric)
+  for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST))
+    if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name))
+      await ask(name as keyof typeof REST)
+  for (const name of ['recoverAll', 'rebalance', 'token', 'collectGarbage'] as const) await ask(name)
+  await ask('verifyContent', `?cids=${cid}`)
+  await ask('unpin', cidOf('b'))
+  await ask('pin', `${cid}?origins=${other.runFile.addresses[0]}&user-allocations=${peer.runFile.peerId}`)
+  await ask('transferLeadership')
+  await ask('rmPeer', `${other.runFile.peerId}?progress=true`)
+
+  let text = ''
+  for await (const chunk of eventText ?? []) if (/"kind":"members".*\n/u.test((text += chunk))) break
+  check('events', events, text)
+
+  // These have the formats of `pin`, `unpin` and `id`.
+  const unchecked = Object.entries<RouteDefinition>(REST).filter(
+    ([name, { response }]) => 'format' in response && !checked.has(name),
+  )
+  expect(unchecked.map(([name]) => name).filter((name) => !/^(?:un)?pinIp..Path$/u.test(name))).toEqual(['addPeer'])
+})
