@@ -53,6 +53,9 @@ function writeLicenses(): void {
 /** An import of `node:http` also loads a web client, which takes 40 ms at each start. So the bundle gets only what Pinset uses. */
 const HTTP = "export const { Agent, createServer, request } = process.getBuiltinModule('node:http')"
 
+/** Fastify loads these packages only for features that Pinset does not use: JSON Schema and `inject()`. */
+const UNUSED_BY_FASTIFY = ['@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler', 'light-my-request']
+
 export default defineConfig({
   root: import.meta.dirname,
   ssr: {
@@ -69,7 +72,12 @@ export default defineConfig({
     rolldownOptions: {
       // `IpfsNodeProcess` expects `main.js` in its own directory.
       input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
-      output: { entryFileNames: '[name].js', chunkFileNames: '[name]-[hash].js' },
+      // Node.js keeps the text of each file in memory, so doc comments are left out.
+      output: {
+        comments: { legal: true, annotation: false, jsdoc: false },
+        entryFileNames: '[name].js',
+        chunkFileNames: '[name]-[hash].js',
+      },
     },
     reportCompressedSize: false,
   },
@@ -77,8 +85,15 @@ export default defineConfig({
     {
       name: 'pinset:http',
       enforce: 'pre',
-      resolveId: (id) => (id === 'node:http' ? '\0http' : null),
+      // `require`, which Fastify uses, does not load the web client.
+      resolveId: (id, _importer, { kind }) => (id === 'node:http' && kind !== 'require-call' ? '\0http' : null),
       load: (id) => (id === '\0http' ? HTTP : null),
+    },
+    {
+      name: 'pinset:unused',
+      enforce: 'pre',
+      resolveId: (id) => (UNUSED_BY_FASTIFY.includes(id) ? '\0unused' : null),
+      load: (id) => (id === '\0unused' ? 'export {}' : null),
     },
     {
       name: 'pinset:page-and-licenses',

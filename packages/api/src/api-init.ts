@@ -1,5 +1,11 @@
 /** The settings of an HTTP API, with their defaults. */
-import type { TlsFiles } from './plugins/certificate.ts'
+
+/** Paths of PEM files. */
+export interface TlsFiles {
+  /** The certificate, and after it the certificates of the authorities that have signed it. */
+  readonly cert: string
+  readonly key: string
+}
 
 export const API_DEFAULTS = {
   host: '127.0.0.1',
@@ -15,7 +21,7 @@ export const API_DEFAULTS = {
   certificateCheckMs: 10_000,
   /** Origins of web pages that may use the API, such as `https://app.example.org`. */
   corsOrigins: [] as readonly string[],
-  /** For each user. More requests get the status 429. Requests without credentials are not limited if they need none. */
+  /** For each user, as the average of ten seconds. More requests get the status 429. Requests without credentials are not limited if they need none. */
   maxRequestsPerSecond: 1000,
   /** The directory of the built web page. Null: there is no page. */
   page: null as URL | null,
@@ -52,4 +58,8 @@ export const API_DEFAULTS = {
   stopGraceMs: 2000,
 }
 
-export type ApiInit = Partial<Readonly<typeof API_DEFAULTS>>
+/** All settings, with defaults for the missing ones. */
+export type ApiSettings = Readonly<typeof API_DEFAULTS>
+
+/** The settings that differ from `API_DEFAULTS`. */
+export type ApiInit = Partial<ApiSettings>

@@ -12,7 +12,7 @@ import { PEER_HANDLERS } from './rest/peers.ts'
 import { PIN_HANDLERS } from './rest/pins.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
 import { USER_HANDLERS } from './rest/users.ts'
-import { type Api, type ApiComponents, HttpListener } from './server/http-listener.ts'
+import { type Api, type ApiComponents, createServer } from './server/create-server.ts'
 
 const REST_SURFACE: ApiDefinition = {
   endpoints: [
@@ -26,10 +26,10 @@ const REST_SURFACE: ApiDefinition = {
     ...endpointsOf(PAGE, PAGE_HANDLERS),
   ],
   setting: 'api.listen',
-  urlOf: rewriteSiteUrl,
+  rewriteUrl: rewriteSiteUrl,
   failure: ({ status, message }) => ({ status, json: { code: status, message } }),
 }
 
 export function createApi(components: ApiComponents, init?: ApiInit): Api {
-  return new HttpListener(REST_SURFACE, components, init)
+  return createServer(REST_SURFACE, components, init)
 }

@@ -4,11 +4,10 @@ import type { Cluster, Scope } from '@pinset/interface'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { Failure } from './failure.ts'
-import type { PageFiles } from './page-files.ts'
 
 export type ResponseHeaders = Readonly<Record<string, string>>
 
-/** The items are values. The listener writes them in the format that the endpoint declares. */
+/** The items are values. The server writes them in the format that the endpoint declares. */
 export type ApiResponse<Item = unknown> =
   | { readonly kind: 'json'; readonly status?: number; readonly headers?: ResponseHeaders; readonly value: Item }
   /** No body. @default 204 */
@@ -41,6 +40,8 @@ export type ApiResponse<Item = unknown> =
       /** Called after the last chunk. */
       readonly trailers?: () => ResponseHeaders
     }
+  /** A file on disk. `path` is relative to the directory `root`. */
+  | { readonly kind: 'file'; readonly headers?: ResponseHeaders; readonly root: string; readonly path: string }
   /** JSON, unless the headers name another type. */
   | { readonly kind: 'text'; readonly status?: number; readonly headers?: ResponseHeaders; readonly text: string }
 
@@ -61,8 +62,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
 export interface EndpointContext {
   readonly cluster: Cluster
   readonly limits: Limits
-  /** The files of the web page. @throws {NotFoundError} when they are missing. */
-  readonly page: () => Promise<PageFiles>
+  /** The directory of the built web page. Null: there is no page. */
+  readonly page: URL | null
 }
 
 interface Limits {
@@ -95,10 +96,20 @@ export interface ApiDefinition {
   readonly setting: string
   /** @default false: unknown options are refused */
   readonly ignoresUnknownOptions?: boolean
-  /** The URL that the endpoints see. @default the URL of the request */
-  readonly urlOf?: (request: IncomingMessage) => string
+  /** The URL that the endpoints see. This function must not throw. @default the URL of the request */
+  readonly rewriteUrl?: (request: IncomingMessage) => string
   /** The response for an error. */
   failure(failure: Failure): { readonly status: number; readonly json: unknown }
+}
+
+/** A request that has ended, for metrics. */
+export interface FinishedRequest {
+  /** Method and path as they are declared, such as `GET /pins/:cid`. `none`: there is no such endpoint. */
+  readonly endpoint: string
+  /** 499: the client disconnected before the response. */
+  readonly status: number
+  /** Null for lists, files and uploads, which may take any time. */
+  readonly durationMs: number | null
 }
 
 /** Connects each declaration with its handler. */

@@ -3,10 +3,16 @@
  *
  * After 4xx, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
+import type { RouteDefinition } from '@pinset/endpoints'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
 export type Effect = 'read' | 'write'
+
+/** The effect of a route. The scope counts too, because the clients of Kubo use POST for everything. */
+export function effectOf(route: RouteDefinition | undefined): Effect {
+  return route === undefined || route.method === 'GET' || route.scope === 'read' ? 'read' : 'write'
+}
 
 /** The message of IPFS Cluster for a missing pin. Its clients look for these words. */
 export const NOT_PINNED = 'pin is not part of the pinset'
@@ -93,6 +99,12 @@ export class TooManyRequestsError extends Error {
   }
 }
 
+/** The path has an endpoint, but not for this method. */
+export class MethodNotAllowedError extends Error {
+  override readonly name = 'MethodNotAllowedError'
+  readonly code = 'ERR_METHOD_NOT_ALLOWED'
+}
+
 export class NotReadyError extends Error {
   override readonly name = 'NotReadyError'
   readonly code = 'ERR_NOT_READY'
@@ -104,14 +116,12 @@ export interface Failure {
   readonly message: string
   readonly modifiedIndex?: number
   readonly retryAfterSeconds?: number
-  /** Methods that the endpoint supports. */
-  readonly allowed?: readonly string[]
 }
 
 /** Turns any error into a response. @param effect - a time-out of a `write` gets the status 504. */
 export function toFailure(error: unknown, effect: Effect): Failure {
   const { name, message, code, ...numbers } = propertiesOf(error)
-  const known = ERROR_STATUS[code]
+  const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
   if (known !== undefined) return { status: known, code, message, ...numbers }
   if (name === 'AbortError' || name === 'TimeoutError') {
     return effect === 'write'

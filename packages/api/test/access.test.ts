@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 
 import { createApi } from '../src/create-api.ts'
 import type { Endpoint, ApiDefinition } from '../src/endpoint.ts'
-import { HttpListener } from '../src/server/http-listener.ts'
+import { createServer } from '../src/server/create-server.ts'
 import { json, send, startApi, startSharedApi, until } from './api-fixture.ts'
 import { cidText, FakeCluster, PEERS } from './fake-cluster.ts'
 import { prepareForSamples, sampleRequest } from './sample-request.ts'
@@ -29,7 +29,7 @@ describe('the scope of each endpoint', async () => {
     handle: () => ({ kind: 'empty' }) as const,
   }))
   const definition: ApiDefinition = { endpoints, setting: '', failure: ({ status }) => ({ status, json: {} }) }
-  const api = new HttpListener(definition, { cluster, logger: silentLogger }, { port: 0, requireLogin: true })
+  const api = createServer(definition, { cluster, logger: silentLogger }, { port: 0, requireLogin: true })
   const { url } = await api.start()
   afterAll(() => api.stop())
   const cid = await cidText('x')
@@ -137,7 +137,10 @@ describe('the limit of requests', () => {
     expect(new Set(await statusesOf('token-of-read', 20))).toEqual(new Set([200]))
     await statusesOf('token-of-read', 3)
     const refused = await send(`${url}/version`, { headers: bearer('token-of-read') })
-    expect(refused).toMatchObject({ status: 429, headers: { 'retry-after': '1' } })
+    expect(refused).toMatchObject({
+      status: 429,
+      headers: { 'retry-after': expect.stringMatching(/^(?:[1-9]|10)$/u) as string },
+    })
     expect(await statusesOf('token-of-pin', 1)).toEqual([200])
   })
 })
@@ -196,7 +199,7 @@ describe('a request that takes long', () => {
       failure: ({ status }) => ({ status, json: {} }),
     }
     const init = { port: 0, requireLogin: true, heartbeatMs: 5 }
-    const api = new HttpListener(definition, { cluster, logger: silentLogger }, init)
+    const api = createServer(definition, { cluster, logger: silentLogger }, init)
     const { url } = await api.start()
     expect((await send(`${url}/pins`, { method: 'POST', headers: bearer('token-of-pin') })).status).toBe(504)
     await api.stop()

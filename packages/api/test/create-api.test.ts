@@ -144,6 +144,25 @@ describe('create-api.ts', () => {
     })
   })
 
+  it('a wrong path or body gets a clear error, whatever the content type is', async () => {
+    await using fixture = await startApi()
+    const post = async (path: string, type: string): Promise<unknown> =>
+      json(await send(`${fixture.url}${path}`, { method: 'POST', headers: { 'content-type': type }, body: '{' }))
+
+    for (const type of ['', 'nonsense', 'application/json', 'application/x-www-form-urlencoded']) {
+      expect(await post('/nonsense', type)).toEqual({ code: 404, message: 'no such endpoint: POST /nonsense' })
+      expect(await post('/peers', type)).toEqual({ code: 400, message: 'the body is not JSON' })
+      expect(await post('/pins/100%', type)).toMatchObject({
+        code: 400,
+        message: expect.stringContaining('%25') as string,
+      })
+      expect(await post('/add', type)).toMatchObject({
+        code: 400,
+        message: expect.stringContaining('multipart/form-data') as string,
+      })
+    }
+  })
+
   it('a wrong method gets 405 and a list of the allowed methods', async () => {
     await using fixture = await startApi()
     const response = await send(`${fixture.url}/pins/bafy/recover?local=true`, { method: 'DELETE' })
@@ -223,7 +242,7 @@ describe('create-api.ts', () => {
   })
 })
 
-describe('guard.ts', () => {
+describe('fetch-metadata.ts', () => {
   it.each<readonly [string, Record<string, string>]>([
     ['with a foreign name (DNS rebinding, or a proxy)', { host: 'evil.example:9094' }],
     ['with a name that only begins like an own one', { host: '127.0.0.1.evil.example' }],
@@ -288,7 +307,7 @@ describe('guard.ts', () => {
   })
 })
 
-describe('send-answer.ts', () => {
+describe('send-response.ts', () => {
   it('an error before the first item has a status, and a later error is in the trailer', async () => {
     await using fixture = await startApi()
     const { cluster, url } = fixture

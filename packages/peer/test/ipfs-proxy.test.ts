@@ -99,6 +99,8 @@ describe('createIpfsProxy()', () => {
     '/api/v0/files/../config',
     '/api/v0/files/%2e%2e/config',
     '/api/v0/files/..%2fconfig',
+    '/api/v0/files/%zz',
+    '/api/v0/files/l%73',
     '/api/v0//config',
     '/api/v0/files//../config',
     '/api/v0/Config',

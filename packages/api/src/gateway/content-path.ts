@@ -2,8 +2,6 @@ import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { decodedPart } from '../server/find-endpoint.ts'
-
 export interface ContentPath {
   /** The path as written in the URL. */
   readonly url: string
@@ -16,9 +14,17 @@ export interface ContentPath {
 export function contentPathFrom(requestUrl: string): ContentPath {
   const [url = ''] = requestUrl.split('?', 1)
   const [, , root = '', ...segments] = url.split('/')
-  const names = segments.filter((segment) => segment !== '').map(decodedPart)
+  const names = segments.filter((segment) => segment !== '').map(decodeSegment)
   if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name))) throw malformed(url)
   return { url, cid: cidFromText(root), path: names.join('/') }
+}
+
+function decodeSegment(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new InvalidRequestError(`${JSON.stringify(text.slice(0, 80))} is not part of a URL; write % as %25`)
+  }
 }
 
 function malformed(text: string): InvalidRequestError {

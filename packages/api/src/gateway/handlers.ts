@@ -2,16 +2,16 @@
  * Files, directories and web pages, as an IPFS gateway serves them (https://specs.ipfs.tech/http-gateways/path-gateway/).
  *
  * - A pinned web page may be hostile, so its scripts must not share the origin of the API. With the name `localhost`, each site has a host name of
- *   its own. Otherwise the page runs in a sandbox, in which some pages lack functions. `guard.ts` refuses calls from both.
+ *   its own. Otherwise the page runs in a sandbox, in which some pages lack functions. `fetch-metadata.ts` refuses calls from both.
  * - Browsers must not guess types, so a picture or a text never runs as a page.
  */
 import type { CONTENT } from '@pinset/endpoints'
 import { type IpfsContent, type IpfsStat, NotFoundError } from '@pinset/interface'
 import { create as contentDisposition } from 'content-disposition'
 import type { IncomingHttpHeaders } from 'node:http'
+import { parse as parseRange, type Range } from 'range-parser'
 
 import type { ApiResponse, ResponseHeaders, Call, EndpointContext } from '../endpoint.ts'
-import { byteRangeOf } from './byte-range.ts'
 import { contentPathFrom } from './content-path.ts'
 import type { ContentPath } from './content-path.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
@@ -114,11 +114,19 @@ async function fileAt(
     status: 206,
     headers: {
       ...allHeaders,
-      'content-length': String(end - start),
-      'content-range': `bytes ${start}-${end - 1}/${size}`,
+      'content-length': String(end + 1 - start),
+      'content-range': `bytes ${start}-${end}/${size}`,
     },
-    chunks: content.cat(cid, { offset: start, length: end - start, signal }),
+    chunks: content.cat(cid, { offset: start, length: end + 1 - start, signal }),
   }
+}
+
+/** The bytes that the header `Range` asks for, including `end`. Undefined means the whole file, also for several ranges and a malformed header. */
+function byteRangeOf(header: string | undefined, size: number): Range | 'unsatisfiable' | undefined {
+  const { type, code, ranges } = parseRange(size, header ?? '')
+  const isMalformed = (code & 1) !== 0
+  if (type !== 'bytes' || isMalformed || ranges.length > 1) return undefined
+  return ranges[0] ?? 'unsatisfiable'
 }
 
 function archive(
@@ -174,7 +182,7 @@ function dispositionOf({ query }: GatewayCall, fileName: string): ResponseHeader
 }
 
 /** True if the client has this version already. */
-export function isKnown(headers: IncomingHttpHeaders, etag: string): boolean {
+function isKnown(headers: IncomingHttpHeaders, etag: string): boolean {
   const tags = (headers['if-none-match'] ?? '').split(',').map((each) => each.trim().replace(/^W\//u, ''))
   return tags.some((tag) => tag === '*' || tag === etag.replace(/^W\//u, ''))
 }

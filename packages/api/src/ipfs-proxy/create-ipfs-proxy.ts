@@ -1,17 +1,15 @@
 /**
  * The IPFS proxy: a Kubo RPC API whose pins are the pins of the cluster. So `ipfs --api /ip4/127.0.0.1/tcp/9095 pin add CID` pins in the cluster.
- *
- * The proxy passes on a command under the name that was checked, never under the path of the client. So `/api/v0/cat/../config` cannot reach `config`.
  */
-import { InvalidRequestError, type IpfsRpc } from '@pinset/interface'
+import { type IpfsRpc } from '@pinset/interface'
 import type { IncomingMessage } from 'node:http'
+import { unescape } from 'node:querystring'
 
 import type { ApiInit } from '../api-init.ts'
 import { type Call, type Endpoint, type EndpointContext, endpointsOf, type ApiDefinition } from '../endpoint.ts'
 import { type Failure, ForbiddenError } from '../failure.ts'
-import { decodedPart } from '../server/find-endpoint.ts'
-import { type Api, type ApiComponents, HttpListener } from '../server/http-listener.ts'
-import { API_PATH, NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
+import { type Api, type ApiComponents, createServer } from '../server/create-server.ts'
+import { NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
 import { toResponse, askNode } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
 import { REPO_HANDLERS } from './repo.ts'
@@ -19,11 +17,15 @@ import { uploadHandlers } from './uploads.ts'
 
 export function createIpfsProxy(components: ApiComponents & { readonly ipfs: IpfsRpc }, init?: ApiInit): Api {
   const { ipfs } = components
-  const endpoints: readonly Endpoint[] = [
+  const own: readonly Endpoint[] = [
     ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
     ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
-    ...NODE_COMMANDS.map((route) => ({
+  ]
+  const passedOn = NODE_COMMANDS.filter(({ path }) => !own.some(({ route }) => route.path === path))
+  const endpoints: readonly Endpoint[] = [
+    ...own,
+    ...passedOn.map((route) => ({
       route,
       handle: async (call: Call, context: EndpointContext) => toResponse(await askNode(ipfs, call, context)),
     })),
@@ -33,10 +35,10 @@ export function createIpfsProxy(components: ApiComponents & { readonly ipfs: Ipf
     setting: 'api.ipfsProxy',
     endpoints,
     ignoresUnknownOptions: true,
-    urlOf: commandUrl(endpoints),
+    rewriteUrl: commandUrl(endpoints),
     failure: kuboError,
   }
-  return new HttpListener(definition, components, init)
+  return createServer(definition, components, init)
 }
 
 function refuse(command: string): never {
@@ -54,11 +56,9 @@ function commandUrl(endpoints: readonly Endpoint[]): (request: IncomingMessage) 
     const end = path.lastIndexOf('/')
     const command = path.slice(0, end)
     if (!commands.has(path) && commands.has(command) && end < path.length - 1) {
-      const argument = new URLSearchParams({ arg: decodedPart(path.slice(end + 1)) })
+      const argument = new URLSearchParams({ arg: unescape(path.slice(end + 1)) })
       return `${command}?${argument.toString()}${query === '' ? '' : `&${query}`}`
     }
-    if (path.startsWith(API_PATH) && !/^(?:\/[a-z\d-]+)+$/u.test(path))
-      throw new InvalidRequestError('this is not the path of a command; write arguments as ?arg=…')
     return query === '' ? path : `${path}?${query}`
   }
 }

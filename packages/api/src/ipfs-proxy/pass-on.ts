@@ -1,5 +1,5 @@
 /** Passes commands on to the IPFS node of the peer, as streams in both directions. */
-import type { IpfsResponse, IpfsRpc } from '@pinset/interface'
+import { InvalidRequestError, type IpfsResponse, type IpfsRpc } from '@pinset/interface'
 
 import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
@@ -17,13 +17,21 @@ const DROPPED_HEADERS = new Set([
   'proxy-authenticate',
 ])
 
-/** @param command - the command and its options. @default those of the request */
+/**
+ * Sends the request to the node. Only plain paths pass, which the router and the node read alike. So a request cannot reach another command
+ * than the one that was checked.
+ *
+ * @param command - the command and its options. @default those of the request
+ * @throws {InvalidRequestError} for any other path.
+ */
 export async function askNode(
   ipfs: IpfsRpc,
   { raw, headers, signal }: Pick<Call, 'raw' | 'headers' | 'signal'>,
   { limits }: EndpointContext,
   command = (raw.url ?? '').slice(API_PATH.length),
 ): Promise<IpfsResponse> {
+  if (!/^(?:\/[a-z\d-]+)+(?:\?|$)/u.test(raw.url ?? ''))
+    throw new InvalidRequestError('this is not the path of a command; write arguments as ?arg=…')
   const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
   return await ipfs.call({
     command,

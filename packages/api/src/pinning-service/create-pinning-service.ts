@@ -3,7 +3,7 @@ import { PINNING_SERVICE } from '@pinset/endpoints'
 
 import type { ApiInit } from '../api-init.ts'
 import { endpointsOf, type ApiDefinition } from '../endpoint.ts'
-import { type Api, type ApiComponents, HttpListener } from '../server/http-listener.ts'
+import { type Api, type ApiComponents, createServer } from '../server/create-server.ts'
 import { pinningServiceHandlers } from './handlers.ts'
 import { RequestLister } from './list-requests.ts'
 
@@ -16,5 +16,5 @@ export function createPinningService(components: ApiComponents, init?: ApiInit):
       json: { error: { reason: code.replace('ERR_', ''), details: message } },
     }),
   }
-  return new HttpListener(definition, components, init)
+  return createServer(definition, components, init)
 }

@@ -1,14 +1,10 @@
 /** The TLS certificate of the API. A renewed certificate is used without a restart. */
 import { InvalidRequestError, type Logger, messageOf } from '@pinset/interface'
+import { fastifyPlugin } from 'fastify-plugin'
 import { readFileSync, unwatchFile, watchFile } from 'node:fs'
 import { createSecureContext, type SecureContextOptions, type Server } from 'node:tls'
 
-/** Paths of PEM files. */
-export interface TlsFiles {
-  /** The certificate, and after it the certificates of the authorities that have signed it. */
-  readonly cert: string
-  readonly key: string
-}
+import type { ApiSettings, TlsFiles } from '../api-init.ts'
 
 /** @throws {InvalidRequestError} when a file is missing or wrong, or the key does not belong to the certificate. */
 export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
@@ -24,24 +20,22 @@ export function readCertificate({ cert, key }: TlsFiles): SecureContextOptions {
   }
 }
 
-/** Uses the files again whenever one of them has changed. @returns a function that ends this. */
-export function followCertificate(
-  server: Server,
-  files: TlsFiles,
-  { checkMs, logger }: { readonly checkMs: number; readonly logger: Logger },
-): () => void {
+/** Reads the files of `tls` again when one of them has changed. It looks every `certificateCheckMs`. */
+export const certificateReload = fastifyPlugin<ApiSettings & { readonly logger: Logger }>(async (app, options) => {
+  const { tls, certificateCheckMs: interval, logger } = options
+  if (tls === null) return
+  const server = app.server as unknown as Server
   const renew = (): void => {
     try {
-      server.setSecureContext(readCertificate(files))
-      logger.info('The HTTP API uses the new TLS certificate', { file: files.cert })
+      server.setSecureContext(readCertificate(tls))
+      logger.info('The HTTP API uses the new TLS certificate', { file: tls.cert })
     } catch (error) {
       // The two files do not change at the same time.
       logger.warn('The HTTP API still uses the old TLS certificate', { reason: messageOf(error) })
     }
   }
-  const paths = [files.cert, files.key]
-  for (const path of paths) watchFile(path, { interval: checkMs, persistent: false }, renew)
-  return () => {
-    for (const path of paths) unwatchFile(path, renew)
+  for (const path of [tls.cert, tls.key]) {
+    watchFile(path, { interval, persistent: false }, renew)
+    app.addHook('onClose', async () => unwatchFile(path, renew))
   }
-}
+})

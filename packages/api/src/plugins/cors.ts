@@ -1,28 +1,24 @@
 /** Lets the web pages of some origins use the API. They need a token like all others, because browsers send no stored password with these requests. */
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import fastifyCors from '@fastify/cors'
+import { fastifyPlugin } from 'fastify-plugin'
 
+import type { ApiSettings } from '../api-init.ts'
 import { isSite } from '../gateway/site-address.ts'
 
-const METHODS = 'GET, HEAD, POST, DELETE'
-const PREFLIGHT_SECONDS = '600'
-
-/** Whether a page of one of these origins has sent the request. Pinned web pages never count. */
-export function isFromAllowedPage({ headers: { origin = '' } }: IncomingMessage, origins: readonly string[]): boolean {
-  const [, host] = /^https?:\/\/(.+)$/u.exec(origin) ?? []
-  return host !== undefined && origins.includes(origin) && !isSite(host)
-}
-
-/** Allows the page to read the response. @returns true if the browser only asks whether it may send a request. Then the response is complete. */
-export function handleCors({ headers, method }: IncomingMessage, response: ServerResponse): boolean {
-  response.setHeader('access-control-allow-origin', headers.origin ?? '')
-  response.setHeader('access-control-expose-headers', '*')
-  response.setHeader('vary', 'Origin')
-  if (method !== 'OPTIONS' || headers['access-control-request-method'] === undefined) return false
-  response.writeHead(204, {
-    'access-control-allow-methods': METHODS,
-    'access-control-allow-headers': headers['access-control-request-headers'] ?? '',
-    'access-control-max-age': PREFLIGHT_SECONDS,
+/** Responds to preflight requests of `corsOrigins`, and allows their pages to read responses. */
+export const cors = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
+  if (corsOrigins.length === 0) return
+  await app.register(fastifyCors, {
+    origin: (origin, done) => done(null, isAllowedOrigin(origin, corsOrigins)),
+    methods: ['GET', 'HEAD', 'POST', 'DELETE'],
+    exposedHeaders: '*',
+    maxAge: 600,
   })
-  response.end()
-  return true
+})
+
+/** Whether the header `Origin` names one of `origins`. Pinned web pages never count. */
+export function isAllowedOrigin(origin: string | undefined, origins: readonly string[]): boolean {
+  if (origin === undefined || !origins.includes(origin)) return false
+  const [, host] = /^https?:\/\/(.+)$/u.exec(origin) ?? []
+  return host !== undefined && !isSite(host)
 }

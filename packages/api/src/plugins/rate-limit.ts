@@ -1,28 +1,39 @@
-/** Limits the requests of each client. A client that was silent may send the requests of ten seconds at once. */
+/** Limits the requests of each user and the wrong tokens of each address, in windows of ten seconds. `authentication` decides what counts. */
+import fastifyRateLimit from '@fastify/rate-limit'
+import type { FastifyRequest } from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+
+import type { ApiSettings } from '../api-init.ts'
 import { TooManyRequestsError } from '../failure.ts'
 
-const BURST_MS = 10_000
-/** The client that began first is forgotten when there are more. */
-const MAX_CLIENTS = 10_000
+/** Counts a request, or takes it back with `refund`. @throws {TooManyRequestsError} */
+type Limit = (request: FastifyRequest, options?: { readonly refund: true }) => Promise<void>
 
-export class RateLimit {
-  readonly #requestMs: number
-  /** For each client: when the time is over that its requests have used up. */
-  readonly #usedUntilMs = new Map<string, number>()
-
-  constructor(maxRequestsPerSecond: number) {
-    this.#requestMs = 1000 / maxRequestsPerSecond
-  }
-
-  /** @param costMs - the time that the request uses up. @default that of one request @throws {TooManyRequestsError} */
-  count(client: string, costMs = this.#requestMs): void {
-    const nowMs = performance.now()
-    const used = this.#usedUntilMs
-    const usedUntilMs = Math.max(used.get(client) ?? 0, nowMs) + costMs
-    const tooMuchMs = usedUntilMs - nowMs - BURST_MS
-    if (tooMuchMs > 0) throw new TooManyRequestsError(Math.ceil(tooMuchMs / 1000))
-    used.set(client, usedUntilMs)
-    const [oldest] = used.size > MAX_CLIENTS ? used.keys() : []
-    if (oldest !== undefined) used.delete(oldest)
+declare module 'fastify' {
+  interface FastifyInstance {
+    /** Counts for `request.user`. */
+    limitUser: Limit
+    /** Counts for the address of the client. An IPv6 network of 64 bits is one address. */
+    limitWrongTokens: Limit
   }
 }
+
+const WINDOW_SECONDS = 10
+const MAX_WRONG_TOKENS = 10
+/** With more clients, the least recently seen client is forgotten. */
+const MAX_CLIENTS = 10_000
+
+/** Adds `app.limitUser()` and `app.limitWrongTokens()`. */
+export const rateLimit = fastifyPlugin<ApiSettings>(async (app, { maxRequestsPerSecond }) => {
+  await app.register(fastifyRateLimit, { global: false, timeWindow: WINDOW_SECONDS * 1000, cache: MAX_CLIENTS })
+  const createLimit = (options: Parameters<typeof app.createRateLimit>[0]): Limit => {
+    const count = app.createRateLimit(options)
+    return async (request, callOptions) => {
+      const result = await count(request, callOptions)
+      if (!result.isAllowed && result.isExceeded) throw new TooManyRequestsError(result.ttlInSeconds)
+    }
+  }
+  const max = maxRequestsPerSecond * WINDOW_SECONDS
+  app.decorate('limitUser', createLimit({ max, keyGenerator: ({ user }) => user?.name ?? '' }))
+  app.decorate('limitWrongTokens', createLimit({ max: MAX_WRONG_TOKENS }))
+})

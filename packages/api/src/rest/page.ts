@@ -5,11 +5,12 @@
  */
 import { type PAGE, REST } from '@pinset/endpoints'
 import { NotFoundError } from '@pinset/interface'
-import type { IncomingHttpHeaders } from 'node:http'
+import { stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 import type { ApiResponse, ResponseHeaders, Handlers } from '../endpoint.ts'
-import { isKnown } from '../gateway/handlers.ts'
-import type { PageFiles } from '../page-files.ts'
+import { typeOfName } from '../gateway/content-type.ts'
 
 const POLICY = [
   "default-src 'none'",
@@ -28,7 +29,7 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
     const vary = { vary: 'accept' }
     if (headers.accept?.includes('text/html') !== true)
       return { kind: 'text', headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' }, text: OVERVIEW }
-    return fileResponse(await page(), 'index.html', headers, {
+    return await fileResponse(page, 'index.html', {
       ...vary,
       'cache-control': 'no-cache',
       'content-security-policy': POLICY,
@@ -37,32 +38,29 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
     })
   },
 
-  async pageFile({ params, headers }, { page }) {
+  async pageFile({ params }, { page }) {
     // The name of such a file changes with its content.
     const forever = { 'cache-control': 'public, max-age=31536000, immutable' }
-    return fileResponse(await page(), `assets/${params.name}`, headers, forever)
+    return await fileResponse(page, `assets/${params.name}`, forever)
   },
 }
 
-function fileResponse(
-  files: PageFiles,
-  path: string,
-  asked: IncomingHttpHeaders,
-  headers: ResponseHeaders,
-): ApiResponse<never> {
-  const file = files.get(path)
-  if (file === undefined) throw new NotFoundError(`the web page has no file ${path.slice(0, 80)}; load the page again`)
-  const { bytes, etag, type } = file
-  if (isKnown(asked, etag)) return { kind: 'empty', status: 304, headers: { ...headers, etag } }
-  return {
-    kind: 'bytes',
-    headers: { ...headers, etag, 'content-type': type, 'content-length': String(bytes.length) },
-    chunks: once(bytes),
-  }
-}
-
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes
+/** @throws {NotFoundError} when the file or the whole page is missing. */
+async function fileResponse(page: URL | null, path: string, headers: ResponseHeaders): Promise<ApiResponse<never>> {
+  if (page === null) throw new NotFoundError('this peer has no web page')
+  const root = fileURLToPath(page)
+  const isFile = async (name: string): Promise<boolean> =>
+    (await stat(join(root, name)).catch(() => null))?.isFile() === true
+  if (/^(?:assets\/)?[\w-][\w.-]*$/u.test(path) && (await isFile(path)))
+    return {
+      kind: 'file',
+      root,
+      path,
+      headers: { ...headers, 'content-type': typeOfName(path) ?? 'application/octet-stream' },
+    }
+  if (await isFile('index.html'))
+    throw new NotFoundError(`the web page has no file ${path.slice(0, 80)}; load the page again`)
+  throw new NotFoundError('the web page is missing; run `npm run build` in the clone of Pinset')
 }
 
 /** For people who ask with a program such as curl. */

@@ -3,7 +3,7 @@ import type { USERS } from '@pinset/endpoints'
 import { LOCAL_USER, type User } from '@pinset/interface'
 
 import type { Handlers } from '../endpoint.ts'
-import { credentialsOf } from '../plugins/access.ts'
+import { credentialsOf } from '../plugins/authentication.ts'
 
 export const USER_HANDLERS: Handlers<typeof USERS> = {
   users(_call, { cluster }) {

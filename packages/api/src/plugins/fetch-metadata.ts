@@ -2,15 +2,29 @@
  * Tells programs on this machine from others, and refuses requests of foreign web pages.
  *
  * - Browsers send some POST requests of other origins without asking. Such requests change nothing here.
- * - Pages of other origins cannot embed answers of the API as scripts or frames. Pinned web pages have an origin of their own, see
+ * - Pages of other origins cannot embed responses of the API as scripts or frames. Pinned web pages have an origin of their own, see
  *   `gateway/handlers.ts`.
  */
+import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
+import type { ApiSettings } from '../api-init.ts'
 import { ForbiddenError } from '../failure.ts'
+import { isAllowedOrigin } from './cors.ts'
 
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u
 
+/** Protects against cross-site request forgery (CSRF) with the headers `Origin` and `Sec-Fetch-*`. Refused requests get the status 403. */
+export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {
+  app.addHook('onRequest', ({ method, headers, route }, _reply, done) => {
+    if (isAllowedOrigin(headers.origin, corsOrigins)) return done()
+    checkOrigin(method, headers)
+    if (route?.forPages !== true) checkFetchMetadata(headers)
+    done()
+  })
+})
+
+/** Whether a host name or an IP address without brackets means this machine. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host.endsWith('.localhost') || host === '::1' || /^127(?:\.\d{1,3}){3}$/u.test(host)
 }
@@ -39,7 +53,7 @@ export function isFromThisMachine(request: RequestHead, hostNames: readonly stri
 }
 
 /** @throws {ForbiddenError} when a page of another origin wants to change something. */
-export function checkOrigin(method: string, headers: IncomingHttpHeaders): void {
+function checkOrigin(method: string, headers: IncomingHttpHeaders): void {
   if (method === 'GET' || method === 'HEAD' || !isFromForeignPage(headers)) return
   throw new ForbiddenError(`web pages of ${JSON.stringify(headers.origin?.slice(0, 80))} may not change this cluster`)
 }
@@ -49,7 +63,7 @@ function isFromForeignPage({ host = '', origin }: IncomingHttpHeaders): boolean 
 }
 
 /** @throws {ForbiddenError} when a page of another origin wants to embed the response. Browsers tell this in `Sec-Fetch-*` headers. */
-export function checkFetchMetadata(headers: IncomingHttpHeaders): void {
+function checkFetchMetadata(headers: IncomingHttpHeaders): void {
   const { 'sec-fetch-site': site = 'none', 'sec-fetch-dest': destination } = headers
   if (site === 'none' || site === 'same-origin' || destination === 'document') return
   throw new ForbiddenError('web pages of another origin may not use this API')

@@ -1,0 +1,157 @@
+/**
+ * Decides who may use an endpoint.
+ *
+ * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. Programs on this machine need none. If they
+ * send a wrong one, it is ignored, because clients of the Pinning Service API always send one.
+ *
+ * A link has a signature in its path instead. It must always be right.
+ */
+import { parseSignature } from '@pinset/endpoints'
+import {
+  type Cluster,
+  CommitOutcomeUnknownError,
+  messageOf,
+  type Scope,
+  type SignedLink,
+  UnauthorizedError,
+  type User,
+} from '@pinset/interface'
+import { includesScope } from '@pinset/model'
+import type { FastifyRequest } from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+
+import type { ApiSettings } from '../api-init.ts'
+import { effectOf, ForbiddenError } from '../failure.ts'
+import { contentPathFrom } from '../gateway/content-path.ts'
+import { isFromThisMachine, isLoopback } from './fetch-metadata.ts'
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** Null: the request has no valid credentials and needs none. */
+    user: User | null
+  }
+}
+
+type Options = ApiSettings & { readonly cluster: Cluster }
+
+/** For a request that still runs: throws if it would be refused now. It does not count as a new request. */
+type Recheck = () => unknown
+
+const SIGNED_PATH = /^\/signed\/([^/]*)(\/.*)$/u
+
+/**
+ * Sets `request.user`, or refuses the request with the status 401, 403 or 429.
+ *
+ * A request that may take any time is checked again every `heartbeatMs`, so it ends when its user is removed.
+ */
+export const authentication = fastifyPlugin<Options>(async (app, given) => {
+  const options = {
+    ...given,
+    requireLogin: given.requireLogin || !isLoopback(given.host),
+    hostNames: given.hostNames.map((name) => name.toLowerCase()),
+  }
+  app.decorateRequest('user', null)
+  app.addHook('onRequest', async (request, reply) => {
+    const { scope = 'read', deadline = 'default' } = request.route ?? {}
+    if (scope === 'open') return
+    const recheck = await (scope === 'link' ? admitLink(request, options) : admitToken(request, scope, options))
+    if (deadline === 'default') return
+    const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
+    reply.onClose(() => clearInterval(timer))
+  })
+})
+
+async function admitToken(request: FastifyRequest, scope: Scope, options: Options): Promise<Recheck> {
+  const given = credentialsOf(request.headers)
+  const needsToken = options.requireLogin || !isFromThisMachine(request.raw, options.hostNames)
+  const check = (user: User | null): void => {
+    if (user !== null) checkScope(user, scope)
+    else if (needsToken) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
+  }
+  request.user = findUser(given, options)
+  if (request.user !== null) await request.server.limitUser(request)
+  else if (needsToken && given !== null) await request.server.limitWrongTokens(request)
+  check(request.user)
+  return () => check(findUser(given, options))
+}
+
+async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<Recheck> {
+  const link = takeLink(request.raw)
+  // To check a signature takes a millisecond. So the link counts as wrong until the check is done.
+  await request.server.limitWrongTokens(request)
+  const signer = cluster.users.signerOf(link)
+  if (signer !== null) await request.server.limitWrongTokens(request, { refund: true })
+  request.user = checkLink(link, signer)
+  await request.server.limitUser(request)
+  return () => checkLink(link, cluster.users.signerOf(link))
+}
+
+function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Recheck): void {
+  try {
+    recheck()
+  } catch (cause) {
+    const message = `the request has ended, and a part of it may have taken effect: ${messageOf(cause)}`
+    abortController.abort(effectOf(route) === 'write' ? new CommitOutcomeUnknownError(message, { cause }) : cause)
+  }
+}
+
+function checkLink({ expireAtMs }: SignedLink, signer: User | null): User {
+  if (signer === null)
+    throw new ForbiddenError(
+      'this link is not complete, or the user who made it has no valid token any more; ask for a new link',
+    )
+  if (expireAtMs <= Date.now())
+    throw new ForbiddenError(`this link was valid until ${new Date(expireAtMs).toUTCString()}; ask for a new link`)
+  // The visitors of a link must not use up the limits of the user who made it.
+  return { ...signer, name: `links of ${signer.name}`, scope: 'read' }
+}
+
+function checkScope(user: User, scope: Scope): void {
+  if (includesScope(user.scope, scope)) return
+  throw new ForbiddenError(
+    `the user ${user.name} has only the scope "${user.scope}", and this needs "${scope}". An administrator can create a user with \`pinset users add NAME --scope ${scope}\``,
+  )
+}
+
+function findUser(given: Credentials | null, { cluster }: Options): User | null {
+  if (given === null) return null
+  const user = cluster.users.authenticate(given.token)
+  return given.name === null || given.name === user?.name ? user : null
+}
+
+const WRONG_TOKEN =
+  'this token is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
+
+function howToLogIn({ cluster, requireLogin }: Options): string {
+  const how =
+    cluster.users.list().length === 0
+      ? 'this cluster has no users yet. On the machine of a peer, create the first one with `pinset users add NAME --scope admin`'
+      : 'this needs a token, as "Authorization: Bearer TOKEN" or as a password. An administrator creates one with `pinset users add NAME`, and `pinset` takes it from PINSET_TOKEN'
+  return requireLogin
+    ? how
+    : `${how}. Programs on this machine need no token if they use the name 127.0.0.1 and no proxy`
+}
+
+/** Reads a signed link, and removes the signature from the URL, so that it gets into no log. @throws {InvalidRequestError} when there is no CID. */
+function takeLink(request: IncomingMessage): SignedLink {
+  const [, signature = '', path = ''] = SIGNED_PATH.exec(request.url ?? '') ?? []
+  request.url = path
+  return { ...(parseSignature(signature) ?? { expireAtMs: Infinity, code: '' }), cid: contentPathFrom(path).cid }
+}
+
+interface Credentials {
+  /** Null: a bearer token has no name. */
+  readonly name: string | null
+  readonly token: string
+}
+
+/** Null: the request has none. */
+export function credentialsOf({ authorization }: IncomingHttpHeaders): Credentials | null {
+  if (authorization === undefined) return null
+  const [, scheme = '', value = ''] = /^(\w+) +(\S+) *$/u.exec(authorization) ?? []
+  if (scheme.toLowerCase() !== 'basic') return { name: null, token: scheme.toLowerCase() === 'bearer' ? value : '' }
+  const text = Buffer.from(value, 'base64').toString()
+  const colon = text.indexOf(':')
+  return { name: text.slice(0, Math.max(0, colon)), token: text.slice(colon + 1) }
+}

@@ -1,0 +1,94 @@
+/**
+ * Closes connections that keep the server waiting, so that silent clients cannot block the API.
+ *
+ * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `deadlines.ts` and `slow-readers.ts`.
+ * - The number of connections is limited. At the limit, the server closes the connection that has been silent longest, and accepts the new one.
+ */
+import type { FastifyReply } from 'fastify'
+import { fastifyPlugin } from 'fastify-plugin'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Duplex } from 'node:stream'
+
+import type { ApiSettings } from '../api-init.ts'
+
+/** Limit of the request line and all headers of a request. */
+export const MAX_HEADER_BYTES = 16_384
+
+/** Keeps at most `maxConnections` open, and responds to bytes that are not a request. */
+export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnections, lingerMs }) => {
+  let count = 0
+  /** Connections that wait for their client, the longest wait first. */
+  const waiting = new Set<Duplex>()
+  app.server.on('connection', (socket: Duplex) => {
+    count += 1
+    waiting.add(socket)
+    socket.once('close', () => {
+      count -= 1
+      waiting.delete(socket)
+    })
+    if (count <= maxConnections) return
+    const [longest = socket] = waiting
+    waiting.delete(longest)
+    longest.destroy()
+  })
+  // From now until the end of the response, the client waits for the server.
+  app.addHook('preHandler', (_request, { raw }, done) => {
+    const { socket } = raw
+    if (socket === null) return done()
+    waiting.delete(socket)
+    raw.once('prefinish', () => socket.destroyed || waiting.add(socket))
+    done()
+  })
+
+  const newestResponses = new WeakMap<Duplex, ServerResponse>()
+  app.server.prependListener('request', (_request: IncomingMessage, response: ServerResponse) => {
+    if (response.socket !== null) newestResponses.set(response.socket, response)
+  })
+  // A complete request may have changed something. So it gets its own response, whatever follows it.
+  app.server.on('clientError', (error, socket) => {
+    const response = newestResponses.get(socket)
+    if (response === undefined || response.closed) refuseConnection(error, socket, lingerMs)
+    else if (response.req.complete) response.once('close', () => closeSoon(socket, lingerMs))
+    else socket.destroy()
+  })
+})
+
+/** Reads and drops the rest of a refused request for `lingerMs`. If the connection closed at once, the client would not get the response. */
+export function discardRest(reply: FastifyReply, lingerMs: number): void {
+  const request = reply.request.raw
+  // Fastify closes the connection when a body is too large.
+  if (reply.hasHeader('connection') && reply.raw.shouldKeepAlive) reply.header('connection', 'keep-alive')
+  reply.raw.once('finish', () => {
+    if (request.closed) return
+    request.on('error', () => {})
+    request.resume()
+    const linger = setTimeout(() => request.complete || request.socket.destroy(), lingerMs)
+    request.once('close', () => clearTimeout(linger))
+  })
+}
+
+/** Responds to a request that is not HTTP, came too late, or has too many headers. */
+function refuseConnection(error: Error & { readonly code?: string }, socket: Duplex, lingerMs: number): void {
+  if (error.code === 'ECONNRESET' || !socket.writable) {
+    socket.destroy()
+    return
+  }
+  const [status, reason, message] =
+    error.code === 'HPE_HEADER_OVERFLOW'
+      ? [431, 'Request Header Fields Too Large', `the headers are larger than ${MAX_HEADER_BYTES} bytes`]
+      : error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
+        ? [408, 'Request Timeout', 'the request did not arrive in time']
+        : [400, 'Bad Request', 'this is not an HTTP request']
+  const body = JSON.stringify({ code: status, message })
+  socket.write(
+    `HTTP/1.1 ${status} ${reason}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
+  )
+  closeSoon(socket, lingerMs)
+}
+
+function closeSoon(socket: Duplex, lingerMs: number): void {
+  // `end` closes only this side. The client may never close its side.
+  socket.end()
+  const linger = setTimeout(() => socket.destroy(), lingerMs)
+  socket.once('close', () => clearTimeout(linger))
+}

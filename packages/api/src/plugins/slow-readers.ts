@@ -1,0 +1,33 @@
+import { fastifyPlugin } from 'fastify-plugin'
+import { Readable } from 'node:stream'
+
+import type { ApiSettings } from '../api-init.ts'
+
+/** Closes the connection of a client that reads nothing for `slowReaderMs`. A client that still sends its upload may read later. */
+export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs }) => {
+  app.addHook('onSend', ({ route, socket }, reply, payload, done) => {
+    const { raw } = reply
+    // The end of the response is in the buffer of the socket.
+    raw.once('prefinish', () => {
+      socket.setTimeout(slowReaderMs)
+      // Run before the listener of Node.js, which sets the timeout for the next request.
+      raw.prependOnceListener('finish', () => socket.setTimeout(0))
+    })
+    if (!(payload instanceof Readable)) return done()
+
+    let timer: NodeJS.Timeout | undefined
+    const stop = (): void => clearTimeout(timer)
+    const start = (): void => {
+      stop()
+      if (!raw.writableNeedDrain) return
+      const { bytesRead } = socket
+      const isUploading = (): boolean => route?.stream === 'upload' && socket.bytesRead > bytesRead
+      timer = setTimeout(() => (isUploading() ? start() : raw.destroy()), slowReaderMs)
+    }
+    // Backpressure pauses the stream.
+    payload.on('pause', start)
+    raw.on('drain', stop)
+    reply.onClose(stop)
+    done()
+  })
+})

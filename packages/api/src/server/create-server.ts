@@ -1,0 +1,145 @@
+/**
+ * The Fastify server behind each HTTP API of a peer. The policies are the plugins in `../plugins`.
+ *
+ * All checks and limits run before the handler, so a refused request changes nothing.
+ */
+import fastifyStatic from '@fastify/static'
+import { type Cluster, type Logger, type Startable, StoppedError } from '@pinset/interface'
+import { fastify, type FastifyInstance } from 'fastify'
+import { createServer as createHttpServer, type RequestListener, type Server } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+
+import { API_DEFAULTS, type ApiInit, type ApiSettings } from '../api-init.ts'
+import type { ApiDefinition, FinishedRequest } from '../endpoint.ts'
+import { auditLog } from '../plugins/audit-log.ts'
+import { authentication } from '../plugins/authentication.ts'
+import { certificateReload, readCertificate } from '../plugins/certificate.ts'
+import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
+import { connections, MAX_HEADER_BYTES } from '../plugins/connections.ts'
+import { cors } from '../plugins/cors.ts'
+import { deadlines } from '../plugins/deadlines.ts'
+import { defaultHeaders } from '../plugins/default-headers.ts'
+import { fetchMetadata } from '../plugins/fetch-metadata.ts'
+import { gracefulShutdown } from '../plugins/graceful-shutdown.ts'
+import { heartbeats } from '../plugins/heartbeats.ts'
+import { metrics } from '../plugins/metrics.ts'
+import { rateLimit } from '../plugins/rate-limit.ts'
+import { requestContext } from '../plugins/request-context.ts'
+import { slowReaders } from '../plugins/slow-readers.ts'
+import { errorHandler, notFoundHandler } from './error-handler.ts'
+import { listenError } from './listen-error.ts'
+import { routes, SCHEMA_COMPILERS } from './routes.ts'
+
+/** What an HTTP API needs from its peer. */
+export interface ApiComponents {
+  readonly cluster: Cluster
+  readonly logger: Logger
+  /** Called after each response, and when a client disconnects before its response. */
+  readonly onResponse?: (request: FinishedRequest) => void
+}
+
+/** An HTTP API on one port. `stop()` always ends, about `stopGraceMs` after the call at the latest. */
+export interface Api extends Omit<Startable, 'start'> {
+  /**
+   * Resolves when the server listens, with a URL such as `http://127.0.0.1:9094`.
+   *
+   * @throws {ApiListenError} when the address cannot be used.
+   * @throws {StoppedError} after `stop()`.
+   */
+  start(): Promise<{ readonly url: string }>
+}
+
+/**
+ * Creates the server for the endpoints of `definition`. It listens after `start()`.
+ *
+ * @throws {InvalidRequestError} when the TLS certificate cannot be used.
+ */
+export function createServer(definition: ApiDefinition, components: ApiComponents, init: ApiInit = {}): Api {
+  const settings = { ...API_DEFAULTS, ...init }
+  const app = createApp(definition, components, settings)
+  let stopped: Promise<void> | undefined
+  return {
+    async start() {
+      if (stopped !== undefined) throw new StoppedError('the API was stopped; make a new one')
+      const { host, port, tls } = settings
+      await app.ready()
+      await app.listen({ host, port }).catch((error: unknown) => {
+        throw listenError(error, host, port, definition.setting)
+      })
+      const address = reachableAddress(host, (app.server.address() as AddressInfo).port)
+      return { url: `${tls === null ? 'http' : 'https'}://${address}` }
+    },
+    stop: () => (stopped ??= app.close()),
+  }
+}
+
+function createApp(definition: ApiDefinition, components: ApiComponents, settings: ApiSettings): FastifyInstance {
+  const options = { ...settings, ...components }
+  const handleError = errorHandler(definition, options)
+  const app = fastify({
+    // Without a factory, Fastify opens a second server for `localhost`, and the plugins could not limit its connections.
+    serverFactory: (handler) => createNodeServer(handler, settings),
+    routerOptions: {
+      ignoreTrailingSlash: true,
+      maxParamLength: MAX_HEADER_BYTES,
+      // The schema of the route parses the text.
+      querystringParser: (text) => ({ text }),
+    },
+    rewriteUrl: (request) => definition.rewriteUrl?.(request) ?? request.url ?? '',
+    schemaController: { compilersFactory: SCHEMA_COMPILERS },
+    bodyLimit: settings.maxBodyBytes,
+    frameworkErrors: handleError,
+    // The plugins `connections` and `gracefulShutdown` do this work.
+    clientErrorHandler() {},
+    return503OnClosing: false,
+    // Fastify's own HEAD routes would read a whole file.
+    exposeHeadRoutes: false,
+  })
+  app.setErrorHandler(handleError)
+  app.setNotFoundHandler(notFoundHandler(definition))
+
+  // Hooks of the same kind run in this order.
+  app.register(requestContext)
+  app.register(metrics, options)
+  app.register(defaultHeaders)
+  app.register(connections, options)
+  app.register(certificateReload, options)
+  app.register(fetchMetadata, options)
+  app.register(cors, options)
+  app.register(rateLimit, options)
+  app.register(authentication, options)
+  app.register(auditLog, options)
+  app.register(gracefulShutdown, options)
+  app.register(concurrencyLimits, options)
+  app.register(deadlines, options)
+  app.register(slowReaders, options)
+  app.register(heartbeats, options)
+  app.register(fastifyStatic, { serve: false, cacheControl: false, contentType: false, acceptRanges: false })
+  app.register(routes, { ...options, definition })
+  return app
+}
+
+function createNodeServer(handler: RequestListener, { tls, headersMs }: ApiSettings): Server {
+  const options = {
+    maxHeaderSize: MAX_HEADER_BYTES,
+    headersTimeout: headersMs,
+    connectionsCheckingInterval: headersMs,
+    // An upload may take any time. Only its idle time is limited.
+    requestTimeout: 0,
+    keepAliveTimeout: 30_000,
+  }
+  const server =
+    tls === null
+      ? createHttpServer(options, handler)
+      : createHttpsServer({ ...options, ...readCertificate(tls) }, handler)
+  // `isProxied` needs all headers. Their total size is limited.
+  server.maxHeadersCount = 0
+  return server
+}
+
+/** `HOST:PORT`, as a client on this machine can use it. */
+function reachableAddress(host: string, port: number): string {
+  const reachable = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host
+  return `${reachable.includes(':') ? `[${reachable}]` : reachable}:${port}`
+}

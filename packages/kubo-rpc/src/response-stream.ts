@@ -1,0 +1,60 @@
+/** The body of a long response of an HTTP server. */
+import { PassThrough } from 'node:stream'
+
+const JOINED_CHARACTERS = 16_384
+/** Limit of the text that is held back. Enough for the results of 400,000 files. */
+const HELD_CHARACTERS = 64 * 1024 * 1024
+
+/** A stream for `reply.send()`. It joins the texts of one turn of the event loop, because a write to a socket takes longer than most lines. */
+export class ResponseStream extends PassThrough {
+  /** While this function returns true, texts are held back, up to 64 Mi characters. */
+  isHeld = (): boolean => false
+  #text = ''
+  #scheduled: NodeJS.Immediate | undefined
+  #wake = (): void => {}
+
+  constructor() {
+    super()
+    for (const event of ['drain', 'close']) this.on(event, () => this.#wake())
+  }
+
+  /** Adds text (as UTF-8) or bytes. Call `drained()` while `writableNeedDrain` is true. */
+  append(item: string | Uint8Array): void {
+    if (typeof item !== 'string') {
+      this.#flush()
+      this.write(item)
+      return
+    }
+    this.#text += item
+    if (this.#text.length >= JOINED_CHARACTERS) this.#flushUnlessHeld()
+    this.#scheduled ??= setImmediate(() => {
+      this.#scheduled = undefined
+      this.#flushUnlessHeld()
+    })
+  }
+
+  /** Resolves when the client has read the buffered data, the stream is destroyed, or the signal is aborted. Never rejects. */
+  async drained(signal: AbortSignal): Promise<void> {
+    if (!this.writableNeedDrain || signal.aborted) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const wake = (this.#wake = () => resolve())
+    signal.addEventListener('abort', wake)
+    await promise
+    signal.removeEventListener('abort', wake)
+  }
+
+  /** Sends the remaining text, also if it is held back, and ends the stream. */
+  finish(): void {
+    this.#flush()
+    this.end()
+  }
+
+  #flushUnlessHeld(): void {
+    if (this.#text.length > HELD_CHARACTERS || !this.isHeld()) this.#flush()
+  }
+
+  #flush(): void {
+    if (this.#text !== '' && this.writable) this.write(this.#text)
+    this.#text = ''
+  }
+}
