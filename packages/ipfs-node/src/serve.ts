@@ -38,7 +38,7 @@ export async function serve(components: NodeComponents, settings: NodeSettings):
       ...nodeCommands(node),
     }),
   )
-  const server = createRpcServer(commands, stopping.signal)
+  const server = await createRpcServer(commands, stopping.signal)
   const close = async (): Promise<void> => {
     stopping.abort(new Error('the IPFS node is stopping'))
     server.close()

@@ -1,10 +1,11 @@
 /**
- * Answers the calls of Kubo's RPC API over HTTP: `POST /api/v0/<command>?arg=…&option=…`.
+ * The Fastify server for Kubo's RPC API: `POST /api/v0/<command>?arg=…&option=…`.
  *
  * An error before the first output has status 500 and a JSON body. A later error is in the trailer `X-Stream-Error`.
  */
-import { createServer } from 'node:http'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { ResponseStream } from '@pinset/kubo-rpc'
+import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
+import { createServer, type Server } from 'node:http'
 import { raceSignal } from 'race-signal'
 
 import { BadCallError, toError } from '../errors.ts'
@@ -15,96 +16,109 @@ const PREFIX = '/api/v0/'
 const SERVER_NAME = 'pinset-ipfs-node'
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-export function createRpcServer(commands: ReadonlyMap<string, Command>, stopping: AbortSignal): Server {
-  // Uploads and pins may take hours. Idle connections stay open: a request that meets a closing connection fails.
-  return createServer(
-    { requestTimeout: 0, keepAliveTimeout: 0 },
-    (request, res) => void respond(commands, request, res, stopping),
-  )
+/** The commands parse their own options. With these compilers, Fastify never loads ajv, which needs 20 MB. */
+const NO_COMPILERS = { buildValidator: () => () => () => true, buildSerializer: () => () => JSON.stringify } as never
+
+/**
+ * Creates a server that does not listen yet.
+ *
+ * @param commands - by their name, such as `pin/add`.
+ * @param stopping - aborts all running commands.
+ */
+export async function createRpcServer(commands: ReadonlyMap<string, Command>, stopping: AbortSignal): Promise<Server> {
+  const app = fastify({
+    // Uploads and pins may take hours. Idle connections stay open: a request that meets a closing connection fails.
+    serverFactory: (handler) => createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, handler),
+    routerOptions: { querystringParser: (text) => ({ text }) },
+    schemaController: { compilersFactory: NO_COMPILERS },
+    frameworkErrors: (_error, _request, reply) => void refuse(reply, 404, '404 page not found'),
+  })
+  // Commands read their body as a stream.
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', (_request, _payload, done) => done(null))
+  app.addHook('onRequest', (request, reply, done) => {
+    // Clients in Go send an empty header, which Fastify would refuse.
+    if (request.headers['content-type'] === '') delete request.headers['content-type']
+    if (isFromBrowser(request)) refuse(reply, 403, '403 - Forbidden')
+    else done()
+  })
+  app.setNotFoundHandler(({ url }, reply) => {
+    if (app.findRoute({ method: 'POST', url }) === null) refuse(reply, 404, '404 page not found')
+    else refuse(reply.header('allow', 'POST'), 405, '405 - Method Not Allowed')
+  })
+  app.setErrorHandler((error, _request, reply) => {
+    if (error instanceof BadCallError) refuse(reply, 400, error.message)
+    else reply.send(jsonLine(reply.code(500), { Message: toError(error).message, Code: 0, Type: 'error' }))
+  })
+  for (const [name, command] of commands)
+    app.post(`${PREFIX}${name}`, (request, reply) => run(command, request, reply, stopping))
+  await app.ready()
+  return app.server
 }
 
-async function respond(
-  commands: ReadonlyMap<string, Command>,
-  request: IncomingMessage,
-  res: ServerResponse,
+/** Resolves with the body of the response. */
+async function run(
+  command: Command,
+  request: FastifyRequest,
+  reply: FastifyReply,
   stopping: AbortSignal,
-): Promise<void> {
-  res.on('error', () => {}) // the client has disconnected, see below
-  const url = URL.parse(request.url ?? '', 'http://node')
-  const command =
-    url?.pathname.startsWith(PREFIX) === true ? commands.get(url.pathname.slice(PREFIX.length)) : undefined
-  if (isFromBrowser(request)) return refuse(res, 403, '403 - Forbidden')
-  if (url === null || command === undefined) return refuse(res, 404, '404 page not found')
-  if (request.method !== 'POST') return refuse(res, 405, '405 - Method Not Allowed', { allow: 'POST' })
+): Promise<Buffer | ResponseStream> {
   const left = new AbortController()
-  res.on('close', () => left.abort(new Error('the client has left')))
-  request.on('error', () => {}) // the reader of the body gets the error, and `close` follows
-  try {
-    const { args, options } = parseQuery(command, url.searchParams)
-    const timeoutMs = options.duration('timeout')
-    const signals = [left.signal, stopping]
-    if (timeoutMs !== undefined) signals.push(deadline(timeoutMs))
-    const signal = AbortSignal.any(signals)
-    const contentType = request.headers['content-type'] ?? ''
-    const result = await raceSignal(
-      Promise.resolve(command.run({ args, options, body: request, contentType, signal })),
-      signal,
-    )
-    await send(res, result, signal)
-  } catch (err) {
-    fail(res, toError(err))
-  }
+  reply.raw.once('close', () => left.abort(new Error('the client has left')))
+  request.raw.on('error', () => {}) // the reader of the body gets the error, and `close` follows
+  const { args, options } = parseQuery(command, new URLSearchParams((request.query as { text?: string }).text))
+  const timeoutMs = options.duration('timeout')
+  const signal = AbortSignal.any([left.signal, stopping, ...(timeoutMs === undefined ? [] : [deadline(timeoutMs)])])
+  const call = { args, options, body: request.raw, contentType: request.headers['content-type'] ?? '', signal }
+  const result = await raceSignal(Promise.resolve(command.run(call)), signal)
+  return result.kind === 'value' ? jsonLine(reply, result.value) : await stream(reply, result, signal)
 }
 
 /** Web pages must not control the node. Browsers send one of these headers with each request of a page. */
-function isFromBrowser({ headers }: IncomingMessage): boolean {
+function isFromBrowser({ headers }: FastifyRequest): boolean {
   return (
     headers.origin !== undefined || headers.referer !== undefined || (headers['user-agent'] ?? '').startsWith('Mozilla')
   )
 }
 
-function refuse(res: ServerResponse, status: number, text: string, headers: Record<string, string> = {}): void {
-  res.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...headers })
-  res.end(`${text}\n`)
+function refuse(reply: FastifyReply, status: number, text: string): void {
+  reply.code(status).send(`${text}\n`)
 }
 
-function fail(res: ServerResponse, err: Error): void {
-  if (res.headersSent) {
-    // In a header, each byte of UTF-8 is one character.
-    const message = Buffer.from(err.message.replaceAll(/\p{Cc}/gu, ' ')).toString('latin1')
-    res.addTrailers({ 'X-Stream-Error': message })
-    res.end()
-  } else if (err instanceof BadCallError) refuse(res, 400, err.message)
-  else {
-    res.writeHead(500, { 'content-type': 'application/json', server: SERVER_NAME })
-    res.end(`${JSON.stringify({ Message: err.message, Code: 0, Type: 'error' })}\n`)
-  }
+/** Returns bytes, because Fastify would add a charset to the type of a string, unlike Kubo. */
+function jsonLine(reply: FastifyReply, value: unknown): Buffer {
+  reply.header('server', SERVER_NAME).type('application/json')
+  return Buffer.from(`${JSON.stringify(value)}\n`)
 }
 
-async function send(res: ServerResponse, result: RpcResponse, signal: AbortSignal): Promise<void> {
-  const head = { server: SERVER_NAME, trailer: 'X-Stream-Error' }
-  if (result.kind === 'value') {
-    res.writeHead(200, { ...head, 'content-type': 'application/json' })
-    res.end(`${JSON.stringify(result.value)}\n`)
-    return
-  }
+/** Resolves when the first item is ready, so that an early error has its own status. */
+async function stream(reply: FastifyReply, result: Stream, signal: AbortSignal): Promise<ResponseStream> {
   const iterator = itemsOf(result)[Symbol.asyncIterator]()
-  const lines = new Lines(res)
-  try {
-    // Wait for the first item before sending the headers, so that an early error can have its own status.
-    let item = await raceSignal(iterator.next(), signal)
-    res.writeHead(200, { ...head, ...headersOf(result) })
-    while (item.done !== true) {
-      const hasCapacity = typeof item.value === 'string' ? lines.write(item.value) : res.write(item.value)
-      if (!hasCapacity) await drained(res, signal)
-      item = await raceSignal(iterator.next(), signal)
+  const close = (): void => void iterator.return?.().catch(() => {})
+  const next = (): Promise<IteratorResult<string | Uint8Array>> => raceSignal(iterator.next(), signal)
+  const first = await next().catch((err: unknown) => {
+    close()
+    throw err
+  })
+  const body = new ResponseStream()
+  const pump = async (): Promise<void> => {
+    try {
+      for (let item = first; item.done !== true; item = await next()) {
+        body.append(item.value)
+        if (body.writableNeedDrain) await body.drained(signal)
+        signal.throwIfAborted()
+      }
+    } catch (err) {
+      // In a header, each byte of UTF-8 is one character.
+      const message = Buffer.from(toError(err).message.replaceAll(/\p{Cc}/gu, ' ')).toString('latin1')
+      reply.raw.addTrailers({ 'X-Stream-Error': message })
     }
-    lines.flush()
-    res.end()
-  } finally {
-    lines.flush() // also send the lines before an error
-    iterator.return?.().catch(() => {})
+    body.finish()
+    close()
   }
+  reply.headers({ server: SERVER_NAME, trailer: 'X-Stream-Error', ...headersOf(result) })
+  void pump()
+  return body
 }
 
 type Stream = Exclude<RpcResponse, { readonly kind: 'value' }>
@@ -123,38 +137,6 @@ function headersOf(result: Stream): Record<string, string> {
   if (result.kind === 'values') return { 'content-type': 'application/json', 'x-chunked-output': '1' }
   const length = result.length === undefined ? {} : { 'x-content-length': String(result.length) }
   return { 'content-type': result.type, 'x-stream-output': '1', ...length }
-}
-
-/** Joins the lines of one turn of the event loop into one write. */
-class Lines {
-  readonly #response: ServerResponse
-  #text = ''
-
-  constructor(res: ServerResponse) {
-    this.#response = res
-  }
-
-  /** Returns false if the caller has to wait for `drain`. */
-  write(line: string): boolean {
-    if (this.#text === '') setImmediate(() => this.flush())
-    this.#text += line
-    return !this.#response.writableNeedDrain
-  }
-
-  flush(): void {
-    if (this.#text !== '' && !this.#response.writableEnded) this.#response.write(this.#text)
-    this.#text = ''
-  }
-}
-
-async function drained(res: ServerResponse, signal: AbortSignal): Promise<void> {
-  const { promise, resolve } = Promise.withResolvers<void>()
-  res.once('drain', resolve)
-  try {
-    await raceSignal(promise, signal)
-  } finally {
-    res.off('drain', resolve)
-  }
 }
 
 function deadline(timeoutMs: number): AbortSignal {
