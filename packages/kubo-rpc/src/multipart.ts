@@ -1,15 +1,19 @@
 /**
  * Reads multipart/form-data as a stream of parts (RFC 7578, RFC 2046 §5.1).
  *
- * The usual libraries do not limit their memory. This module keeps at most one chunk of the source and the headers of one part.
+ * The parser is Dicer from @fastify/busboy. It gets the next chunk only when the reader needs it, so at most one chunk is in memory. The class
+ * `Busboy` would read ahead without a limit, and would silently skip each part that is not a field of a form.
  *
  * - A part must be read before the next part. The rest of an unread part is skipped.
  * - An upload without its closing boundary is refused as incomplete.
  *
  * This module needs the `Buffer` of Node.js.
  */
+import { Dicer } from '@fastify/busboy'
 import { InvalidRequestError } from '@pinset/interface'
+import type { Readable } from 'node:stream'
 
+/** A file or a directory of an upload. */
 export interface Part {
   /** Names in lower case. */
   readonly headers: ReadonlyMap<string, string>
@@ -17,10 +21,13 @@ export interface Part {
   readonly body: AsyncIterable<Uint8Array>
 }
 
-const MAX_HEADER_LINE_BYTES = 8192
+/** For all headers of one part. */
+const MAX_HEADER_BYTES = 16_384
 const MAX_HEADERS = 32
 const MAX_PREAMBLE_BYTES = 65_536
-const CRLF = '\r\n'
+
+/** The values of each header, with one character for each byte. */
+type RawHeaders = Readonly<Record<string, readonly string[]>>
 
 /** @throws {InvalidRequestError} when the content type is not multipart/form-data with a boundary. */
 export function boundaryOf(contentType: string | undefined): string {
@@ -32,116 +39,84 @@ export function boundaryOf(contentType: string | undefined): string {
   return boundary
 }
 
+/**
+ * Yields the parts of `source`, and closes `source` at the end.
+ *
+ * @throws {InvalidRequestError} when the upload is malformed or incomplete, or has more than `maxParts` parts.
+ */
 export async function* multipartParts(
   source: AsyncIterable<Uint8Array>,
   boundary: string,
   { maxParts }: { readonly maxParts: number },
 ): AsyncGenerator<Part> {
-  const reader = new DelimitedReader(source)
-  const delimiter = Buffer.from(`\r\n--${boundary}`)
+  const chunks = source[Symbol.asyncIterator]()
+  const queue: { readonly stream: Readable; headers?: RawHeaders }[] = []
+  let isComplete = false
+  // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
+  const config = { boundary, partHwm: 2 ** 30 }
+  const parser = new Dicer(config)
+  parser.on('finish', () => (isComplete = true))
+  parser.on('part', (stream) => {
+    const part: (typeof queue)[number] = { stream }
+    stream.on('header', (headers) => (part.headers = headers as RawHeaders))
+    queue.push(part)
+  })
+
+  /** Parses the next chunk. @returns its size in bytes. */
+  const feed = async (): Promise<number> => {
+    const next = await chunks.next()
+    if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
+    try {
+      parser.write(next.value)
+    } catch {
+      throw malformed('text after a boundary')
+    }
+    return next.value.length
+  }
+
   try {
-    await reader.skipUntil(delimiter, MAX_PREAMBLE_BYTES)
-    for (let parts = 0; ; parts += 1) {
-      const rest = await reader.line()
-      if (rest.startsWith('--')) return
-      if (rest.trim() !== '') throw new InvalidRequestError('the upload is malformed: text after a boundary')
-      if (parts >= maxParts) throw new InvalidRequestError(`the upload has more than ${maxParts} parts`)
-      const headers = await readHeaders(reader)
-      const body = reader.until(delimiter)
+    for (let count = 0; ; count += 1) {
+      for (let bytes = 0; queue[0]?.headers === undefined; bytes += await feed()) {
+        if (isComplete && queue.length === 0) return
+        if (isComplete || queue.length > 1) throw malformed('bad part headers')
+        if (queue.length === 1 && bytes > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
+        if (bytes > MAX_PREAMBLE_BYTES) throw malformed('no boundary found')
+      }
+      if (count >= maxParts) throw new InvalidRequestError(`the upload has more than ${maxParts} parts`)
+      const { stream, headers } = queue[0]
+      queue.shift()
+      const body = readPart(stream, feed)
       // Without `return`, a reader that stops early does not end the body, so the rest can be skipped.
-      yield { headers, body: { [Symbol.asyncIterator]: () => ({ next: () => body.next() }) } }
+      yield { headers: decodeHeaders(headers), body: { [Symbol.asyncIterator]: () => ({ next: () => body.next() }) } }
       while ((await body.next()).done !== true);
     }
   } finally {
-    await reader.close()
+    await chunks.return?.()
   }
 }
 
-async function readHeaders(reader: DelimitedReader): Promise<Map<string, string>> {
-  const headers = new Map<string, string>()
+async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncGenerator<Uint8Array> {
   for (;;) {
-    const line = await reader.line()
-    if (line === '') return headers
-    const colon = line.indexOf(':')
-    if (colon <= 0 || headers.size >= MAX_HEADERS)
-      throw new InvalidRequestError('the upload is malformed: bad part headers')
-    headers.set(line.slice(0, colon).trim().toLowerCase(), line.slice(colon + 1).trim())
+    const chunk = stream.read() as Buffer | null
+    if (chunk !== null) {
+      yield chunk
+      continue
+    }
+    // A stream reports its end in the tick after the last read.
+    await new Promise((resolve) => process.nextTick(resolve))
+    if (stream.readableEnded) return
+    await feed()
   }
 }
 
-/** Reads up to delimiters. Keeps at most one chunk of the source. */
-class DelimitedReader {
-  readonly #source: AsyncIterator<Uint8Array>
-  /** With a line end in front, the first boundary looks like the others. */
-  #held: Buffer = Buffer.from(CRLF)
-  #ended = false
-
-  constructor(source: AsyncIterable<Uint8Array>) {
-    this.#source = source[Symbol.asyncIterator]()
-  }
-
-  /** The text up to the next line end. After the closing boundary, the end of the upload counts as a line end. */
-  async line(): Promise<string> {
-    for (;;) {
-      const at = this.#held.indexOf(CRLF)
-      if (at > MAX_HEADER_LINE_BYTES || (at < 0 && this.#held.length > MAX_HEADER_LINE_BYTES)) {
-        throw new InvalidRequestError('the upload is malformed: a header line is too long')
-      }
-      if (at >= 0) return this.#take(at, CRLF.length).toString('utf8')
-      if (this.#held.length >= 2 && this.#held.subarray(0, 2).toString('latin1') === '--') return '--'
-      if (!(await this.#more())) throw brokenOff()
-    }
-  }
-
-  async skipUntil(delimiter: Buffer, maxBytes: number): Promise<void> {
-    let skipped = 0
-    for await (const chunk of this.until(delimiter)) {
-      skipped += chunk.length
-      if (skipped > maxBytes) throw new InvalidRequestError('the upload is malformed: no boundary found')
-    }
-  }
-
-  /** Yields everything before the delimiter, and drops the delimiter. */
-  async *until(delimiter: Buffer): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const at = this.#held.indexOf(delimiter)
-      if (at >= 0) {
-        const last = this.#take(at, delimiter.length)
-        if (last.length > 0) yield last
-        return
-      }
-      // The chunk may end with the beginning of the delimiter.
-      const start = this.#held.indexOf(delimiter.subarray(0, 1), Math.max(0, this.#held.length - delimiter.length + 1))
-      const safe = start < 0 ? this.#held.length : start
-      if (safe > 0) yield this.#take(safe, 0)
-      if (!(await this.#more())) throw brokenOff()
-    }
-  }
-
-  async close(): Promise<void> {
-    await this.#source.return?.()
-  }
-
-  #take(length: number, skip: number): Buffer {
-    const taken = this.#held.subarray(0, length)
-    this.#held = this.#held.subarray(length + skip)
-    return taken
-  }
-
-  async #more(): Promise<boolean> {
-    if (this.#ended) return false
-    const next = await this.#source.next()
-    if (next.done === true) {
-      this.#ended = true
-      return false
-    }
-    const { buffer, byteOffset, byteLength } = next.value
-    this.#held =
-      this.#held.length === 0 ? Buffer.from(buffer, byteOffset, byteLength) : Buffer.concat([this.#held, next.value])
-    return true
-  }
+function decodeHeaders(raw: RawHeaders): Map<string, string> {
+  const lines = Object.entries(raw).flatMap(([name, values]) => values.map((value) => [name, value] as const))
+  // The parser stops at a malformed line, so such a part may have no headers.
+  if (lines.length === 0 || lines.length > MAX_HEADERS) throw malformed('bad part headers')
+  if (lines.flat().join('').length > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
+  return new Map(lines.map(([name, value]) => [name.trim(), Buffer.from(value, 'latin1').toString().trim()]))
 }
 
-function brokenOff(): InvalidRequestError {
-  return new InvalidRequestError('the upload ended before its closing boundary; send it again')
+function malformed(reason: string): InvalidRequestError {
+  return new InvalidRequestError(`the upload is malformed: ${reason}`)
 }

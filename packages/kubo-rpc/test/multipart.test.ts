@@ -99,17 +99,26 @@ describe('multipart.ts', () => {
 
   it('multipartParts() refuses too many parts, long headers and an endless preamble', async () => {
     await expect(parse([bytes(written(['a', 'b', 'c']))], 2)).rejects.toThrow(/more than 2 parts/)
-    await expect(parse([bytes(`--${BOUNDARY}\r\nX: ${'x'.repeat(9000)}`)])).rejects.toThrow(/too long/)
+    await expect(parse([bytes(`--${BOUNDARY}\r\nX: ${'x'.repeat(17_000)}`)])).rejects.toThrow(/too long/)
     const headers = Array.from({ length: 40 }, (_, index) => `X-${index}: y\r\n`).join('')
-    await expect(parse([bytes(`--${BOUNDARY}\r\n${headers}\r\n`)])).rejects.toThrow(/bad part headers/)
+    await expect(parse([bytes(`--${BOUNDARY}\r\n${headers}\r\nbody`)])).rejects.toThrow(/bad part headers/)
     await expect(parse(Array.from({ length: 100 }, () => bytes('x'.repeat(1000))))).rejects.toThrow(/no boundary/)
+  })
+
+  it('multipartParts() reads headers as UTF-8, and yields parts that are not fields of a form', async () => {
+    const disposition = 'file; filename="grüße"'
+    const upload = `--${BOUNDARY}\r\nContent-Disposition: ${disposition}\r\n\r\nhello\r\n--${BOUNDARY}--`
+
+    expect(await parse([Buffer.from(upload)])).toEqual([
+      { headers: { 'content-disposition': disposition }, body: 'hello' },
+    ])
   })
 
   it('multipartParts() closes its source when its reader stops', async () => {
     let closed = false
     const source = async function* (): AsyncGenerator<Uint8Array> {
       try {
-        for (;;) yield bytes(`--${BOUNDARY}\r\n\r\nbody\r\n`)
+        for (;;) yield bytes(`--${BOUNDARY}\r\nX-A: 1\r\n\r\nbody\r\n`)
       } finally {
         closed = true
       }
