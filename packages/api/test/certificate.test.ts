@@ -10,6 +10,7 @@ import { afterAll, describe, expect, it } from 'vitest'
 
 import { hasTools } from '../../../test/tools.ts'
 import { createApi } from '../src/index.ts'
+import { until } from './api-fixture.ts'
 import { FakeCluster } from './fake-cluster.ts'
 
 const directory = await mkdtemp(join(tmpdir(), 'pinset-tls-'))
@@ -28,9 +29,12 @@ async function makeCertificate(name: string): Promise<void> {
 }
 
 /** The name in the certificate of the server, and the status of its response. */
-async function ask(url: string): Promise<{ readonly name: unknown; readonly status: number | undefined }> {
+async function ask(
+  url: string,
+  path = '/health',
+): Promise<{ readonly name: unknown; readonly status: number | undefined }> {
   return await new Promise((resolve, reject) => {
-    const sent = request(`${url}/health`, { agent: false, rejectUnauthorized: false }, (response) => {
+    const sent = request(`${url}${path}`, { agent: false, rejectUnauthorized: false }, (response) => {
       const certificate: PeerCertificate = (response.socket as TLSSocket).getPeerCertificate()
       response.resume()
       response.on('end', () => resolve({ name: certificate.subject.CN, status: response.statusCode }))
@@ -59,6 +63,27 @@ describe.skipIf(!hasTools('openssl'))('the API with TLS', () => {
     } finally {
       await api.stop()
     }
+  })
+
+  it('keeps a connection with a running request when there are too many connections', async () => {
+    await makeCertificate('first')
+    const cluster = new FakeCluster()
+    const api = createApi(
+      { cluster, logger: silentLogger },
+      { port: 0, tls: files, maxConnections: 1, stopGraceMs: 50 },
+    )
+    const { url } = await api.start()
+    cluster.hang = true
+    let hasEnded = false
+    const running = ask(url, '/id')
+      .catch(() => null)
+      .finally(() => (hasEnded = true))
+    await until(() => cluster.calls.length === 1)
+    const next = await ask(url).catch(() => null)
+    const seen = { hasEnded, next }
+    await Promise.all([api.stop(), running])
+
+    expect(seen).toEqual({ hasEnded: false, next: null })
   })
 
   it('does not start with a key that belongs to another certificate', async () => {

@@ -7,6 +7,7 @@
 import type { FastifyReply } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 
 import type { ApiSettings } from '../api-init.ts'
@@ -16,27 +17,28 @@ export const MAX_HEADER_BYTES = 16_384
 
 /** Keeps at most `maxConnections` open, and responds to bytes that are not a request. */
 export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnections, lingerMs }) => {
-  let count = 0
+  const open = new Map<string, Socket>()
   /** Connections that wait for their client, the longest wait first. */
-  const waiting = new Set<Duplex>()
-  app.server.on('connection', (socket: Duplex) => {
-    count += 1
+  const waiting = new Set<Socket>()
+  app.server.on('connection', (socket: Socket) => {
+    const id = connectionId(socket)
+    open.set(id, socket)
     waiting.add(socket)
     socket.once('close', () => {
-      count -= 1
+      if (open.get(id) === socket) open.delete(id)
       waiting.delete(socket)
     })
-    if (count <= maxConnections) return
+    if (open.size <= maxConnections) return
     const [longest = socket] = waiting
     waiting.delete(longest)
     longest.destroy()
   })
   // From now until the end of the response, the client waits for the server.
-  app.addHook('preHandler', (_request, { raw }, done) => {
-    const { socket } = raw
-    if (socket === null) return done()
+  app.addHook('preHandler', (request, reply, done) => {
+    const socket = open.get(connectionId(request.socket))
+    if (socket === undefined || reply.raw.socket === null) return done()
     waiting.delete(socket)
-    raw.once('prefinish', () => socket.destroyed || waiting.add(socket))
+    reply.raw.once('prefinish', () => socket.destroyed || waiting.add(socket))
     done()
   })
 
@@ -65,6 +67,11 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
     const linger = setTimeout(() => request.complete || request.socket.destroy(), lingerMs)
     request.once('close', () => clearTimeout(linger))
   })
+}
+
+/** With TLS, a request has another socket object than its TCP connection. Both have the same addresses. */
+function connectionId({ localAddress, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${remoteAddress} ${remotePort}`
 }
 
 /** Responds to a request that is not HTTP, came too late, or has too many headers. */
