@@ -1,5 +1,4 @@
 import { StoppedError } from '@pinset/interface'
-import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
@@ -14,22 +13,24 @@ const LAST_RESPONSE_MS = 500
  * Meanwhile, new requests get the status 503. Endpoints that need no login, such as `/health`, still respond.
  */
 export const gracefulShutdown = fastifyPlugin<ApiSettings>(async (app, { stopGraceMs }) => {
-  const running = new Set<FastifyRequest>()
+  const running = new Set<AbortController>()
+  const eventStreams = new Set<AbortController>()
   const timers: NodeJS.Timeout[] = []
   let isStopping = false
-  const abort = (requests: Iterable<FastifyRequest>): void => {
-    for (const { abortController } of requests) abortController.abort(new StoppedError(STOPPING))
+  const abort = (controllers: ReadonlySet<AbortController>): void => {
+    for (const controller of controllers) controller.abort(new StoppedError(STOPPING))
   }
 
-  app.addHook('preHandler', (request, reply, done) => {
-    if (isStopping && request.route?.scope !== 'open') throw new StoppedError(STOPPING)
-    running.add(request)
-    reply.onClose(() => running.delete(request))
+  app.addHook('preHandler', ({ route, abortController }, reply, done) => {
+    if (isStopping && route?.scope !== 'open') throw new StoppedError(STOPPING)
+    const controllers = route?.stream === 'event-stream' ? eventStreams : running
+    controllers.add(abortController)
+    reply.onClose(() => controllers.delete(abortController))
     done()
   })
   app.addHook('preClose', async () => {
     isStopping = true
-    abort([...running].filter(({ route }) => route?.stream === 'event-stream'))
+    abort(eventStreams)
     timers.push(
       setTimeout(() => abort(running), stopGraceMs),
       setTimeout(() => app.server.closeAllConnections(), stopGraceMs + LAST_RESPONSE_MS),

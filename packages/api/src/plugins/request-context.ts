@@ -15,6 +15,7 @@ declare module 'fastify' {
   interface FastifyReply {
     /** Calls `listener` once, when the response has ended. Unlike the hook `onResponse`, this includes a client that disconnects. */
     onClose: (listener: () => void) => void
+    closeListeners: (() => void)[]
   }
 }
 
@@ -22,14 +23,18 @@ declare module 'fastify' {
 export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('abortController')
-  app.decorateReply('onClose')
+  app.decorateReply('closeListeners')
+  // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the whole request would follow it.
+  app.decorateReply('onClose', function (listener) {
+    if (this.raw.closed) listener()
+    else this.closeListeners.push(listener)
+  })
   app.addHook('onRequest', (request, reply, done) => {
-    const listeners: (() => void)[] = []
     request.route = request.routeOptions.config.route
     request.abortController = new AbortController()
-    reply.onClose = (listener) => (reply.raw.closed ? listener() : void listeners.push(listener))
+    reply.closeListeners = []
     reply.raw.once('close', () => {
-      for (const listener of listeners) listener()
+      for (const listener of reply.closeListeners) listener()
       if (!reply.raw.writableFinished)
         request.abortController.abort(new DOMException('the client disconnected', 'AbortError'))
     })
