@@ -54,7 +54,11 @@ function writeLicenses(): void {
 const HTTP = "export const { Agent, createServer, request } = process.getBuiltinModule('node:http')"
 
 /** Fastify loads these packages only for features that Pinset does not use: JSON Schema and `inject()`. */
-const UNUSED_BY_FASTIFY = ['@fastify/ajv-compiler', '@fastify/fast-json-stringify-compiler', 'light-my-request']
+const UNUSED_BY_FASTIFY = new Set([
+  '@fastify/ajv-compiler',
+  '@fastify/fast-json-stringify-compiler',
+  'light-my-request',
+])
 
 export default defineConfig({
   root: import.meta.dirname,
@@ -92,7 +96,7 @@ export default defineConfig({
     {
       name: 'pinset:unused',
       enforce: 'pre',
-      resolveId: (id) => (UNUSED_BY_FASTIFY.includes(id) ? '\0unused' : null),
+      resolveId: (id) => (UNUSED_BY_FASTIFY.has(id) ? '\0unused' : null),
       load: (id) => (id === '\0unused' ? 'export {}' : null),
     },
     {

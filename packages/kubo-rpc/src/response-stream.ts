@@ -10,7 +10,7 @@ export class ResponseStream extends PassThrough {
   /** While this function returns true, texts are held back, up to 64 Mi characters. */
   isHeld = (): boolean => false
   #text = ''
-  #scheduled: NodeJS.Immediate | undefined
+  #isScheduled = false
   #wake = (): void => {}
 
   constructor() {
@@ -27,8 +27,10 @@ export class ResponseStream extends PassThrough {
     }
     this.#text += item
     if (this.#text.length >= JOINED_CHARACTERS) this.#flushUnlessHeld()
-    this.#scheduled ??= setImmediate(() => {
-      this.#scheduled = undefined
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    setImmediate(() => {
+      this.#isScheduled = false
       this.#flushUnlessHeld()
     })
   }

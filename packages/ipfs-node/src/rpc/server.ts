@@ -31,7 +31,7 @@ export async function createRpcServer(commands: ReadonlyMap<string, Command>, st
     serverFactory: (handler) => createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, handler),
     routerOptions: { querystringParser: (text) => ({ text }) },
     schemaController: { compilersFactory: NO_COMPILERS },
-    frameworkErrors: (_error, _request, reply) => void refuse(reply, 404, '404 page not found'),
+    frameworkErrors: (_error, _request, reply) => refuse(reply, 404, '404 page not found'),
   })
   // Commands read their body as a stream.
   app.removeAllContentTypeParsers()
