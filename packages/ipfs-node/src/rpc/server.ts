@@ -5,6 +5,7 @@
  */
 import { ResponseStream } from '@pinset/kubo-rpc'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
+import { setMaxListeners } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { raceSignal } from 'race-signal'
 
@@ -26,6 +27,7 @@ const NO_COMPILERS = { buildValidator: () => () => () => true, buildSerializer: 
  * @param stopping - aborts all running commands.
  */
 export async function createRpcServer(commands: ReadonlyMap<string, Command>, stopping: AbortSignal): Promise<Server> {
+  setMaxListeners(0, stopping)
   const app = fastify({
     // Uploads and pins may take hours. Idle connections stay open: a request that meets a closing connection fails.
     serverFactory: (handler) => createServer({ requestTimeout: 0, keepAliveTimeout: 0 }, handler),
@@ -63,12 +65,9 @@ async function run(
   reply: FastifyReply,
   stopping: AbortSignal,
 ): Promise<Buffer | ResponseStream> {
-  const left = new AbortController()
-  reply.raw.once('close', () => left.abort(new Error('the client has left')))
   request.raw.on('error', () => {}) // the reader of the body gets the error, and `close` follows
   const { args, options } = parseQuery(command, new URLSearchParams((request.query as { text?: string }).text))
-  const timeoutMs = options.duration('timeout')
-  const signal = AbortSignal.any([left.signal, stopping, ...(timeoutMs === undefined ? [] : [deadline(timeoutMs)])])
+  const signal = signalOf(reply, stopping, options.duration('timeout'))
   const call = { args, options, body: request.raw, contentType: request.headers['content-type'] ?? '', signal }
   const result = await raceSignal(Promise.resolve(command.run(call)), signal)
   return result.kind === 'value' ? jsonLine(reply, result.value) : await stream(reply, result, signal)
@@ -139,9 +138,18 @@ function headersOf(result: Stream): Record<string, string> {
   return { 'content-type': result.type, 'x-stream-output': '1', ...length }
 }
 
-function deadline(timeoutMs: number): AbortSignal {
+/** The signal of one call. `AbortSignal.any` would keep each call in memory until a full garbage collection. */
+function signalOf(reply: FastifyReply, stopping: AbortSignal, timeoutMs: number | undefined): AbortSignal {
+  stopping.throwIfAborted()
   const controller = new AbortController()
-  const error = new Error('context deadline exceeded')
-  setTimeout(() => controller.abort(error), Math.min(timeoutMs, MAX_TIMER_MS)).unref()
+  const stop = (): void => controller.abort(stopping.reason)
+  const expire = (): void => controller.abort(new Error('context deadline exceeded'))
+  const timer = timeoutMs === undefined ? undefined : setTimeout(expire, Math.min(timeoutMs, MAX_TIMER_MS))
+  stopping.addEventListener('abort', stop)
+  reply.raw.once('close', () => {
+    clearTimeout(timer)
+    stopping.removeEventListener('abort', stop)
+    controller.abort(new Error('the client has left'))
+  })
   return controller.signal
 }
