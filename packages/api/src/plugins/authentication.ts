@@ -24,7 +24,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
-import { isFromThisMachine, isLoopback } from './fetch-metadata.ts'
+import { isLoopback } from '../server/loopback.ts'
+import { isFromThisMachine } from './fetch-metadata.ts'
 
 declare module 'fastify' {
   interface FastifyRequest {

@@ -10,6 +10,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { ApiSettings } from '../api-init.ts'
 import { ForbiddenError } from '../failure.ts'
+import { isLoopback } from '../server/loopback.ts'
 import { isAllowedOrigin } from './cors.ts'
 
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u
@@ -23,11 +24,6 @@ export const fetchMetadata = fastifyPlugin<ApiSettings>(async (app, { corsOrigin
     done()
   })
 })
-
-/** Whether a host name or an IP address without brackets means this machine. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host.endsWith('.localhost') || host === '::1' || /^127(?:\.\d{1,3}){3}$/u.test(host)
-}
 
 type RequestHead = Pick<IncomingMessage, 'headers' | 'httpVersion'>
 
