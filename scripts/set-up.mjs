@@ -66,6 +66,7 @@ function checkNode() {
 
 installWhenNeeded()
 checkNode()
+run('node', ['scripts/generate-protobuf.ts'])
 run('tsc', ['-b'])
 run('vite', ['build', 'packages/dashboard'])
 run('vite', ['build', 'packages/cli'])

@@ -19,10 +19,13 @@ const CHANGES: Readonly<Record<string, readonly (readonly [string, string])[]>> 
     [
       'const unpinMessage = ',
       `const unpinMessageOf = (version) => (version < 2 ? unpinMessage : newUnpinMessage);
-       const newUnpinMessage = message('operation', { ...known, cid: [5, field.part('cid', cid)] }, maxOperation);
+       const newUnpinMessage = createCodec('operation', pb.UnpinManyOperation, field.mapped(common.extend({ cids }), {
+         encode: ({ cid, ...rest }) => ({ ...rest, cids: [cid] }),
+         decode: ({ cids: [cid], ...rest }) => ({ ...rest, cid }),
+       }), maxOperation);
        const unpinMessage = `,
     ],
-    ['unpinMessage.encode(', 'unpinMessageOf(version).encode('],
+    ['unpinMessage.encode(', 'unpinMessageOf(operation.version).encode('],
     ['unpinMessage.decode(', 'unpinMessageOf(version).decode('],
   ],
   // As if lists of pins were new. An old peer knows them, but a new one must not send them to it.

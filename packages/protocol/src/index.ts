@@ -1,3 +1,9 @@
-/** The binary formats of Pinset. */
-export * from './codec/index.ts'
+/**
+ * The binary formats of Pinset.
+ *
+ * `pb` has the classes that protobufjs generates from `proto/*.proto`. They check no limits, so use them through `createCodec`.
+ */
+export { pinset as pb } from '../generated/messages.js'
+export { createCodec, createPlainCodec, type MessageCodec, type ValueOf } from './codec.ts'
+export * as field from './fields.ts'
 export { stateMeta } from './state-meta.ts'

@@ -1,77 +1,82 @@
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, InvalidRequestError } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { describe, expect, it } from 'vitest'
+import * as z from 'zod'
 
-import { choice, field, message, type ValueOf } from '../src/index.ts'
+import { createCodec, field, pb, type ValueOf } from '../src/index.ts'
 
-const inner = message('inner', { serial: [1, field.uint({ min: 1 })], note: [2, field.text({ max: 1000 })] })
-
-/** A message with a field of every type. */
-const everything = message('everything', {
-  number: [1, field.uint()],
-  difference: [2, field.sint({ min: -(2 ** 52), max: 2 ** 52 })],
-  isOn: [3, field.bool],
-  checksum: [4, field.fixed32],
-  data: [5, field.bytes()],
-  text: [6, field.text({ max: 100_000 })],
-  peer: [7, field.id(/^[a-z0-9]+$/, 64)],
-  mode: [8, field.word({ fast: 1, slow: 2 })],
-  cid: [9, field.cid(100)],
-  limit: [10, field.optional(field.uint())],
-  names: [11, field.list(field.text(), 5)],
-  parts: [12, field.list(inner, 5)],
-  labels: [13, field.textMap({ maxEntries: 5, maxKeyBytes: 100, maxValueBytes: 100 })],
-  wrapped: [14, field.part('value', field.uint())],
+/** With a field of almost every type. */
+const schema = z.object({
+  cid: field.cid,
+  replicationFactorMin: field.int({ min: -1, max: 64 }),
+  name: field.text({ max: 100_000 }),
+  mode: field.word(pb.PinMode),
+  expireAtMs: field.int().nullable(),
+  metadata: field.textMap({ maxEntries: 5, maxKeyBytes: 100, maxValueBytes: 1000 }),
+  pinUpdate: field.bytes().nullable(),
+  allocations: field.list(field.peerId, 2),
+  timestampMs: field.int(),
 })
-type Everything = ValueOf<typeof everything>
+const pin = createCodec('pin', pb.Pin, schema)
+type Pin = ValueOf<typeof pin>
 
+const cidOf = (length: number): CID => CID.createV1(0x55, identity.digest(new Uint8Array(length)))
 const text = fc.string({ unit: 'grapheme', maxLength: 20 })
-const value: fc.Arbitrary<Everything> = fc.record({
-  number: fc.maxSafeNat(),
-  difference: fc.integer({ min: -(2 ** 40), max: 2 ** 40 }),
-  isOn: fc.boolean(),
-  checksum: fc.integer({ min: 0, max: 0xffff_ffff }),
-  data: fc.oneof(
-    fc.uint8Array({ maxLength: 300 }),
-    fc.nat(100_000).map((length) => new Uint8Array(length).fill(7)),
-  ),
-  text: fc.oneof(
+const anyPin: fc.Arbitrary<Pin> = fc.record({
+  cid: fc.nat(100).map(cidOf),
+  replicationFactorMin: fc.integer({ min: -1, max: 64 }),
+  name: fc.oneof(
     text,
     fc.nat(50_000).map((length) => 'x'.repeat(length)),
   ),
-  peer: fc.stringMatching(/^[a-z0-9]{1,64}$/),
-  mode: fc.constantFrom('fast', 'slow'),
-  cid: fc
-    .constantFrom(
-      'QmbWqxBEKC3P8tqsKc98xmWNzrzDtRLMiMPL8wBuTGsMnR',
-      'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku',
-    )
-    .map((each) => CID.parse(each)),
-  limit: fc.option(fc.maxSafeNat()),
-  names: fc.array(text, { maxLength: 5 }),
-  parts: fc.array(fc.record({ serial: fc.integer({ min: 1 }), note: text }), { maxLength: 5 }),
-  labels: fc.dictionary(fc.stringMatching(/^\w{1,9}$/), text, { maxKeys: 5, noNullPrototype: true }),
-  wrapped: fc.nat(),
+  mode: fc.constantFrom('recursive', 'direct'),
+  expireAtMs: fc.option(fc.maxSafeNat()),
+  metadata: fc.dictionary(fc.stringMatching(/^\w{1,9}$/), text, { maxKeys: 5, noNullPrototype: true }),
+  pinUpdate: fc.option(
+    fc.oneof(
+      fc.uint8Array({ maxLength: 300 }),
+      fc.nat(20_000).map((length) => new Uint8Array(length).fill(7)),
+    ),
+  ),
+  allocations: fc.array(fc.stringMatching(/^[a-z0-9]{1,64}$/) as fc.Arbitrary<Pin['allocations'][0]>, { maxLength: 2 }),
+  timestampMs: fc.maxSafeNat(),
 })
 
+const small: Pin = {
+  cid: cidOf(0),
+  replicationFactorMin: -1,
+  name: '\u{1f600}',
+  mode: 'direct',
+  expireAtMs: 0,
+  metadata: { 9: 'a', 10: '' },
+  pinUpdate: null,
+  allocations: [],
+  timestampMs: 150,
+}
+
+/** Adds fields to the bytes of `small`, without any check. */
+function smallWith(fields: pb.Pin.$Properties): Uint8Array {
+  return Buffer.concat([pin.encode(small), pb.Pin.encode(fields).finish()])
+}
+
 /** @returns null if the bytes are refused. */
-function decodeOrNull(bytes: Uint8Array): Everything | null {
+function decodeOrNull(bytes: Uint8Array): Pin | null {
   try {
-    return everything.decode(bytes)
+    return pin.decode(bytes)
   } catch (error) {
     if (error instanceof CorruptError) return null
     throw error
   }
 }
 
-describe('message', () => {
+describe('createCodec', () => {
   it('decode(encode(value)) returns the value, and messages do not overwrite each other', () => {
     fc.assert(
-      fc.property(fc.array(value, { minLength: 1, maxLength: 4 }), (values) => {
-        const encoded = values.map((each) => everything.encode(each))
-        expect(encoded.map((each) => everything.decode(each))).toEqual(values)
+      fc.property(fc.array(anyPin, { minLength: 1, maxLength: 4 }), (values) => {
+        const encoded = values.map((each) => pin.encode(each))
+        expect(encoded.map((each) => pin.decode(each))).toEqual(values)
       }),
       { numRuns: 60 },
     )
@@ -80,80 +85,101 @@ describe('message', () => {
   it('decode() of random bytes returns a value that can be encoded, or throws a CorruptError', () => {
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 })
     fc.assert(
-      fc.property(value, edits, fc.nat(), (original, changes, cut) => {
-        const bytes = everything.encode({ ...original, data: new Uint8Array(3), text: 'x' }).slice()
+      fc.property(anyPin, edits, fc.nat(), (original, changes, cut) => {
+        const bytes = pin.encode({ ...original, pinUpdate: new Uint8Array(3), name: 'x' }).slice()
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte
         const decoded = decodeOrNull(cut % 2 === 0 ? bytes : bytes.slice(0, cut % bytes.length))
-        const again = decoded === null ? null : everything.decode(everything.encode(decoded))
-        expect(again).toEqual(decoded)
+        expect(decoded === null ? null : pin.decode(pin.encode(decoded))).toEqual(decoded)
       }),
       { numRuns: 1000 },
     )
   })
 
-  it('uses the encoding of protobuf', () => {
-    // The examples of https://protobuf.dev/programming-guides/encoding/
-    expect([...message('Test1', { a: [1, field.uint()] }).encode({ a: 150 })]).toEqual([0x08, 0x96, 0x01])
-    expect([...message('Test2', { b: [2, field.text()] }).encode({ b: 'testing' })]).toEqual([
-      0x12, 0x07, 0x74, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x67,
-    ])
-    const zigzag = message('zigzag', { n: [1, field.sint({ min: -(2 ** 31), max: 2 ** 31 - 1 })] })
-    expect([...zigzag.encode({ n: -2 })]).toEqual([0x08, 0x03])
+  it('uses the encoding of protobuf, and sorts the keys of a map as texts', () => {
+    // Written by hand from https://protobuf.dev/programming-guides/encoding/, one field after the other.
+    const fields = '0a0401550000 1001 2204f09f9880 2802 3800 42040a023130 42060a0139120161 609601'
+    expect(Buffer.from(pin.encode(small)).toString('hex')).toBe(fields.replaceAll(' ', ''))
   })
 
-  it('skips the fields of newer versions, and uses the last value of a repeated field', () => {
-    const newer = message('newer', { serial: [1, field.uint()], extra: [5, field.text()], more: [6, field.fixed32] })
-    const bytes = newer.encode({ serial: 7, extra: 'x', more: 1 })
-    expect(inner.decode(bytes)).toEqual({ serial: 7, note: '' })
-    expect(inner.decode(Uint8Array.of(...bytes, 0x08, 9))).toEqual({ serial: 9, note: '' })
+  it('skips the fields of newer versions, and uses the last value of a field that comes twice', () => {
+    // Field 20, a text, and field 21, four bytes.
+    expect(pin.decode(Uint8Array.of(...pin.encode(small), 0xa2, 1, 1, 0x78, 0xad, 1, 1, 0, 0, 0))).toEqual(small)
+    expect(pin.decode(smallWith({ timestampMs: 9 })).timestampMs).toBe(9)
   })
 
-  it('names the wrong field when decoding and encoding', () => {
-    const outer = message('outer', { parts: [1, field.list(inner, 2)] })
-    const parts = [{ serial: 1, note: '' }]
-    expect(() => outer.encode({ parts: [...parts, { serial: 0, note: '' }] })).toThrow(
-      'outer.parts[1].serial: 0 is not',
-    )
-    expect(() => outer.encode({ parts: [...parts, ...parts, ...parts] })).toThrow('outer.parts: 3 items')
-    expect(() => outer.decode(Uint8Array.of(0x0a, 0))).toThrow('outer.parts[0].serial: missing')
-    expect(() => outer.decode(Uint8Array.of(0x0a, 9))).toThrow('outer.parts[0]: the message ends too early')
-    expect(() => inner.decode(Uint8Array.of(0x0d, 0, 0, 0, 0))).toThrow('1 is known here with another type')
+  it('accepts packed and unpacked lists', () => {
+    const runs = createCodec('pins', pb.PinList, field.single('runs', field.list(field.int(), 9)))
+    expect(runs.decode(Uint8Array.of(0x32, 3, 1, 0x96, 1, 0x30, 2))).toEqual([1, 150, 2])
   })
-})
 
-describe('message with values that decode() would refuse', () => {
-  const small = message('small', {
-    cid: [1, field.cid(40)],
-    text: [2, field.text()],
-    labels: [3, field.textMap({ maxEntries: 5, maxKeyBytes: 9, maxValueBytes: 9 })],
+  it('keeps numbers exact up to 2⁵³ − 1, and refuses larger ones', () => {
+    const queue = createCodec('queue', pb.ExpiryQueue, z.object({ skippedMs: field.int({ min: -(2 ** 52) }) }))
+    for (const skippedMs of [-(2 ** 52), -(2 ** 32), 2 ** 32, 2 ** 53 - 1])
+      expect(queue.decode(queue.encode({ skippedMs }))).toEqual({ skippedMs })
+    expect(pin.decode(smallWith({ timestampMs: 2 ** 53 - 1 })).timestampMs).toBe(2 ** 53 - 1)
+    expect(() => pin.decode(smallWith({ timestampMs: 2 ** 53 }))).toThrow('pin.timestampMs')
   })
-  const cidOf = (length: number): CID => CID.createV1(0x55, identity.digest(new Uint8Array(length)))
-  const value = { cid: cidOf(36), text: '\u{1f600}', labels: {} }
 
-  it.each<[string, Partial<typeof value>, string]>([
-    ['a CID that is too long', { cid: cidOf(37) }, 'small.cid: 41 bytes, must be 1 to 40'],
-    ['half a surrogate pair', { text: 'a\ud800' }, 'small.text: not a Unicode text'],
-    [
-      'keys that UTF-8 cannot tell apart',
-      { labels: { '\ud800': '', '\ud801': '' } },
-      'small.labels.key: not a Unicode',
-    ],
-  ])('encode() refuses %s', (_, changes, message) => {
-    expect(small.decode(small.encode(value))).toEqual(value)
-    expect(() => small.encode({ ...value, ...changes })).toThrow(message)
+  it.each<[string, Uint8Array]>([
+    ['pin.allocations[1]: missing', smallWith({ allocations: ['a', ''] })],
+    ['pin.allocations: more than 2 items', smallWith({ allocations: ['', '', ''] })],
+    ['pin.metadata: a key is out of order or twice', smallWith({ metadata: [{ key: '9' }] })],
+    ['pin.cid: not a CID', smallWith({ cid: Uint8Array.of(7) })],
+    ['pin.mode: 3 is not the number of recursive, direct', Uint8Array.of(...pin.encode(small), 0x28, 3)],
+    ['pin: index out of range', Uint8Array.of(0x0a, 9)],
+    ['pin: The encoded data was not valid', Uint8Array.of(0x22, 1, 0xff)],
+    // A field with another wire type counts as unknown.
+    ['pin.cid: 0 bytes', Uint8Array.of(0x0d, 0, 0, 0, 0)],
+  ])('decode() throws "%s"', (message, bytes) => {
+    expect(() => pin.decode(bytes)).toThrow(CorruptError)
+    expect(() => pin.decode(bytes)).toThrow(message)
+  })
+
+  it.each<[string, object]>([
+    ['pin.cid: 129 bytes, must be 1 to 128', { cid: cidOf(125) }],
+    ['pin.name: not a Unicode text', { name: 'a\ud800' }],
+    ['pin.metadata[0].key: not a Unicode text', { metadata: { '\ud800': '', '\ud801': '' } }],
+    ['pin.allocations[1]: "a b" does not match', { allocations: ['a', 'a b'] }],
+    ['pin.allocations: more than 2 items', { allocations: ['a', 'b', 'c'] }],
+    ['pin.timestampMs: 0.5 is not an integer', { timestampMs: 0.5 }],
+    ['pin.mode: 0 is not', { mode: 'unspecified' }],
+  ])('encode() throws "%s"', (message, changes) => {
+    expect(() => pin.encode({ ...small, ...changes })).toThrow(InvalidRequestError)
+    expect(() => pin.encode({ ...small, ...changes })).toThrow(message)
+  })
+
+  it('checks the size before it decodes', () => {
+    const limited = createCodec('pin', pb.Pin, schema, { maxBytes: 9 })
+    expect(() => limited.decode(new Uint8Array(10))).toThrow('pin: 10 bytes, at most 9')
+    expect(() => limited.encode(small)).toThrow('at most 9')
   })
 
   it('encode() corrects a note for people instead of refusing it', () => {
-    const note = message('note', { text: [1, field.note(30)] })
-    expect(note.decode(note.encode({ text: '123456789\u{1f600}' }))).toEqual({ text: '123456789\ufffd' })
+    const note = createCodec('note', pb.Work, field.single('error', field.note(30)))
+    expect(note.decode(note.encode('123456789\u{1f600}'))).toBe('123456789\ufffd')
   })
-})
 
-describe('choice', () => {
-  it('has one of its kinds, with the fields of that kind', () => {
-    const frame = choice('frame', { part: [1, inner], credit: [2, field.uint(), 'bytes'] })
-    for (const each of [{ kind: 'part', serial: 1, note: 'x' } as const, { kind: 'credit', bytes: 0 } as const])
+  it('a oneof has one of its kinds, with the fields of that kind', () => {
+    const kinds = field.oneof({ accept: z.object({ resumeAfter: field.bytes() }), credit: ['bytes', field.int()] })
+    const frame = createCodec('frame', pb.SnapshotFrame, kinds)
+    for (const each of [
+      { kind: 'accept', resumeAfter: Uint8Array.of(1) } as const,
+      { kind: 'credit', bytes: 0 } as const,
+    ])
       expect(frame.decode(frame.encode(each))).toEqual(each)
     expect(() => frame.decode(new Uint8Array(0))).toThrow('frame: not of a known kind')
+  })
+
+  it('a schema that does not match the message is a type error', () => {
+    // @ts-expect-error -- `MapEntry` has no such field.
+    const misspelled = createCodec(
+      'pin',
+      pb.Pin,
+      z.object({ metadata: field.list(z.object({ kye: field.text() }), 1) }),
+    )
+    expect(misspelled.encode({ metadata: [{ kye: 'lost' }] })).toEqual(Uint8Array.of(0x42, 0))
+    // @ts-expect-error -- the field is not `optional`.
+    const nullable = createCodec('pin', pb.Pin, z.object({ timestampMs: field.int().nullable() }))
+    expect(nullable.decode(nullable.encode({ timestampMs: null }))).toEqual({ timestampMs: 0 })
   })
 })

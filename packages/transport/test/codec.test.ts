@@ -1,5 +1,5 @@
 import { CorruptError } from '@pinset/interface'
-import { field, message as messageOf } from '@pinset/protocol'
+import { pb } from '@pinset/protocol'
 import type { Entry, EntryId } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -209,19 +209,6 @@ describe.each(CODECS)('$name', ({ value, encode, decode }) => {
 })
 
 describe('decodeRaftFrame', () => {
-  const number = field.uint()
-  const place = { term: [1, number], index: [2, number] } as const
-  /** As a message of entries is encoded, but without any check. */
-  const frame = messageOf('frame', {
-    appendEntries: [
-      2,
-      messageOf('appendEntries', {
-        term: [1, number],
-        prev: [2, messageOf('prev', place)],
-        entries: [3, field.list(messageOf('entry', { ...place, kind: [3, number] }), 9)],
-      }),
-    ],
-  })
   const entry = (index: number, term: number) => ({ index, term, kind: 1 })
 
   it.each([
@@ -232,7 +219,7 @@ describe('decodeRaftFrame', () => {
     ['a term below that of prev', [entry(11, 1)]],
     ['a term above that of the message', [entry(11, 6)]],
   ])('refuses entries with %s', (_, entries) => {
-    const bytes = frame.encode({ appendEntries: { term: 5, prev: { term: 2, index: 10 }, entries } })
+    const bytes = pb.RaftFrame.encode({ appendEntries: { term: 5, prev: { term: 2, index: 10 }, entries } }).finish()
     expect(() => decodeRaftFrame(bytes, ends.from, ends.to)).toThrow(CorruptError)
   })
 

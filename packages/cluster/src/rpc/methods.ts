@@ -7,7 +7,6 @@ import {
   type IpfsVerification,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
-  PIN_LIMITS,
   PIN_STATUSES,
   type PeerId,
   type PinCounts,
@@ -16,8 +15,9 @@ import {
   type RebalancePlan,
   type RpcMethod,
 } from '@pinset/interface'
-import { field, message, single, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 /** Limit of CIDs in one message. */
 export const MAX_CIDS_PER_REQUEST = 128
@@ -55,16 +55,15 @@ export type PinInfoResponse = Omit<PinInfo, 'peerId' | 'peerName' | 'priorityPin
 
 const MAX_ADDRESSES = 256
 
-const cid = field.cid(PIN_LIMITS.maxCidBytes)
-const count = field.uint()
-const difference = field.sint({ min: -(2 ** 40), max: 2 ** 40 })
-const peerId = field.id<PeerId>(/^[A-Za-z0-9_-]+$/, 128)
+const { cid, peerId } = field
+const count = field.int()
 const text = field.text({ max: 4096 })
+const note = field.note(4096)
 const addresses = field.list(text, MAX_ADDRESSES)
-const status = field.converted<PinStatus, string>(text, {
+const status = field.mapped(field.text({ min: 1, max: 4096 }), {
   // A newer version may have other statuses.
-  read: (word) => PIN_STATUSES.find((known) => known === word) ?? 'undefined',
-  write: (word) => word,
+  decode: (word) => PIN_STATUSES.find((known) => known === word) ?? 'undefined',
+  encode: (word: PinStatus) => word,
 })
 
 const empty: Codec<null> = {
@@ -72,24 +71,28 @@ const empty: Codec<null> = {
   decode: () => null,
 }
 
-const infoMessage = message('peer.info', {
-  name: [1, text],
-  addresses: [2, addresses],
-  version: [3, text],
-  ipfsId: [4, text],
-  ipfsAddresses: [5, addresses],
-  ipfsError: [6, field.note(4096)],
-  pins: [7, field.list(message('count', { status: [1, status], count: [2, count] }), PIN_STATUSES.length)],
-  arrivingBytes: [8, count],
-  arrivingTotalBytes: [9, field.optional(count)],
-  usedBytes: [10, field.optional(count)],
-  freeBytes: [11, field.optional(count)],
-  /** A newer version may allow more than `config.json` does now. */
-  tags: [12, field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 })],
-  revision: [13, count],
-  addedPins: [14, count],
-  ipfsDisconnected: [15, field.list(peerId, MAX_ADDRESSES)],
-})
+const infoMessage = createCodec(
+  'peer.info',
+  pb.InfoResponse,
+  z.object({
+    name: text,
+    addresses,
+    version: text,
+    ipfsId: text,
+    ipfsAddresses: addresses,
+    ipfsError: note,
+    pins: field.list(z.object({ status, count }), PIN_STATUSES.length),
+    arrivingBytes: count,
+    arrivingTotalBytes: count.nullable(),
+    usedBytes: count.nullable(),
+    freeBytes: count.nullable(),
+    // A newer version may allow more than `config.json` does now.
+    tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
+    revision: count,
+    addedPins: count,
+    ipfsDisconnected: field.list(peerId, MAX_ADDRESSES),
+  }),
+)
 
 const peerResponse: Codec<PeerResponse> = {
   encode: ({ ipfs, pins, storage, ...reply }) =>
@@ -121,18 +124,18 @@ const peerResponse: Codec<PeerResponse> = {
   },
 }
 
-const cids = single('cids', 'cids', field.list(cid, MAX_CIDS_PER_REQUEST))
+const cids = createCodec('cids', pb.CidList, field.single('cids', field.list(cid, MAX_CIDS_PER_REQUEST)))
 
-const pinInfo = message('info', {
-  status: [1, status],
-  timestampMs: [2, count],
-  error: [3, field.note(4096)],
-  attemptCount: [4, count],
-  blocks: [5, field.optional(count)],
-  bytes: [6, field.optional(count)],
-  ipfsPeerId: [7, text],
-  ipfsAddresses: [8, addresses],
-  totalBytes: [9, field.optional(count)],
+const pinInfo = z.object({
+  status,
+  timestampMs: count,
+  error: note,
+  attemptCount: count,
+  blocks: count.nullable(),
+  bytes: count.nullable(),
+  ipfsPeerId: text,
+  ipfsAddresses: addresses,
+  totalBytes: count.nullable(),
 })
 type InfoRow = ValueOf<typeof pinInfo>
 
@@ -145,7 +148,7 @@ function rowToInfo({ blocks, bytes, totalBytes, ...info }: InfoRow): PinInfoResp
   return { ...info, progress: { blocks, bytes: bytes ?? 0, ...(totalBytes === null ? {} : { totalBytes }) } }
 }
 
-const info = field.converted<PinInfoResponse, InfoRow>(pinInfo, { read: rowToInfo, write: infoToRow })
+const info = field.mapped(pinInfo, { decode: rowToInfo, encode: infoToRow })
 
 export interface ChangesResponse extends Changes {
   /** The pinset had this revision, or a newer one, when the member had these statuses. */
@@ -154,27 +157,32 @@ export interface ChangesResponse extends Changes {
   readonly infos: readonly PinInfoResponse[]
 }
 
-const changesResponse: Codec<ChangesResponse> = message('tracker.changes', {
-  last: [1, count],
-  isComplete: [2, field.bool],
-  revision: [3, count],
-  cids: [4, field.list(cid, MAX_CHANGED_PINS)],
-  infos: [5, field.list(info, MAX_CHANGED_PINS)],
-})
+const changesRequest = createCodec('tracker.changes', pb.ChangesRequest, z.object({ after: count }))
+const changesResponse: Codec<ChangesResponse> = createCodec(
+  'tracker.changes',
+  pb.ChangesResponse,
+  z.object({
+    last: count,
+    isComplete: z.boolean(),
+    revision: count,
+    cids: field.list(cid, MAX_CHANGED_PINS),
+    infos: field.list(info, MAX_CHANGED_PINS),
+  }),
+)
 
-const unfinishedRequest = message('tracker.unfinished', {
-  statuses: [1, field.list(status, PIN_STATUSES.length)],
-  /** List only CIDs after this one. */
-  after: [2, field.optional(cid)],
-})
+const unfinishedRequest = createCodec(
+  'tracker.unfinished',
+  pb.UnfinishedRequest,
+  z.object({ statuses: field.list(status, PIN_STATUSES.length), after: cid.nullable() }),
+)
 /** Selects the CIDs that a member should list. */
 export type UnfinishedRequest = ValueOf<typeof unfinishedRequest>
 
-const garbage: Codec<IpfsGarbage> = message('ipfs.collectGarbage', {
-  blocks: [1, count],
-  cids: [2, field.list(cid, MAX_GARBAGE_LISTED)],
-  freedBytes: [3, field.optional(count)],
-})
+const garbage: Codec<IpfsGarbage> = createCodec(
+  'ipfs.collectGarbage',
+  pb.CollectGarbageResponse,
+  z.object({ blocks: count, cids: field.list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() }),
+)
 
 /** @param timeoutMs - how long the caller waits. */
 function call<Request, Response>(
@@ -190,17 +198,25 @@ const DAY_MS = 24 * 3_600_000
 
 export const INFO = call('peer.info', empty, peerResponse)
 
-const linksResponse = message('peer.links', {
-  ipfsId: [1, text],
-  members: [2, field.list(peerId, MAX_ADDRESSES)],
-  ipfsNodes: [3, field.list(text, MAX_NEIGHBOURS_LISTED)],
-})
+const linksResponse = createCodec(
+  'peer.links',
+  pb.LinksResponse,
+  z.object({
+    ipfsId: text,
+    members: field.list(peerId, MAX_ADDRESSES),
+    ipfsNodes: field.list(text, MAX_NEIGHBOURS_LISTED),
+  }),
+)
 export type LinksResponse = ValueOf<typeof linksResponse>
 
 /** The connections of a member. */
 export const LINKS = call('peer.links', empty, linksResponse)
 
-const infos = single('tracker.status', 'infos', field.list(info, MAX_CIDS_PER_REQUEST))
+const infos = createCodec(
+  'tracker.status',
+  pb.StatusResponse,
+  field.single('infos', field.list(info, MAX_CIDS_PER_REQUEST)),
+)
 
 /** One response for each CID of the request, in the same order. */
 export const STATUS = call('tracker.status', cids, infos)
@@ -212,40 +228,43 @@ export const CHECK = call('tracker.check', cids, infos, 15_000)
 export const NEVER_FOUND = call('tracker.never-found', cids, cids)
 
 /** Pins of a member whose status has changed. See `ChangedPins.since`. */
-export const CHANGES = call('tracker.changes', message('tracker.changes', { after: [1, count] }), changesResponse)
+export const CHANGES = call('tracker.changes', changesRequest, changesResponse)
 
-export const RECOVER = call('tracker.recover', single('tracker.recover', 'cid', cid), empty)
+export const RECOVER = call(
+  'tracker.recover',
+  createCodec('tracker.recover', pb.RecoverRequest, field.single('cid', cid)),
+  empty,
+)
 
 /** CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last one. */
 export const UNFINISHED = call(
   'tracker.unfinished',
   unfinishedRequest,
-  single('unfinished', 'cids', field.list(cid, MAX_UNFINISHED)),
+  createCodec('unfinished', pb.CidList, field.single('cids', field.list(cid, MAX_UNFINISHED))),
 )
 
-const pinsLeft = message('allocation.leave', {
-  pins: [1, count],
-  /** Of the pinset in which the pins were counted. */
-  revision: [2, count],
-  /** Why some pins stay, or empty. */
-  problem: [3, field.note(4096)],
-})
+const leaveRequest = createCodec('allocation.leave', pb.LeaveRequest, z.object({ peerId }))
+const pinsLeft = createCodec(
+  'allocation.leave',
+  pb.LeaveResponse,
+  z.object({ pins: count, revision: count, problem: note }),
+)
 export type PinsLeft = ValueOf<typeof pinsLeft>
 
 /** Asks the leader to move the pins of a peer to others, because this peer will be removed. */
-export const LEAVE = call('allocation.leave', message('allocation.leave', { peerId: [1, peerId] }), pinsLeft)
+export const LEAVE = call('allocation.leave', leaveRequest, pinsLeft)
 
-const rebalancePlan: Codec<RebalancePlan> = message('allocation.rebalance', {
-  pins: [1, count],
-  copies: [2, count],
-  bytes: [3, field.optional(count)],
-  changes: [4, field.list(message('change', { peerId: [1, peerId], pins: [2, difference] }), 4096)],
-})
+const changes = field.list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 2 ** 40 }) }), 4096)
+const rebalancePlan: Codec<RebalancePlan> = createCodec(
+  'allocation.rebalance',
+  pb.RebalanceResponse,
+  z.object({ pins: count, copies: count, bytes: count.nullable(), changes }),
+)
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
 export const REBALANCE = call(
   'allocation.rebalance',
-  message('allocation.rebalance', { dryRun: [1, field.bool] }),
+  createCodec('allocation.rebalance', pb.RebalanceRequest, z.object({ dryRun: z.boolean() })),
   rebalancePlan,
   600_000,
 )
@@ -253,19 +272,19 @@ export const REBALANCE = call(
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
 export const TRANSFER = call(
   'cluster.transfer',
-  message('cluster.transfer', { to: [1, field.optional(peerId)] }),
-  message('cluster.transfer', { leader: [1, field.optional(peerId)] }),
+  createCodec('cluster.transfer', pb.TransferRequest, z.object({ to: peerId.nullable() })),
+  createCodec('cluster.transfer', pb.TransferResponse, z.object({ leader: peerId.nullable() })),
   30_000,
 )
 
 /** Deletes unpinned content. */
 export const COLLECT_GARBAGE = call('ipfs.collectGarbage', empty, garbage, DAY_MS)
 
-const verification: Codec<IpfsVerification> = message('ipfs.verify', {
-  blocks: [1, count],
-  repaired: [2, count],
-  lost: [3, field.list(cid, MAX_GARBAGE_LISTED)],
-})
+const verification: Codec<IpfsVerification> = createCodec(
+  'ipfs.verify',
+  pb.VerifyResponse,
+  z.object({ blocks: count, repaired: count, lost: field.list(cid, MAX_GARBAGE_LISTED) }),
+)
 
 /** Checks the content of these pins, or of all pins. */
 export const VERIFY = call('ipfs.verify', cids, verification, DAY_MS)

@@ -6,7 +6,7 @@
  * If the table is lost, the pin tracker compares the whole pinset with the IPFS node again.
  */
 import { CorruptError, type PinStatus } from '@pinset/interface'
-import { field, message } from '@pinset/protocol'
+import { createCodec, field, pb } from '@pinset/protocol'
 import {
   type BatchOperation,
   DatabaseMissingError,
@@ -15,6 +15,7 @@ import {
   type KeyValueStore,
 } from '@pinset/storage'
 import { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 import { byBytes } from '../rpc/methods.ts'
 
@@ -52,15 +53,19 @@ export interface WorkChange {
 }
 
 /** A row. Its key is the number of the status, and the CID. */
-const { encode: encodeWork, decode: decodeWork } = message('work', {
-  wanted: [1, field.word<Work['wanted']>({ pin: 1, unpin: 2, 'hand-over': 3 })],
-  revision: [2, field.uint()],
-  sinceMs: [3, field.uint()],
-  attempts: [4, field.uint()],
-  error: [5, field.note(4096)],
-  dueMs: [6, field.uint()],
-  search: [7, field.word<Search>({ unknown: 1, new: 2, 'not-found': 3 })],
-})
+const { encode: encodeWork, decode: decodeWork } = createCodec(
+  'work',
+  pb.Work,
+  z.object({
+    wanted: field.word(pb.Work.Wanted),
+    revision: field.int(),
+    sinceMs: field.int(),
+    attempts: field.int(),
+    error: field.note(4096),
+    dueMs: field.int(),
+    search: field.word(pb.Work.Search),
+  }),
+)
 
 /** The status of a CID while no attempt runs. */
 export function statusOf({ wanted, attempts, error }: Work): StoredStatus {

@@ -5,36 +5,27 @@
  * newer version, is an `UpgradeRequiredError`. It is never skipped.
  */
 import { CorruptError, type Pin } from '@pinset/interface'
-import { field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Entry } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 import { actor, cid, cids, hash, idempotencyKey, index, requestId, serviceRequest, timeMs } from './fields.ts'
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
 import { decodePinContent, encodePinContent, manyPins } from './pin-codec.ts'
 
-/** These numbers are on disk. Never change or reuse one. */
-const OPERATION_NUMBERS = Object.freeze({ pin: 1, unpin: 2, 'pin-many': 8, 'unpin-many': 18 })
-const KINDS = Object.keys(OPERATION_NUMBERS) as readonly Operation['kind'][]
-
-const envelope = message('envelope', {
-  requestId: [2, requestId],
-  idempotencyKey: [3, field.optional(field.part('key', idempotencyKey))],
-  /** The leader's clock when it proposed the operation. */
-  timeMs: [4, timeMs],
-  /**
-   * Change the pin only if its revision is this one. 0: only if the pin does not exist. Null: always. An operation on many pins changes those whose
-   * revision is not newer.
-   */
-  ifModifiedIndex: [5, field.optional(index)],
-  /** SHA-256 of the client's request. It differs when a request id or an idempotency key is used for another request. */
-  fingerprint: [6, hash],
-  actor: [7, actor],
-  serviceRequest: [8, serviceRequest],
-  /** See `WriteOptions.isUpload`. */
-  isUpload: [9, field.bool],
+const envelope = z.object({
+  requestId,
+  idempotencyKey: field.single('value', idempotencyKey).nullable(),
+  timeMs,
+  ifModifiedIndex: index.nullable(),
+  fingerprint: hash,
+  actor,
+  serviceRequest,
+  isUpload: z.boolean(),
 })
+/** Who asked for an operation, when, and under which condition. log.proto describes the fields. */
 export type Envelope = ValueOf<typeof envelope>
 
 /** A pin in an operation may have the date 0: an existing pin keeps its date, and a new pin gets `envelope.timeMs`. */
@@ -69,39 +60,47 @@ export function cidsOf(operation: Operation): readonly CID[] {
 }
 
 const maxOperation = { maxBytes: LOG_LIMITS.maxOperationBytes }
-/** Every version of every operation has these fields. */
-const head = { number: [1, field.uint({ min: 1 })], version: [2, field.uint({ min: 1 })] } as const
-const known = { ...head, envelope: [3, envelope] } as const
-const pinBody = message('body', { content: [1, field.bytes({ min: 1 })], timestampMs: [2, timeMs] })
+const operationKind = field.word(pb.OperationKind)
+const version = field.int({ min: 1 })
+const common = z.object({ kind: operationKind, version, envelope })
+const body = z.object({ content: field.bytes({ min: 1 }), timestampMs: timeMs })
 
-const anyOperation = message('operation', head, maxOperation)
-const pinMessage = message('operation', { ...known, body: [4, pinBody] }, maxOperation)
-const unpinMessage = message('operation', { ...known, cid: [4, field.part('cid', cid)] }, maxOperation)
-const manyMessage = message('operation', { ...known, pins: [4, manyPins] }, maxOperation)
-const unpinManyMessage = message('operation', { ...known, cids: [4, cids] }, maxOperation)
+const header = createCodec(
+  'operation',
+  pb.OperationHeader,
+  z.object({ kind: field.int({ min: 1 }), version }),
+  maxOperation,
+)
+const pinMessage = createCodec('operation', pb.PinOperation, common.extend({ body }), maxOperation)
+const unpinMessage = createCodec(
+  'operation',
+  pb.UnpinOperation,
+  common.extend({ cid: field.single('value', cid) }),
+  maxOperation,
+)
+const pinManyMessage = createCodec('operation', pb.PinManyOperation, common.extend({ pins: manyPins }), maxOperation)
+const unpinManyMessage = createCodec('operation', pb.UnpinManyOperation, common.extend({ cids }), maxOperation)
 
 /** @throws {InvalidRequestError} a field is invalid, or the operation is larger than 32 KiB. */
 export function encodeOperation(operation: Operation): Uint8Array {
-  const number = OPERATION_NUMBERS[operation.kind]
-  const { version, envelope } = operation
   switch (operation.kind) {
     case 'pin': {
-      const body = { content: operation.content, timestampMs: operation.pin.timestampMs }
-      return pinMessage.encode({ number, version, envelope, body })
+      const { kind, version, envelope, content, pin } = operation
+      return pinMessage.encode({ kind, version, envelope, body: { content, timestampMs: pin.timestampMs } })
     }
     case 'unpin':
-      return unpinMessage.encode({ number, version, envelope, cid: operation.cid })
+      return unpinMessage.encode(operation)
     case 'pin-many':
-      return manyMessage.encode({ number, version, envelope, pins: operation.pins })
+      return pinManyMessage.encode(operation)
     case 'unpin-many':
-      return unpinManyMessage.encode({ number, version, envelope, cids: operation.cids })
+      return unpinManyMessage.encode(operation)
   }
 }
 
 /** @throws {UpgradeRequiredError} {CorruptError} */
 export function decodeOperation(bytes: Uint8Array): Operation {
-  const { number, version } = anyOperation.decode(bytes)
-  const kind = KINDS.find((each) => OPERATION_NUMBERS[each] === number)
+  const { kind: number, version } = header.decode(bytes)
+  const kind = operationKind.safeParse(number).data
   if (version > OPERATION_VERSION || kind === undefined) {
     throw new UpgradeRequiredError(
       `operation ${number} of version ${version} is unknown here (known up to version ${OPERATION_VERSION}); upgrade this peer, nothing after it is applied`,
@@ -113,35 +112,23 @@ export function decodeOperation(bytes: Uint8Array): Operation {
       const { content, timestampMs } = body
       return { kind, version, envelope, pin: { ...decodePinContent(content), timestampMs }, content }
     }
-    case 'unpin': {
-      const { envelope, cid } = unpinMessage.decode(bytes)
-      return { kind, version, envelope, cid }
-    }
-    case 'pin-many': {
-      const { envelope, pins } = manyMessage.decode(bytes)
-      return { kind, version, envelope, pins }
-    }
-    case 'unpin-many': {
-      const { envelope, cids } = unpinManyMessage.decode(bytes)
-      return { kind, version, envelope, cids }
-    }
+    case 'unpin':
+      return { ...unpinMessage.decode(bytes), kind }
+    case 'pin-many':
+      return { ...pinManyMessage.decode(bytes), kind }
+    case 'unpin-many':
+      return { ...unpinManyMessage.decode(bytes), kind }
   }
 }
 
-const batch = message(
-  'batch',
-  { operations: [1, field.list(field.bytes({ min: 1 }), LOG_LIMITS.maxBatchOperations)] },
-  {
-    maxBytes: LOG_LIMITS.maxBatchBytes,
-    check: ({ operations }) => {
-      if (operations.length === 0) throw new CorruptError('operations: none')
-    },
-  },
-)
+const operations = field
+  .list(field.bytes({ min: 1 }), LOG_LIMITS.maxBatchOperations)
+  .refine((all) => all.length > 0, 'none')
+const batch = createCodec('batch', pb.Batch, z.object({ operations }), { maxBytes: LOG_LIMITS.maxBatchBytes })
 
 /** The data of an `operations` entry. @throws {InvalidRequestError} there are more than 1 000 operations or 256 KiB, or none. */
 export function encodeBatch(operations: readonly Uint8Array[]): Uint8Array {
-  // Copy the bytes out of the encoder's large buffer. Otherwise the log would keep that buffer in memory.
+  // Copy the bytes out of the encoder's shared buffer. Otherwise the log would keep that buffer in memory.
   return batch.encode({ operations }).slice()
 }
 

@@ -1,33 +1,20 @@
 /** Field types that several messages of this package share. */
-import {
-  CorruptError,
-  INVITATION_LIMITS,
-  InvalidRequestError,
-  type MultiaddrText,
-  type PeerId,
-  PIN_LIMITS,
-  PIN_MANY_LIMITS,
-  USER_LIMITS,
-} from '@pinset/interface'
-import { field, type FieldType, message, type ValueOf } from '@pinset/protocol'
+import { INVITATION_LIMITS, InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, USER_LIMITS } from '@pinset/interface'
+import { field, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
 import { LOG_LIMITS } from './limits.ts'
 
-const NAME = /^[A-Za-z0-9_-]+$/
-
-export const peerId = field.id<PeerId>(NAME, LOG_LIMITS.maxPeerIdBytes)
-export const storageId = field.id(NAME, LOG_LIMITS.maxStorageIdBytes)
-export const clusterId = field.id(/^[0-9a-f]{64}$/, 64)
-export const cid = field.cid(PIN_LIMITS.maxCidBytes)
+export const { cid, hash, peerId } = field
+export const storageId = field.id(/^[\w-]{1,64}$/)
+export const clusterId = field.id(/^[0-9a-f]{64}$/)
 /** The CIDs of one operation. */
 export const cids = field.list(cid, PIN_MANY_LIMITS.maxPins)
-export const index = field.uint()
+export const index = field.int()
 /** Unix milliseconds. */
-export const timeMs = field.uint()
-/** SHA-256. */
-export const hash = field.bytes({ min: 32, max: 32 })
+export const timeMs = field.int()
 /** −1: all peers. */
-export const replicationFactor = field.sint({ min: -1, max: LOG_LIMITS.maxMembers })
+export const replicationFactor = field.int({ min: -1, max: LOG_LIMITS.maxMembers })
 export const memberName = field.text({ max: LOG_LIMITS.maxMemberNameBytes })
 export const userName = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 /** Empty: for everybody. */
@@ -38,18 +25,15 @@ export const actor = field.text({ max: USER_LIMITS.maxNameBytes })
 export const serviceRequest = field.text({ max: 32 })
 
 const address = field.text({ min: 1, max: LOG_LIMITS.maxAddressBytes })
-export const addresses = field.list<MultiaddrText>(address, LOG_LIMITS.maxAddressesPerMember)
-export const origins = field.list<MultiaddrText>(address, PIN_LIMITS.maxOrigins)
+export const addresses = field.list(address, LOG_LIMITS.maxAddressesPerMember)
+export const origins = field.list(address, PIN_LIMITS.maxOrigins)
 
 const KEY_TEXT = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i
 
 /** A UUID of version 7. Its first 48 bits are the client's time in milliseconds. */
-export const idempotencyKey = field.converted(field.bytes({ min: 16, max: 16 }), { read: checkKey, write: checkKey })
-
-function checkKey(key: Uint8Array): Uint8Array {
-  if ((key[6] ?? 0) >>> 4 !== 7 || (key[8] ?? 0) >>> 6 !== 2) throw field.refusal('not a UUID of version 7')
-  return key
-}
+export const idempotencyKey = field
+  .bytes({ min: 16, max: 16 })
+  .refine((key) => (key[6] ?? 0) >>> 4 === 7 && (key[8] ?? 0) >>> 6 === 2, 'not a UUID of version 7')
 
 /** @throws {InvalidRequestError} the text is not a UUIDv7. */
 export function parseIdempotencyKey(text: string): Uint8Array {
@@ -66,32 +50,21 @@ export function idempotencyKeyTimeMs(key: Uint8Array): number {
   return Buffer.from(key.buffer, key.byteOffset, 6).readUIntBE(0, 6)
 }
 
-/** Identifies one request for ever. */
-export const requestId = message(
-  'request id',
-  {
-    /** The origin: the peer that received the request from its client. */
-    peerId: [1, peerId as FieldType<string>],
-    storageId: [2, storageId],
-    /**
-     * When the origin was started, in Unix milliseconds. If an old copy of its database was put back, it uses some serials again. This time tells such
-     * requests apart, even equal ones.
-     */
-    startedMs: [5, timeMs],
-    /** Counts the requests of this origin and database, from 1. No serial is used twice. */
-    serial: [3, field.uint({ min: 1 })],
-    /** The origin needs no answer any more for serials up to this one. Less than `serial`. */
-    lowWater: [4, field.uint()],
-  },
-  {
-    check: ({ serial, lowWater }) => {
-      if (serial <= lowWater || serial - lowWater > LOG_LIMITS.maxSerialWindow)
-        throw new CorruptError(
-          `serial: ${serial} is not an integer from ${lowWater + 1} to ${lowWater + LOG_LIMITS.maxSerialWindow}`,
-        )
-    },
-  },
-)
+export const requestId = z
+  .object({
+    peerId: peerId as z.ZodType<string, string>,
+    storageId,
+    startedMs: timeMs,
+    serial: field.int({ min: 1 }),
+    lowWater: field.int(),
+  })
+  .check((context) => {
+    const { serial, lowWater } = context.value
+    const max = lowWater + LOG_LIMITS.maxSerialWindow
+    if (serial <= lowWater || serial > max)
+      field.refuse(context, `${serial} is not an integer from ${lowWater + 1} to ${max}`, 'serial')
+  })
+/** Identifies one request for ever. log.proto describes the fields. */
 export type RequestId = ValueOf<typeof requestId>
 
 export function toHex(bytes: Uint8Array): string {

@@ -14,8 +14,6 @@ export const LOG_LIMITS = Object.freeze({
   maxAddressesPerMember: 16,
   maxAddressBytes: 512,
   maxMemberNameBytes: 255,
-  maxPeerIdBytes: 128,
-  maxStorageIdBytes: 64,
   /** Answers that the state keeps for one origin. With this limit the row of the origin stays below 64 KiB. */
   maxOpenRequests: 2048,
   /** How far a serial may be ahead of its low-water mark. */

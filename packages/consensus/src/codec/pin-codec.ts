@@ -4,101 +4,83 @@
  * Equal pins have equal bytes: metadata is in the order of its keys, and the time of a pin is not part of its content.
  */
 import {
-  CorruptError,
   type PeerId,
   type Pin,
   PIN_LIMITS,
   PIN_MANY_LIMITS,
   type PinManyOutcome,
-  type PinMode,
   type PinOutcome,
   type PinRequest,
   type UnpinOutcome,
 } from '@pinset/interface'
 import { haveSameOptions } from '@pinset/model'
-import { choice, field, type FieldType, type Message, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
 import { cid, cids, index, origins, peerId, replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 
-type PinContent = Omit<Pin, 'timestampMs'>
-
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
-const pinFields = {
-  cid: [1, cid],
-  replicationFactorMin: [2, replicationFactor],
-  replicationFactorMax: [3, replicationFactor],
-  name: [4, name],
-  mode: [5, field.word<PinMode>({ recursive: 1, direct: 2 })],
-  userAllocations: [6, field.list(peerId, PIN_LIMITS.maxUserAllocations)],
-  expireAtMs: [7, field.optional(field.uint())],
-  metadata: [
-    8,
-    field.textMap({
-      maxEntries: PIN_LIMITS.maxMetadataEntries,
-      maxKeyBytes: PIN_LIMITS.maxMetadataKeyBytes,
-      maxValueBytes: PIN_LIMITS.maxMetadataValueBytes,
-    }),
-  ],
-  pinUpdate: [9, field.optional(cid)],
-  origins: [10, origins],
-  allocations: [11, field.list(peerId, LOG_LIMITS.maxMembers)],
-} as const
+const options = z.object({
+  replicationFactorMin: replicationFactor,
+  replicationFactorMax: replicationFactor,
+  mode: field.word(pb.PinMode),
+  userAllocations: field.list(peerId, PIN_LIMITS.maxUserAllocations),
+  expireAtMs: timeMs.nullable(),
+  metadata: field.textMap({
+    maxEntries: PIN_LIMITS.maxMetadataEntries,
+    maxKeyBytes: PIN_LIMITS.maxMetadataKeyBytes,
+    maxValueBytes: PIN_LIMITS.maxMetadataValueBytes,
+  }),
+  pinUpdate: cid.nullable(),
+  origins,
+})
+type Options = ValueOf<typeof options>
 
-const pinContent: Message<PinContent> = message('pin', pinFields)
-export const { encode: encodePinContent, decode: decodePinContent } = pinContent
+const request = options.extend({ cid, name })
+const content = request.extend({ allocations: field.list(peerId, LOG_LIMITS.maxMembers) })
+const wholePin = content.extend({ timestampMs: timeMs })
 
-const { allocations: _allocations, ...requestFields } = pinFields
+/** A pin without its date. */
+export const { encode: encodePinContent, decode: decodePinContent } = createCodec('pin', pb.Pin, content)
 /** Encodes the CID and the options of a pin. */
-export const encodePinRequest = message('pin', requestFields).encode
+export const encodePinRequest = createCodec('pin', pb.Pin, request).encode
 
-const pinRequest = field.converted(message('pin', { ...requestFields, timestampMs: [12, timeMs] }), {
-  write: (request: PinRequest) => ({ ...request, timestampMs: request.timestampMs ?? 0 }),
-  read: withoutZeroDate,
+const pinRequest = field.mapped(request.extend({ timestampMs: timeMs }), {
+  encode: (request: PinRequest) => ({ ...request, timestampMs: request.timestampMs ?? 0 }),
+  decode: withoutZeroDate,
 })
 
 function withoutZeroDate({ timestampMs, ...request }: Required<PinRequest>): PinRequest {
   return timestampMs === 0 ? request : { ...request, timestampMs }
 }
 
-const { cid: _cid, name: _name, ...optionFields } = requestFields
-const options = message('options', optionFields)
-type Options = ValueOf<typeof options>
-
-/** Neighbours with the same options need them only once. */
-const listedPins = message(
-  'pins',
-  {
-    options: [1, field.list(options, PIN_MANY_LIMITS.maxPins)],
-    cids: [2, field.list(cid, PIN_MANY_LIMITS.maxPins)],
-    /** In the order of the CIDs. No names when all are empty. */
-    names: [3, field.list(name, PIN_MANY_LIMITS.maxPins)],
-    /** All peers that hold any of the pins. */
-    allocatedPeers: [4, field.list(peerId, LOG_LIMITS.maxMembers)],
-    /** For each CID, a set of bits: bit n is set if `holders[n]` has to hold the pin. Empty when all peers hold all pins. */
-    allocations: [5, field.list(field.bytes({ max: LOG_LIMITS.maxMembers / 8 }), PIN_MANY_LIMITS.maxPins)],
-    /** How many neighbours have each of the options. */
-    runs: [6, field.list(field.uint({ min: 1, max: PIN_MANY_LIMITS.maxPins }), PIN_MANY_LIMITS.maxPins)],
-    /** In the order of the CIDs. No dates when all are 0. */
-    dates: [7, field.list(timeMs, PIN_MANY_LIMITS.maxPins)],
-  },
-  {
-    check: ({ cids, names, dates, allocations, options, runs }) => {
-      if (cids.length === 0) throw new CorruptError('cids: none')
-      if (allocations.length !== 0 && allocations.length !== cids.length)
-        throw new CorruptError(`allocations: ${allocations.length} for ${cids.length} CIDs`)
-      if (names.length !== 0 && names.length !== cids.length)
-        throw new CorruptError(`names: ${names.length} for ${cids.length} CIDs`)
-      if (dates.length !== 0 && dates.length !== cids.length)
-        throw new CorruptError(`dates: ${dates.length} for ${cids.length} CIDs`)
-      const count = runs.reduce((sum, run) => sum + run, 0)
-      if (runs.length !== options.length || count !== cids.length)
-        throw new CorruptError(
-          `runs: ${runs.length} for ${options.length} options, and ${count} for ${cids.length} CIDs`,
-        )
-    },
-  },
-)
+const { maxPins } = PIN_MANY_LIMITS
+const pinList = z
+  .object({
+    options: field.list(options, maxPins),
+    cids,
+    names: field.list(name, maxPins),
+    allocatedPeers: field.list(peerId, LOG_LIMITS.maxMembers),
+    allocations: field.list(field.bytes({ max: LOG_LIMITS.maxMembers / 8 }), maxPins),
+    runs: field.list(field.int({ min: 1, max: maxPins }), maxPins),
+    dates: field.list(timeMs, maxPins),
+  })
+  .check((context) => {
+    const { cids, options, runs } = context.value
+    if (cids.length === 0) field.refuse(context, 'none', 'cids')
+    for (const column of ['allocations', 'names', 'dates'] as const) {
+      const { length } = context.value[column]
+      if (length !== 0 && length !== cids.length) field.refuse(context, `${length} for ${cids.length} CIDs`, column)
+    }
+    const count = runs.reduce((sum, run) => sum + run, 0)
+    if (runs.length !== options.length || count !== cids.length)
+      field.refuse(
+        context,
+        `${runs.length} for ${options.length} options, and ${count} for ${cids.length} CIDs`,
+        'runs',
+      )
+  })
 
 function bitsOf(allocations: readonly PeerId[], allocatedPeers: readonly PeerId[]): Uint8Array {
   const bits = new Uint8Array(Math.ceil(allocatedPeers.length / 8))
@@ -113,8 +95,8 @@ function withBits(allocatedPeers: readonly PeerId[], bits: Uint8Array | undefine
   return bits === undefined ? [] : allocatedPeers.filter((_, at) => (((bits[at >>> 3] ?? 0) >>> (at & 7)) & 1) === 1)
 }
 
-export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
-  write: (pins) => {
+export const manyPins = field.mapped(pinList, {
+  encode: (pins: readonly Pin[]) => {
     const names = pins.every((pin) => pin.name === '') ? [] : pins.map((pin) => pin.name)
     const allocatedPeers = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
     const allocations = allocatedPeers.length === 0 ? [] : pins.map((pin) => bitsOf(pin.allocations, allocatedPeers))
@@ -131,7 +113,7 @@ export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
     const dates = pins.every((pin) => pin.timestampMs === 0) ? [] : pins.map((pin) => pin.timestampMs)
     return { options, cids: pins.map((pin) => pin.cid), names, allocatedPeers, allocations, runs, dates }
   },
-  read: ({ options, cids, names, allocatedPeers, allocations, runs, dates }) => {
+  decode: ({ options, cids, names, allocatedPeers, allocations, runs, dates }) => {
     const optionsOf = options.flatMap((each, at) => Array.from({ length: runs[at] ?? 0 }, () => each))
     return cids.map((cid, at) => ({
       ...(optionsOf[at] as Options),
@@ -144,44 +126,31 @@ export const manyPins: FieldType<readonly Pin[]> = field.converted(listedPins, {
 })
 
 /** Requests have no allocations: the leader chooses them. */
-const manyRequests: FieldType<readonly PinRequest[]> = field.converted(manyPins, {
-  write: (pins) => pins.map((pin) => ({ ...pin, allocations: [], timestampMs: pin.timestampMs ?? 0 })),
-  read: (pins) => pins.map(({ allocations: _none, ...request }) => withoutZeroDate(request)),
+const manyRequests = field.mapped(manyPins, {
+  encode: (pins: readonly PinRequest[]) =>
+    pins.map((pin) => ({ ...pin, allocations: [], timestampMs: pin.timestampMs ?? 0 })),
+  decode: (pins) => pins.map(({ allocations: _none, ...request }) => withoutZeroDate(request)),
 })
 
 /** What a client asks for. */
-export const pinsetRequest = choice('request', {
-  pin: [1, pinRequest, 'pin'],
-  unpin: [2, cid, 'cid'],
-  'pin-many': [3, manyRequests, 'pins'],
-  'unpin-many': [4, message('unpin-many', { cids: [1, cids] })],
+export const pinsetRequest = field.oneof({
+  pin: ['pin', pinRequest],
+  unpin: ['cid', cid],
+  'pin-many': ['pins', manyRequests],
+  'unpin-many': z.object({ cids }),
 })
+export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>
 
 /** The outcome of an operation that may have an idempotency key. */
 export type KeyedOutcome = PinOutcome | UnpinOutcome
 export type OperationOutcome = KeyedOutcome | PinManyOutcome
 
-/** These numbers are on disk. Never change or reuse one. */
-export const outcomeKind = field.word<OperationOutcome['kind']>({
-  pinned: 1,
-  refused: 2,
-  conflict: 3,
-  expired: 4,
-  unpinned: 5,
-  'not-pinned': 6,
-  'pinned-many': 7,
-})
-
-const wholePin: Message<Pin> = message('pin', { ...pinFields, timestampMs: [12, timeMs] })
-const modifiedIndex = field.uint({ min: 1 })
-
-export const outcome: Message<KeyedOutcome> = choice('outcome', {
-  pinned: [1, message('pinned', { pin: [1, wholePin], modifiedIndex: [2, modifiedIndex], changed: [3, field.bool] })],
-  refused: [2, field.text({ max: 1024 }), 'reason'],
-  /** 0: there was no such pin. */
-  conflict: [3, index, 'modifiedIndex'],
-  expired: [4, message('expired', {})],
-  unpinned: [5, wholePin, 'pin'],
-  'not-pinned': [6, message('not-pinned', {})],
+export const outcome = field.oneof({
+  pinned: z.object({ pin: wholePin, modifiedIndex: field.int({ min: 1 }), changed: z.boolean() }),
+  refused: ['reason', field.text({ max: 1024 })],
+  conflict: ['modifiedIndex', index],
+  expired: field.empty,
+  unpinned: ['pin', wholePin],
+  'not-pinned': field.empty,
 })

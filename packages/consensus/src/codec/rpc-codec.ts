@@ -12,18 +12,16 @@ import {
   TICKET_BYTES,
   tryErrorOfCode,
 } from '@pinset/interface'
-import { choice, field, type Message, message, single, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, type MessageCodec, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
-import type { MembershipChange, Newcomer } from '../membership/membership-change.ts'
 import {
   actor,
-  addresses,
   clusterId,
   hash,
   idempotencyKey,
   index,
   invitedName,
-  memberName,
   peerId,
   requestId,
   serviceRequest,
@@ -37,13 +35,14 @@ import {
   checkMembers,
   invitation,
   members,
+  newcomer,
   replicationFactors,
   secret,
   suffrage,
   user,
 } from './membership-codec.ts'
 import { pinsetRequest } from './pin-codec.ts'
-import type { LeaderResponse, ProposedOperation } from './rpc-messages.ts'
+import type { ChangeMembershipRequest, LeaderResponse, ProposedOperation } from './rpc-messages.ts'
 
 const nothing: Codec<null> = {
   encode: () => new Uint8Array(0),
@@ -53,126 +52,107 @@ const nothing: Codec<null> = {
   },
 }
 
-const newcomer: Message<Newcomer> = message('newcomer', {
-  peerId: [1, peerId],
-  storageId: [2, storageId],
-  name: [3, memberName],
-  addresses: [4, addresses],
-  supportedVersion: [5, field.uint({ min: 1 })],
-})
-
-/** Of an invitation. Empty: the peer has none, because it is a member already. */
 const ticket = field.bytes({ max: TICKET_BYTES })
 
-const identification = message('identify', {
-  self: [1, newcomer],
-  /** Null when the peer belongs to no cluster yet. */
-  clusterId: [2, field.optional(clusterId)],
-  epoch: [3, field.uint()],
-})
+const identification = createCodec(
+  'identify',
+  pb.IdentifyResponse,
+  z.object({ self: newcomer, clusterId: clusterId.nullable(), epoch: field.int() }),
+)
 
-const joinRequest = message('join', {
-  newcomer: [1, newcomer],
-  /** The cluster that the newcomer wants to join. */
-  clusterId: [2, clusterId],
-  ticket: [3, ticket],
-  /** The role that the newcomer wants. */
-  wanted: [4, suffrage],
-})
+const joinRequest = createCodec('join', pb.JoinRequest, z.object({ newcomer, clusterId, ticket, wanted: suffrage }))
 export type JoinRequest = ValueOf<typeof joinRequest>
 
-const committedMembership = message(
+const committedMembership = createCodec(
   'membership',
-  {
-    clusterId: [1, clusterId],
-    epoch: [2, field.uint({ min: 1 })],
-    /** 0 when the peer knows no membership. */
-    index: [3, index],
-    /** Without the settings of the cluster, because everybody who knows the secret may ask. Empty when the peer knows no membership. */
-    members: [4, members],
-    /** The last entry that the answering peer has applied. */
-    appliedIndex: [5, index],
-    appliedTerm: [6, field.uint()],
-  },
-  {
-    check: ({ index, members, appliedIndex }) => {
-      if (index > 0) checkMembers(members)
-      else if (members.length > 0) throw new CorruptError(`members: ${members.length} at index 0`)
-      if (appliedIndex < index) throw new CorruptError(`appliedIndex: ${appliedIndex} is below the index ${index}`)
-    },
-  },
+  pb.MembershipResponse,
+  z
+    .object({ clusterId, epoch: field.int({ min: 1 }), index, members, appliedIndex: index, appliedTerm: field.int() })
+    .check((context) => {
+      const { index, members, appliedIndex } = context.value
+      if (index > 0) checkMembers(context)
+      else if (members.length > 0) field.refuse(context, `${members.length} at index 0`, 'members')
+      if (appliedIndex < index) field.refuse(context, `${appliedIndex} is below the index ${index}`, 'appliedIndex')
+    }),
 )
 export type CommittedMembership = ValueOf<typeof committedMembership>
 
-const proposedOperation: Message<ProposedOperation> = message(
+const proposedOperation: MessageCodec<ProposedOperation> = createCodec(
   'propose.operation',
-  {
-    requestId: [1, requestId],
-    idempotencyKey: [2, field.optional(idempotencyKey)],
-    ifModifiedIndex: [3, field.optional(index)],
-    actor: [4, actor],
-    serviceRequest: [5, serviceRequest],
-    request: [6, pinsetRequest],
-    fingerprint: [7, hash],
-    isUpload: [8, field.bool],
-  },
+  pb.ProposedOperation,
+  z.object({
+    requestId,
+    idempotencyKey: idempotencyKey.nullable(),
+    ifModifiedIndex: index.nullable(),
+    actor,
+    serviceRequest,
+    request: pinsetRequest,
+    fingerprint: hash,
+    isUpload: z.boolean(),
+  }),
   { maxBytes: LOG_LIMITS.maxOperationBytes },
 )
 export const { encode: encodeProposedOperation, decode: decodeProposedOperation } = proposedOperation
 
-/** Encoded operations. So the sender, which needs their sizes, encodes each of them once. */
-const proposal = message(
+const proposal = createCodec(
   'propose',
-  { operations: [1, field.list(field.bytes(), LOG_LIMITS.maxBatchOperations)] },
+  pb.ProposeRequest,
+  z.object({ operations: field.list(field.bytes(), LOG_LIMITS.maxBatchOperations) }),
   { maxBytes: LOG_LIMITS.maxBatchBytes },
 )
 
 const detail = field.note(4096)
-const encodedError = message('error', { code: [1, field.text({ max: 64 })], message: [2, detail] })
-const refusal = field.converted<Error, ValueOf<typeof encodedError>>(encodedError, {
-  write: ({ code, message }: Error & { readonly code?: unknown }) => ({ code: isErrorCode(code) ? code : '', message }),
-  read: ({ code, message }) => tryErrorOfCode(code, message) ?? new RefusedError(message),
+const refusal = field.mapped(z.object({ code: field.text({ max: 64 }), message: detail }), {
+  encode: ({ code, message }: Error & { readonly code?: unknown }) => ({
+    code: isErrorCode(code) ? code : '',
+    message,
+  }),
+  decode: ({ code, message }) => tryErrorOfCode(code, message) ?? new RefusedError(message),
 })
 
-const leaderResponse: Message<LeaderResponse> = choice('response', {
-  taken: [1, message('taken', {})],
-  unchanged: [2, index, 'revision'],
-  'not-now': [3, detail, 'detail'],
-  refused: [4, refusal, 'error'],
-  lost: [5, detail, 'detail'],
+const leaderResponse = field.oneof({
+  taken: field.empty,
+  unchanged: ['revision', index],
+  'not-now': ['detail', detail],
+  refused: ['error', refusal],
+  lost: ['detail', detail],
 })
 
-const proposeResponse = single('propose', 'responses', field.list(leaderResponse, LOG_LIMITS.maxBatchOperations))
-const readIndexResponse = single('readIndex', 'index', index)
+const proposeResponse: Codec<readonly LeaderResponse[]> = createCodec(
+  'propose',
+  pb.ProposeResponse,
+  field.single('responses', field.list(leaderResponse, LOG_LIMITS.maxBatchOperations)),
+)
+const readIndexResponse = createCodec('readIndex', pb.ReadIndexResponse, field.single('index', index))
 
-const checkpoint = message('checkpoint', { index: [1, index], head: [2, hash], digest: [3, hash] })
+const checkpoints = field.list(z.object({ index, head: hash, digest: hash }), 64)
+const checkpointsResponse = createCodec('checkpoints', pb.CheckpointsResponse, z.object({ checkpoints, timeMs }))
 
-const checkpointsResponse = message('checkpoints', {
-  /** In ascending order. */
-  checkpoints: [1, field.list(checkpoint, 64)],
-  /** The clock of the answering peer. */
-  timeMs: [2, timeMs],
+const change = field.oneof({
+  'add-peer': z.object({ newcomer, wanted: suffrage, ticket: ticket.nullable() }),
+  'rm-peer': z.object({ peerId, force: z.boolean() }),
+  'promote-peer': z.object({ peerId, storageId }),
+  'demote-peer': ['peerId', peerId],
+  'give-vote': ['peerId', peerId],
+  'update-peer': ['newcomer', newcomer],
+  'set-replication': ['replication', replicationFactors],
+  'add-user': ['user', user],
+  'rm-user': ['userName', userName],
+  'new-secret': ['secret', secret],
+  'rm-old-secret': field.empty,
+  'add-invitation': ['invitation', invitation],
+  'rm-invitation': ['invited', invitedName],
 })
-
-const change: Message<MembershipChange> = choice('change', {
-  'add-peer': [
-    1,
-    message('add-peer', { newcomer: [1, newcomer], wanted: [2, suffrage], ticket: [3, field.optional(ticket)] }),
-  ],
-  'rm-peer': [2, message('rm-peer', { peerId: [1, peerId], force: [2, field.bool] })],
-  'promote-peer': [3, message('promote-peer', { peerId: [1, peerId], storageId: [2, storageId] })],
-  'demote-peer': [4, peerId, 'peerId'],
-  'give-vote': [5, peerId, 'peerId'],
-  'update-peer': [6, newcomer, 'newcomer'],
-  'set-replication': [7, replicationFactors, 'replication'],
-  'add-user': [8, user, 'user'],
-  'rm-user': [9, userName, 'userName'],
-  'new-secret': [10, secret, 'secret'],
-  'rm-old-secret': [11, message('rm-old-secret', {})],
-  'add-invitation': [12, invitation, 'invitation'],
-  'rm-invitation': [13, invitedName, 'invited'],
-})
-const changeMembershipRequest = message('changeMembership', { change: [1, change], requestId: [2, requestId] })
+const changeRequest: Codec<ChangeMembershipRequest> = createCodec(
+  'changeMembership',
+  pb.ChangeMembershipRequest,
+  z.object({ change, requestId }),
+)
+const changeResponse: Codec<LeaderResponse> = createCodec(
+  'changeMembership',
+  pb.ChangeMembershipResponse,
+  field.single('response', leaderResponse),
+)
 
 export const CONSENSUS_METHODS = Object.freeze({
   /** Ask a peer for its member record, before it is added. */
@@ -188,13 +168,7 @@ export const CONSENSUS_METHODS = Object.freeze({
   /** Ask a member for its latest checkpoints and for its clock. */
   checkpoints: method('checkpoints', 'member', nothing, checkpointsResponse, 3_000),
   /** Ask the leader to add, remove, demote or update a peer, or to change the settings of the cluster. It answers before the change is committed. */
-  changeMembership: method(
-    'changeMembership',
-    'member',
-    changeMembershipRequest,
-    single('changeMembership', 'response', leaderResponse),
-    30_000,
-  ),
+  changeMembership: method('changeMembership', 'member', changeRequest, changeResponse, 30_000),
 })
 
 function method<Request, Response>(

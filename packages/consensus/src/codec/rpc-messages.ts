@@ -15,7 +15,7 @@ import { hash } from 'node:crypto'
 
 import type { MembershipChange } from '../membership/membership-change.ts'
 import { bytesKey, parseIdempotencyKey, type RequestId } from './fields.ts'
-import { type PinsetRequest, pinsetRequest } from './pin-codec.ts'
+import { encodePinsetRequest, type PinsetRequest } from './pin-codec.ts'
 
 /** A pin or unpin before the leader has added allocations and time. */
 export interface ProposedOperation {
@@ -109,6 +109,6 @@ export function fingerprintOf({
   serviceRequest,
 }: Pick<ProposedOperation, 'request' | 'ifModifiedIndex' | 'serviceRequest'>): Uint8Array {
   const head = JSON.stringify([ifModifiedIndex, serviceRequest])
-  const bytes = Buffer.concat([Buffer.from(`${head.length}:${head}`), pinsetRequest.encode(request)])
+  const bytes = Buffer.concat([Buffer.from(`${head.length}:${head}`), encodePinsetRequest(request)])
   return new Uint8Array(hash('sha256', bytes, 'buffer'))
 }

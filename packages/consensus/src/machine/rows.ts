@@ -1,6 +1,7 @@
 import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
-import { field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
+import * as z from 'zod'
 
 /**
  * The rows of the state: their keys and values.
@@ -15,7 +16,7 @@ import type { Operation } from '../codec/entry-codec.ts'
 import { hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import type { OperationOutcome } from '../codec/pin-codec.ts'
-import { decodePinContent, outcome, outcomeKind } from '../codec/pin-codec.ts'
+import { decodePinContent, outcome } from '../codec/pin-codec.ts'
 
 const encoder = new TextEncoder()
 
@@ -23,12 +24,11 @@ function writeUint64(bytes: Uint8Array, at: number, value: number): void {
   new DataView(bytes.buffer, bytes.byteOffset).setBigUint64(at, BigInt(value))
 }
 
-const pinRow = message('pin row', {
-  /** A pin without its time, encoded. */
-  content: [1, field.bytes()],
-  timestampMs: [2, timeMs],
-  modifiedIndex: [3, field.uint({ min: 1 })],
-})
+const pinRow = createCodec(
+  'pin row',
+  pb.PinRow,
+  z.object({ content: field.bytes(), timestampMs: timeMs, modifiedIndex: field.int({ min: 1 }) }),
+)
 export type PinRow = ValueOf<typeof pinRow>
 export const { encode: encodePinRow, decode: decodePinRow } = pinRow
 
@@ -72,28 +72,22 @@ export function refused(reason: string): { readonly kind: 'refused'; readonly re
 
 export const KEPT_FINGERPRINT_BYTES = 8
 
-const openRequest = message('request', {
-  /** The serial, less `lowWater`. */
-  offset: [1, field.uint({ min: 1 })],
-  /** The revision, less `baseRevision`. */
-  revisionOffset: [2, field.uint()],
-  kind: [3, outcomeKind],
-  /** Of `conflict`, and of `pinned` when nothing changed. Otherwise 0. */
-  modifiedIndex: [4, index],
-  /** Of `refused`: the position in `REFUSALS`, from 1. Otherwise 0. */
-  reason: [5, field.uint()],
-  /** The first bytes of the fingerprint. */
-  fingerprint: [6, field.bytes({ min: KEPT_FINGERPRINT_BYTES, max: KEPT_FINGERPRINT_BYTES })],
+const openRequest = z.object({
+  offset: field.int({ min: 1 }),
+  revisionOffset: field.int(),
+  kind: field.word(pb.OutcomeKind),
+  modifiedIndex: index,
+  reason: field.int(),
+  fingerprint: field.bytes({ min: KEPT_FINGERPRINT_BYTES, max: KEPT_FINGERPRINT_BYTES }),
 })
 
-const originRow = message('origin row', {
-  lowWater: [1, field.uint()],
-  baseRevision: [2, field.uint()],
-  /** In ascending order. */
-  open: [3, field.list(openRequest, LOG_LIMITS.maxOpenRequests)],
-})
+const originRow = createCodec(
+  'origin row',
+  pb.OriginRow,
+  z.object({ lowWater: field.int(), baseRevision: index, open: field.list(openRequest, LOG_LIMITS.maxOpenRequests) }),
+)
 
-/** The response to a request, as the state keeps it. */
+/** The response to a request, as the state keeps it. state.proto describes the fields. */
 export interface FinishedRequest extends Omit<ValueOf<typeof openRequest>, 'offset' | 'revisionOffset'> {
   /** The index of the entry that decided the outcome. */
   readonly revision: number
@@ -152,13 +146,11 @@ export function removedPinRowKey(origin: RowKey, serial: number): RowKey {
   return { table: 'request', key }
 }
 
-const idempotencyRow = message('idempotency row', {
-  fingerprint: [1, hash],
-  revision: [2, field.uint({ min: 1 })],
-  outcome: [3, outcome],
-  /** When the row expires. It may still exist afterwards, but has no effect. */
-  dueMs: [4, timeMs],
-})
+const idempotencyRow = createCodec(
+  'idempotency row',
+  pb.IdempotencyRow,
+  z.object({ fingerprint: hash, revision: field.int({ min: 1 }), outcome, dueMs: timeMs }),
+)
 export type IdempotencyRow = ValueOf<typeof idempotencyRow>
 export const { encode: encodeIdempotencyRow, decode: decodeIdempotencyRow } = idempotencyRow
 
@@ -166,23 +158,17 @@ export function idempotencyRowKey(key: Uint8Array): RowKey {
   return { table: 'idempotency', key }
 }
 
-const expiryQueue = message(
+const expiryQueue = createCodec(
   'expiry queue',
-  {
-    /** The number of the oldest row. */
-    head: [1, field.uint()],
-    /** The number that the next row will get. No number is used twice. */
-    tail: [2, field.uint()],
-    /** When the oldest row expires. 0 when the queue is empty. */
-    headDueMs: [3, timeMs],
-    /** See `CommittedClock`. */
-    skippedMs: [4, field.sint({ min: -(2 ** 52), max: 2 ** 52 })],
-  },
-  {
-    check: ({ head, tail }) => {
-      if (tail < head) throw new CorruptError(`tail: ${tail} is below the head ${head}`)
-    },
-  },
+  pb.ExpiryQueue,
+  z
+    .object({
+      head: field.int(),
+      tail: field.int(),
+      headDueMs: timeMs,
+      skippedMs: field.int({ min: -(2 ** 52), max: 2 ** 52 }),
+    })
+    .refine(({ head, tail }) => tail >= head, { path: ['tail'], error: 'is below the head' }),
 )
 export type ExpiryQueue = ValueOf<typeof expiryQueue>
 export const encodeExpiryQueue = expiryQueue.encode
@@ -201,7 +187,7 @@ export function expiryRowKey(number: number): RowKey {
   return { table: 'expiry', key }
 }
 
-const expiryRow = message('expiry row', { dueMs: [1, timeMs], key: [2, idempotencyKey] })
+const expiryRow = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: timeMs, key: idempotencyKey }))
 export const { encode: encodeExpiryRow, decode: decodeExpiryRow } = expiryRow
 
 const CLOCK_STEP_MS = 60_000

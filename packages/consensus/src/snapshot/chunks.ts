@@ -12,9 +12,10 @@ import {
   type StateSnapshot,
   type StateTable,
 } from '@pinset/interface'
-import { field, message, stateMeta } from '@pinset/protocol'
+import { createCodec, field, pb, stateMeta } from '@pinset/protocol'
 import type { SnapshotMeta } from '@pinset/raft'
 import { crc32 } from 'node:zlib'
+import * as z from 'zod'
 
 import { bytesEqual, toHex } from '../codec/fields.ts'
 import { UpgradeRequiredError } from '../codec/limits.ts'
@@ -39,33 +40,25 @@ type SnapshotChunk =
   | { readonly kind: 'meta'; readonly sequence: number; readonly meta: StateMeta }
 
 const TABLE_NUMBERS = Object.fromEntries(STATE_TABLES.map((table, at) => [table, at + 1])) as Record<StateTable, number>
-const table = field.word(TABLE_NUMBERS)
+const table = field.word(pb.StateTable)
 const key = field.bytes({ min: 1, max: SNAPSHOT_LIMITS.maxKeyBytes })
+const row = z.object({ table, key, value: field.bytes({ max: SNAPSHOT_LIMITS.maxValueBytes }) })
+const rows = createCodec(
+  'snapshot',
+  pb.SnapshotRows,
+  z.object({ rows: field.list(row, SNAPSHOT_LIMITS.maxChunkBytes) }),
+)
 
-const row = message('row', {
-  table: [1, table],
-  key: [2, key],
-  value: [3, field.bytes({ max: SNAPSHOT_LIMITS.maxValueBytes })],
-})
-const rows = message('snapshot', { rows: [1, field.list(row, SNAPSHOT_LIMITS.maxChunkBytes)] })
-
-const KIND_NUMBERS = { rows: 1, meta: 2 } as const
+const chunkKind = field.word(pb.SnapshotChunk.Kind)
+const header = z.object({ version: field.int() })
 const maxChunk = { maxBytes: SNAPSHOT_LIMITS.maxChunkBytes }
-const chunkMessage = message(
+const versionOnly = createCodec('snapshot chunk', pb.SnapshotChunkHeader, header, maxChunk)
+const chunkMessage = createCodec(
   'snapshot chunk',
-  {
-    version: [1, field.uint()],
-    sequence: [2, field.uint()],
-    kind: [3, field.word(KIND_NUMBERS)],
-    /** By kind: encoded rows, or the encoded meta data of the state. */
-    payload: [4, field.bytes()],
-    /** CRC-32 of sequence (64 bits, big endian), kind (8 bits) and payload. */
-    checksum: [5, field.fixed32],
-  },
+  pb.SnapshotChunk,
+  header.extend({ sequence: field.int(), kind: chunkKind, payload: field.bytes(), checksum: field.int() }),
   maxChunk,
 )
-/** Every version of the format has this field. */
-const versionOnly = message('snapshot chunk', { version: [1, field.uint()] }, maxChunk)
 
 export function encodeChunk(chunk: SnapshotChunk): Uint8Array {
   const { sequence, kind } = chunk
@@ -92,17 +85,21 @@ export function decodeChunk(bytes: Uint8Array): SnapshotChunk {
 function checksumOf(sequence: number, kind: SnapshotChunk['kind'], payload: Uint8Array): number {
   const prefix = Buffer.alloc(9)
   prefix.writeBigUInt64BE(BigInt(sequence))
-  prefix[8] = KIND_NUMBERS[kind]
+  prefix[8] = chunkKind.encode(kind)
   return crc32(payload, crc32(prefix))
 }
 
 /** Where a broken transfer is resumed: after the last row of the last chunk that was received. */
-const cursorMessage = message('snapshot cursor', {
-  snapshotId: [1, field.text({ min: 1, max: SNAPSHOT_LIMITS.maxSnapshotIdBytes })],
-  sequence: [2, field.uint()],
-  table: [3, table],
-  key: [4, key],
-})
+const cursorMessage = createCodec(
+  'snapshot cursor',
+  pb.SnapshotCursor,
+  z.object({
+    snapshotId: field.text({ min: 1, max: SNAPSHOT_LIMITS.maxSnapshotIdBytes }),
+    sequence: field.int(),
+    table,
+    key,
+  }),
+)
 
 /** Compares rows by table, then by the bytes of the key. Negative when `a` comes first. */
 export function compareRowKeys(a: RowKey, b: RowKey): number {

@@ -1,5 +1,5 @@
 import { CorruptError, InvalidRequestError, PIN_LIMITS } from '@pinset/interface'
-import { field, message, type ValueOf } from '@pinset/protocol'
+import { pb } from '@pinset/protocol'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
@@ -87,23 +87,16 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.tuple(someEnvelope, fc.nat(1000)).map(([at, cid]) => unpinOp(cid, at)),
 )
 
-/** The same fields without any limits. */
-const anyOperation = message('operation', {
-  number: [1, field.uint()],
-  version: [2, field.uint()],
-  envelope: [3, field.bytes()],
-  body: [4, field.bytes()],
-})
+const good = encodeOperation(pinOp(1, envelope(1)))
 
-function changed(changes: Partial<ValueOf<typeof anyOperation>>): Uint8Array {
-  return anyOperation.encode({ ...anyOperation.decode(encodeOperation(pinOp(1, envelope(1)))), ...changes })
+/** The generated class checks no limits. */
+function changed(changes: object): Uint8Array {
+  return pb.PinOperation.encode(Object.assign(pb.PinOperation.decode(good), changes)).finish()
 }
 
-/** With the envelope once more, its time now 2⁶⁴ − 1: the last one counts. */
-function withHugeTime(bytes: Uint8Array): Uint8Array {
-  const time = [0x20, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]
-  const huge = [...anyOperation.decode(bytes).envelope, ...time]
-  return Uint8Array.from([...bytes, 0x1a, huge.length, ...huge])
+/** With a body (field 4) that is not a message. */
+function withBrokenBody(changes: object): Uint8Array {
+  return Uint8Array.of(...changed({ ...changes, body: null }), 0x22, 1, 0xff)
 }
 
 describe('operation-codec', () => {
@@ -146,8 +139,8 @@ describe('operation-codec', () => {
   })
 
   it('decodeOperation() of an unknown number or version requires an upgrade, whatever its body is', () => {
-    expect(() => decodeOperation(changed({ number: 3, body: new Uint8Array([0xff]) }))).toThrow(UpgradeRequiredError)
-    expect(() => decodeOperation(changed({ version: 2, body: new Uint8Array([0xff]) }))).toThrow(UpgradeRequiredError)
+    expect(() => decodeOperation(withBrokenBody({ kind: 3 }))).toThrow(UpgradeRequiredError)
+    expect(() => decodeOperation(withBrokenBody({ version: 2 }))).toThrow(UpgradeRequiredError)
     expect(() => decodeOperation(changed({ version: 0 }))).toThrow(CorruptError)
   })
 
@@ -186,13 +179,14 @@ describe('operation-codec', () => {
   })
 
   it('decodeOperation() names the field that is wrong', () => {
-    const { envelope: part } = anyOperation.decode(changed({}))
     const broken: [string, Uint8Array][] = [
       ['operation.envelope: missing', Uint8Array.of(0x08, 1, 0x10, 1)],
-      ['operation.envelope.timeMs', withHugeTime(changed({}))],
-      // requestId (field 2) once more, with nothing but a serial (field 3)
-      ['operation.envelope.requestId.peerId: missing', changed({ envelope: Uint8Array.of(...part, 0x12, 2, 0x18, 1) })],
-      ['operation.body: missing', changed({ body: new Uint8Array(0) })],
+      ['operation.envelope.timeMs', changed({ envelope: { ...envelope(1), timeMs: 2 ** 63 } })],
+      [
+        'operation.envelope.requestId.peerId: missing',
+        changed({ envelope: { ...envelope(1), requestId: { serial: 1 } } }),
+      ],
+      ['operation.body: missing', changed({ body: null })],
     ]
     for (const [why, bytes] of broken) {
       expect(() => decodeOperation(bytes), why).toThrow(CorruptError)

@@ -1,52 +1,73 @@
-/** One message of Bitswap 1.2.0, https://specs.ipfs.tech/bitswap-protocol/. */
-import { field, type FieldType, message, type ValueOf } from '@pinset/protocol'
+/** One message of Bitswap 1.2.0, https://specs.ipfs.tech/bitswap-protocol/. bitswap.proto describes the fields. */
+import { cidFromBytes } from '@pinset/model'
+import { createPlainCodec, pb } from '@pinset/protocol'
+import type { CID } from 'multiformats/cid'
 
 const MAX_CID_BYTES = 512
-/** A message of 4 MiB cannot have more items. */
+/** A useful message of 4 MiB cannot have more items. */
 const MAX_ITEMS = 1 << 20
 
-/** This node only sends the field. Other nodes may use negative numbers. */
-const priority: FieldType<number> = {
-  ...field.uint(),
-  read: (from) => {
-    from.number()
-    return 1
-  },
+export interface WantEntry {
+  readonly cid: CID
+  readonly priority: number
+  readonly isCancelled: boolean
+  readonly kind: number
+  readonly sendDontHave: boolean
 }
 
-const wantEntry = message('entry', {
-  cid: [1, field.cid(MAX_CID_BYTES)],
-  priority: [2, priority],
-  isCancelled: [3, field.bool],
-  /** 0: send the block; 1: tell whether you have it. */
-  kind: [4, field.uint()],
-  sendDontHave: [5, field.bool],
-})
-export type WantEntry = ValueOf<typeof wantEntry>
+export interface Block {
+  readonly prefix: Uint8Array
+  readonly data: Uint8Array
+}
 
-const block = message('block', {
-  /** The CID without the digest. */
-  prefix: [1, field.bytes()],
-  data: [2, field.bytes()],
-})
-export type Block = ValueOf<typeof block>
+export interface Presence {
+  readonly cid: CID
+  readonly kind: number
+}
 
-const presence = message('presence', {
-  cid: [1, field.cid(MAX_CID_BYTES)],
-  /** 0: I have the block; 1: I don't. */
-  kind: [2, field.uint()],
-})
-export type Presence = ValueOf<typeof presence>
+export interface BitswapMessage {
+  readonly wantList: { readonly entries: readonly WantEntry[]; readonly isFull: boolean } | null
+  readonly blocks: readonly Block[]
+  readonly presences: readonly Presence[]
+}
 
-const wantList = message('want list', {
-  entries: [1, field.list(wantEntry, MAX_ITEMS)],
-  /** This list replaces all earlier requests of the sender. */
-  isFull: [2, field.bool],
+/** Without zod, which would go on after the first wrong item. Any node on the internet can send these messages. */
+export const bitswapMessage = createPlainCodec('a Bitswap message', pb.BitswapMessage, {
+  decode: ({ wantList, blocks, presences }): BitswapMessage => ({
+    wantList: wantList && {
+      entries: limited(wantList.entries).map(({ cid, priority, isCancelled, kind, sendDontHave }) => ({
+        cid: toCid(cid),
+        priority,
+        isCancelled,
+        kind,
+        sendDontHave,
+      })),
+      isFull: wantList.isFull,
+    },
+    blocks: limited(blocks).map(({ prefix, data }) => ({ prefix, data })),
+    presences: limited(presences).map(({ cid, kind }) => ({ cid: toCid(cid), kind })),
+  }),
+  encode: ({ wantList, blocks, presences }) => ({
+    wantList: wantList && { ...wantList, entries: limited(wantList.entries).map(withCidBytes) },
+    blocks: [...limited(blocks)],
+    presences: limited(presences).map(withCidBytes),
+  }),
 })
 
-export const bitswapMessage = message('a Bitswap message', {
-  wantList: [1, field.optional(wantList)],
-  blocks: [3, field.list(block, MAX_ITEMS)],
-  presences: [4, field.list(presence, MAX_ITEMS)],
-})
-export type BitswapMessage = ValueOf<typeof bitswapMessage>
+function limited<Item>(items: readonly Item[]): readonly Item[] {
+  if (items.length > MAX_ITEMS) throw new RangeError(`a list has more than ${MAX_ITEMS} items`)
+  return items
+}
+
+function checkCid(bytes: Uint8Array): Uint8Array {
+  if (bytes.length > MAX_CID_BYTES) throw new RangeError(`a CID has more than ${MAX_CID_BYTES} bytes`)
+  return bytes
+}
+
+function toCid(bytes: Uint8Array): CID {
+  return cidFromBytes(checkCid(bytes))
+}
+
+function withCidBytes<Item extends { readonly cid: CID }>(item: Item): Omit<Item, 'cid'> & { cid: Uint8Array } {
+  return { ...item, cid: checkCid(item.cid.bytes) }
+}

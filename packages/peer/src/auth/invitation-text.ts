@@ -13,10 +13,11 @@ import {
   type MultiaddrText,
   TICKET_BYTES,
 } from '@pinset/interface'
-import { field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import { parseMultiaddr } from '@pinset/transport'
 import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
+import * as z from 'zod'
 
 import { dataDirectory, type DataDirectory, tryReadFile } from '../repo/data-directory.ts'
 import { readClusterKey } from '../repo/keys.ts'
@@ -26,13 +27,17 @@ const CHECK_BYTES = 4
 const MAX_ADDRESSES = 32
 
 const key = field.bytes({ min: 32, max: 32 })
-const content = message('invitation', {
-  secret: [1, key],
-  clusterId: [2, key],
-  addresses: [3, field.list(field.text({ min: 1, max: 1024 }), MAX_ADDRESSES)],
-  ticket: [4, field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES })],
-  wantsNoVote: [5, field.bool],
-})
+const content = createCodec(
+  'invitation',
+  pb.InvitationText,
+  z.object({
+    secret: key,
+    clusterId: key,
+    addresses: field.list(field.text({ min: 1, max: 1024 }), MAX_ADDRESSES),
+    ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
+    wantsNoVote: z.boolean(),
+  }),
+)
 
 export interface InvitationText {
   /** 32 bytes. */

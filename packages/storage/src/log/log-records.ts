@@ -12,9 +12,10 @@
  * Each value begins with its checksum. Each entry also contains the checksum of the entry before it, and the head contains the checksum of the last
  * entry. So a lost batch is found even if no index is missing.
  */
-import { CorruptError, type DatabaseIdentity } from '@pinset/interface'
-import { field, type Message, message } from '@pinset/protocol'
+import { type DatabaseIdentity } from '@pinset/interface'
+import { createCodec, field, pb } from '@pinset/protocol'
 import type { Entry, EntryKind, HardState, Index, LogBase, Term } from '@pinset/raft'
+import * as z from 'zod'
 
 import { EMPTY, readUint32, readUint64, writeUint32, writeUint64 } from '../record/bytes.ts'
 import { decodePayload } from '../record/record.ts'
@@ -102,20 +103,24 @@ export interface LogHead {
   readonly serialFloor: number
 }
 
-const checksum = field.uint({ max: 0xffff_ffff })
+const checksum = field.int({ max: 0xffff_ffff })
 
-const headRecord = message('the head of the log', {
-  seq: [1, field.uint({ min: 1 })],
-  term: [2, field.uint()],
-  vote: [3, field.optional(field.text({ min: 1 }))],
-  lastIndex: [4, field.uint()],
-  lastChecksum: [5, checksum],
-  stateNumber: [6, field.uint({ min: 1 })],
-  baseChecksum: [8, checksum],
-  identityChecksum: [9, checksum],
-  serialFloor: [10, field.uint({ min: 1 })],
-  commitIndex: [11, field.uint()],
-})
+const headRecord = createCodec(
+  'the head of the log',
+  pb.LogHead,
+  z.object({
+    seq: field.int({ min: 1 }),
+    term: field.int(),
+    vote: field.text({ min: 1 }).nullable(),
+    lastIndex: field.int(),
+    lastChecksum: checksum,
+    stateNumber: field.int({ min: 1 }),
+    baseChecksum: checksum,
+    identityChecksum: checksum,
+    serialFloor: field.int({ min: 1 }),
+    commitIndex: field.int(),
+  }),
+)
 
 export function encodeHead({ hardState, ...head }: LogHead): Uint8Array {
   return toRecord(HEAD_KEY, headRecord.encode({ ...head, term: hardState.term, vote: hardState.vote }))
@@ -126,20 +131,17 @@ export function decodeHead(payload: Uint8Array, path: string): LogHead {
   return { ...head, hardState: { term, vote } }
 }
 
-const baseRecord: Message<LogBase> = message(
+const baseRecord = createCodec(
   'the base of the log',
-  {
-    index: [1, field.uint()],
-    term: [2, field.uint()],
-    membership: [3, field.bytes()],
-    membershipIndex: [4, field.uint()],
-  },
-  {
-    check: ({ index, term, membershipIndex }) => {
-      if (index > 0 && term === 0) throw new CorruptError(`term: 0 at index ${index}`)
-      if (membershipIndex > index) throw new CorruptError(`membershipIndex: ${membershipIndex} is above index ${index}`)
-    },
-  },
+  pb.LogBase,
+  z
+    .object({ index: field.int(), term: field.int(), membership: field.bytes(), membershipIndex: field.int() })
+    .check((context) => {
+      const { index, term, membershipIndex } = context.value
+      if (index > 0 && term === 0) field.refuse(context, `0 at index ${index}`, 'term')
+      if (membershipIndex > index)
+        field.refuse(context, `${membershipIndex} is above index ${index}`, 'membershipIndex')
+    }),
 )
 
 export function encodeBase(base: LogBase): { readonly value: Uint8Array; readonly checksum: number } {
@@ -151,19 +153,13 @@ export function decodeBase(payload: Uint8Array, path: string): LogBase {
   return decodePayload(baseRecord, payload, path)
 }
 
-const identityRecord: Message<DatabaseIdentity> = message(
+const id = field.text({ min: 1 })
+const identityRecord = createCodec(
   'the identity',
-  {
-    storageId: [1, field.text({ min: 1 })],
-    clusterId: [2, field.optional(field.text({ min: 1 }))],
-    epoch: [3, field.uint()],
-    admission: [4, field.bytes()],
-  },
-  {
-    check: ({ clusterId, epoch }) => {
-      if (clusterId !== null && epoch === 0) throw new CorruptError('epoch: 0 in a cluster')
-    },
-  },
+  pb.DatabaseIdentity,
+  z
+    .object({ storageId: id, clusterId: id.nullable(), epoch: field.int(), admission: field.bytes() })
+    .refine(({ clusterId, epoch }) => clusterId === null || epoch > 0, { path: ['epoch'], error: '0 in a cluster' }),
 )
 
 export function encodeIdentity(identity: DatabaseIdentity): { readonly value: Uint8Array; readonly checksum: number } {

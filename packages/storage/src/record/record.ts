@@ -1,6 +1,6 @@
 /** Every value on disk is a record: a checksum (CRC-32C, 4 bytes) of the key and the payload, and then the payload. */
 import { CorruptError, messageOf } from '@pinset/interface'
-import { type Message } from '@pinset/protocol'
+import { type MessageCodec } from '@pinset/protocol'
 
 import { StorageFormatError } from '../errors.ts'
 import { readUint32, toHex, writeUint32 } from './bytes.ts'
@@ -56,7 +56,7 @@ export function mustReadPayload(
  *
  * @throws {StorageFormatError} another version of Pinset has written it. This is not damage, so the database must not be replaced.
  */
-export function decodePayload<Value>(message: Message<Value>, payload: Uint8Array, path: string): Value {
+export function decodePayload<Value>(message: MessageCodec<Value>, payload: Uint8Array, path: string): Value {
   try {
     return message.decode(payload)
   } catch (err) {

@@ -1,23 +1,21 @@
 /** The first frame of every stream, in both directions. */
-import { field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
-export const helloFrame = message('the first frame', {
-  protocolVersion: [1, field.uint({ min: 1 })],
-  /** Null while the peer belongs to no cluster. */
-  clusterId: [2, field.optional(field.text({ max: 128 }))],
-  epoch: [3, field.uint()],
-  storageId: [4, field.text({ max: 128 })],
-  /** Release of the program, for messages to people. */
-  release: [5, field.text({ max: 64 })],
-  /** A new random text at each start of the process. */
-  processId: [6, field.text({ max: 64 })],
+const hello = z.object({
+  protocolVersion: field.int({ min: 1 }),
+  clusterId: field.text({ max: 128 }).nullable(),
+  epoch: field.int(),
+  storageId: field.text({ max: 128 }),
+  release: field.text({ max: 64 }),
+  processId: field.text({ max: 64 }),
 })
-export type Hello = ValueOf<typeof helloFrame>
+/** transport.proto describes the fields. */
+export type Hello = ValueOf<typeof hello>
 
-export const helloResponseFrame = message('the answer to the first frame', {
-  hello: [1, helloFrame],
-  /** Why the stream is refused; empty when it is accepted. */
-  refusal: [2, field.note(2048)],
-  /** Refused because another process runs with a copy of the opener's data directory. */
-  isDuplicate: [3, field.bool],
-})
+export const helloFrame = createCodec('the first frame', pb.Hello, hello)
+export const helloResponseFrame = createCodec(
+  'the answer to the first frame',
+  pb.HelloResponse,
+  z.object({ hello, refusal: field.note(2048), isDuplicate: z.boolean() }),
+)

@@ -1,57 +1,38 @@
 /** The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection is authenticated. */
 import { CorruptError } from '@pinset/interface'
-import { choice, field, message, type ValueOf } from '@pinset/protocol'
-import type { Entry, EntryKind, InstallSnapshot, Message, NodeId } from '@pinset/raft'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import type { Entry, InstallSnapshot, Message, NodeId } from '@pinset/raft'
+import * as z from 'zod'
 
 /** Messages of a Raft stream. Snapshots use their own streams. */
 export type StreamedMessage = Exclude<Message, InstallSnapshot>
 
 const MAX_ENTRIES_PER_MESSAGE = 65_536
 
-const number = field.uint()
+const term = field.int()
+const index = field.int()
+const readRound = field.int()
 
-export const entryId = message('entry id', { term: [1, number], index: [2, number] })
+export const entryId = z.object({ term, index })
 
-const entry = message('entry', {
-  term: [1, number],
-  index: [2, number],
-  kind: [3, field.word<EntryKind>({ noop: 1, operations: 2, membership: 3 })],
-  data: [4, field.bytes()],
-})
+const entry = z.object({ term, index, kind: field.word(pb.Entry.Kind), data: field.bytes() })
+const entries = field.list(entry, MAX_ENTRIES_PER_MESSAGE)
+const rejected = z.object({ rejectedIndex: index, hint: entryId })
 
-const appendEntries = message(
-  'appendEntries',
-  {
-    term: [1, number],
-    prev: [2, entryId],
-    entries: [3, field.list(entry, MAX_ENTRIES_PER_MESSAGE)],
-    commitIndex: [4, number],
-    readRound: [5, number],
-  },
-  { check: ({ term, prev, entries }) => checkOrder(term, prev, entries) },
+const raftFrame = createCodec(
+  'a Raft frame',
+  pb.RaftFrame,
+  field.oneof({
+    keepAlive: field.empty,
+    appendEntries: z.object({ term, prev: entryId, entries, commitIndex: index, readRound }).check(checkOrder),
+    appendEntriesResponse: z.object({ term, readRound, matchIndex: index.nullable(), rejected: rejected.nullable() }),
+    heartbeat: z.object({ term, commitIndex: index, readRound }),
+    heartbeatResponse: z.object({ term, readRound }),
+    requestVote: z.object({ term, last: entryId, transfer: z.boolean(), pre: z.boolean() }),
+    requestVoteResponse: z.object({ term, granted: z.boolean(), pre: z.boolean() }),
+    timeoutNow: z.object({ term, last: entryId }),
+  }),
 )
-
-const appendEntriesResponse = message('appendEntriesResponse', {
-  term: [1, number],
-  readRound: [2, number],
-  matchIndex: [3, field.optional(number)],
-  rejected: [4, field.optional(message('rejected', { rejectedIndex: [1, number], hint: [2, entryId] }))],
-})
-
-/** `pre` marks a pre-vote. */
-const requestVote = { term: [1, number], last: [2, entryId], transfer: [3, field.bool], pre: [4, field.bool] } as const
-const requestVoteResponse = { term: [1, number], granted: [2, field.bool], pre: [3, field.bool] } as const
-
-const raftFrame = choice('a Raft frame', {
-  keepAlive: [1, message('keepAlive', {})],
-  appendEntries: [2, appendEntries],
-  appendEntriesResponse: [3, appendEntriesResponse],
-  heartbeat: [4, message('heartbeat', { term: [1, number], commitIndex: [2, number], readRound: [3, number] })],
-  heartbeatResponse: [5, message('heartbeatResponse', { term: [1, number], readRound: [2, number] })],
-  requestVote: [6, message('requestVote', requestVote)],
-  requestVoteResponse: [7, message('requestVoteResponse', requestVoteResponse)],
-  timeoutNow: [8, message('timeoutNow', { term: [1, number], last: [2, entryId] })],
-})
 type RaftFrame = ValueOf<typeof raftFrame>
 
 export const KEEP_ALIVE_FRAME = raftFrame.encode({ kind: 'keepAlive' })
@@ -114,12 +95,16 @@ function messageToFrame(message: StreamedMessage): RaftFrame {
 }
 
 /** Check that the indexes have no gap, and that the terms never fall and are not above the term of the message. */
-function checkOrder(term: number, prev: ValueOf<typeof entryId>, entries: readonly Entry[]): void {
+function checkOrder(
+  context: z.core.ParsePayload<{ term: number; prev: ValueOf<typeof entryId>; entries: readonly Entry[] }>,
+): void {
+  const { term, prev, entries } = context.value
   let last = prev
   for (const next of entries) {
-    if (next.index !== last.index + 1) throw new CorruptError(`entries: ${next.index} does not follow ${last.index}`)
+    if (next.index !== last.index + 1)
+      return field.refuse(context, `${next.index} does not follow ${last.index}`, 'entries')
     if (next.term < last.term || next.term > term)
-      throw new CorruptError(`entries: entry ${next.index} has a term out of order`)
+      return field.refuse(context, `entry ${next.index} has a term out of order`, 'entries')
     last = next
   }
 }

@@ -1,31 +1,27 @@
 /** The frames of an RPC stream after the handshake. Each method has its own codec for the body. */
-import { choice, field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
-const id = field.uint({ max: 0xffff_ffff })
+const uint32 = field.int({ max: 0xffff_ffff })
+const name = field.text({ min: 1, max: 128 })
 
-const failure = message('failure', {
-  id: [1, id],
-  code: [2, field.text({ min: 1, max: 128 })],
-  message: [3, field.note(8192)],
-  /** Further fields of the error. */
-  fields: [4, field.textMap({ maxEntries: 16, maxKeyBytes: 64, maxValueBytes: 1024 })],
+const failure = z.object({
+  id: uint32,
+  code: name,
+  message: field.note(8192),
+  fields: field.textMap({ maxEntries: 16, maxKeyBytes: 64, maxValueBytes: 1024 }),
 })
 
-export const rpcFrame = choice('an RPC frame', {
-  request: [
-    1,
-    message('request', {
-      id: [1, id],
-      method: [2, field.text({ min: 1, max: 128 })],
-      /** How long the caller waits. */
-      timeoutMs: [3, field.uint({ max: 0xffff_ffff })],
-      body: [4, field.bytes()],
-    }),
-  ],
-  response: [2, message('response', { id: [1, id], body: [2, field.bytes()] })],
-  failure: [3, failure],
-  cancel: [4, message('cancel', { id: [1, id] })],
-})
+export const rpcFrame = createCodec(
+  'an RPC frame',
+  pb.RpcFrame,
+  field.oneof({
+    request: z.object({ id: uint32, method: name, timeoutMs: uint32, body: field.bytes() }),
+    response: z.object({ id: uint32, body: field.bytes() }),
+    failure,
+    cancel: z.object({ id: uint32 }),
+  }),
+)
 export type RpcFrame = ValueOf<typeof rpcFrame>
 
 /** An error as it is sent. */

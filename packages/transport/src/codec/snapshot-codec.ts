@@ -1,39 +1,35 @@
 /** The frames of a snapshot stream after the handshake. */
-import { CorruptError } from '@pinset/interface'
-import { choice, field, message, type ValueOf } from '@pinset/protocol'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import * as z from 'zod'
 
 import { entryId } from './raft-codec.ts'
 
-const nothing = message('nothing', {})
+const install = z
+  .object({
+    term: field.int(),
+    id: field.text({ min: 1, max: 768 }),
+    at: entryId,
+    membership: field.bytes(),
+    membershipIndex: field.int(),
+  })
+  .refine(({ at, membershipIndex }) => membershipIndex <= at.index, {
+    path: ['membershipIndex'],
+    error: 'is above the index of the snapshot',
+  })
 
-const install = message(
-  'install',
-  {
-    term: [1, field.uint()],
-    id: [2, field.text({ min: 1, max: 768 })],
-    at: [3, entryId],
-    membership: [4, field.bytes()],
-    membershipIndex: [5, field.uint()],
-  },
-  {
-    check: ({ at, membershipIndex }) => {
-      if (membershipIndex > at.index)
-        throw new CorruptError(`membershipIndex: ${membershipIndex} is above the index ${at.index} of the snapshot`)
-    },
-  },
+export const snapshotFrame = createCodec(
+  'a snapshot frame',
+  pb.SnapshotFrame,
+  field.oneof({
+    working: field.empty,
+    install,
+    accept: z.object({ resumeAfter: field.bytes({ max: 4096 }) }),
+    refuse: ['reason', field.note(2048)],
+    chunk: z.object({ data: field.bytes() }),
+    credit: ['bytes', field.int({ max: 0xffff_ffff })],
+    end: field.empty,
+    received: field.empty,
+    failed: ['reason', field.note(2048)],
+  }),
 )
-
-export const snapshotFrame = choice('a snapshot frame', {
-  /** Sent during long steps, so that the other side does not give up. */
-  working: [1, nothing],
-  install: [2, install],
-  accept: [3, message('accept', { resumeAfter: [1, field.bytes({ max: 4096 })] })],
-  refuse: [4, field.note(2048), 'reason'],
-  chunk: [5, message('chunk', { data: [1, field.bytes()] })],
-  /** The receiver has written this number of bytes, so the sender may send as many more. */
-  credit: [6, field.uint({ max: 0xffff_ffff }), 'bytes'],
-  end: [7, nothing],
-  received: [8, nothing],
-  failed: [9, field.note(2048), 'reason'],
-})
 export type SnapshotFrame = ValueOf<typeof snapshotFrame>

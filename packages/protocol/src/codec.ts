@@ -1,0 +1,108 @@
+/** Joins a generated protobuf class with the checks of its values. */
+import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
+import * as z from 'zod'
+
+/** Encodes and decodes one kind of message. The encoder refuses every value that the decoder refuses. */
+export interface MessageCodec<Value> {
+  /**
+   * Small results share a buffer of 8 KiB, whose bytes are never written again.
+   *
+   * @throws {InvalidRequestError} with the path of the wrong field.
+   */
+  encode(this: void, value: Value): Uint8Array<ArrayBuffer>
+  /** Byte fields of the result are views of `bytes`. CIDs are copies. @throws {CorruptError} with the path of the wrong field. */
+  decode(this: void, bytes: Uint8Array): Value
+}
+
+/** The values of a codec, or the domain values of a schema. */
+export type ValueOf<Of> = Readonly<Of extends MessageCodec<infer Value> ? Value : z.output<Of>>
+
+/** A class in `pb`. */
+interface MessageClass<Message> {
+  readonly prototype: Message
+  encode(message: never): { finish(): Uint8Array }
+  decode(bytes: Uint8Array): unknown
+}
+
+interface CodecOptions {
+  /** The limit for the whole message. It is checked before decoding. Without it, the caller must limit the size. */
+  readonly maxBytes?: number
+}
+
+/** The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an error. */
+type WrongFields<Input, Message, Name = 'message'> = Input extends undefined
+  ? never
+  : Input extends Uint8Array | string | number | boolean | null
+    ? Input extends Message
+      ? never
+      : Name
+    : Input extends readonly (infer Item)[]
+      ? WrongFields<Item, Message extends readonly (infer Other)[] ? Other : never, Name>
+      : {
+          [Key in keyof Input]-?: Key extends keyof NonNullable<Message>
+            ? WrongFields<Input[Key], NonNullable<Message>[Key], Key>
+            : Key
+        }[keyof Input]
+
+type Matching<Input, Message> = [WrongFields<Input, Message>] extends [never]
+  ? unknown
+  : { readonly notInProtoFile: WrongFields<Input, Message> }
+
+/**
+ * Creates the codec of a message.
+ *
+ * @param name - begins each error message: `pin.metadata[2].key: …`.
+ * @param schema - has the limits. Its input is the protobuf message, and its output is the domain value. It runs in both directions
+ * (https://zod.dev/codecs). It may leave out fields of the message; a field that the message does not have is a type error.
+ * @example
+ * const row = createCodec('expiry row', pb.ExpiryRow, z.object({ dueMs: field.uint(), key: field.bytes({ max: 16 }) }))
+ */
+export function createCodec<Message, Schema extends z.ZodType>(
+  name: string,
+  type: MessageClass<Message>,
+  schema: Schema & Matching<z.input<Schema>, Message>,
+  options?: CodecOptions,
+): MessageCodec<Readonly<z.output<Schema>>> {
+  let compiled: Schema | undefined
+  const mapping = {
+    decode: (message: Message) => (compiled ??= z.compile<Schema>(schema)).parse(message),
+    encode: (value: z.output<Schema>) => schema.encode(value) as Message,
+  }
+  return createPlainCodec(name, type, mapping, options)
+}
+
+/** As `createCodec`, with two functions instead of a schema. They throw any error to refuse a value. Use this only where zod is too slow. */
+export function createPlainCodec<Message, Value>(
+  name: string,
+  type: MessageClass<Message>,
+  mapping: { decode(message: Message): Value; encode(value: Value): Partial<NoInfer<Message>> },
+  { maxBytes = Infinity }: CodecOptions = {},
+): MessageCodec<Value> {
+  const checkSize = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => {
+    if (bytes.length > maxBytes) throw new RangeError(`${bytes.length} bytes, at most ${maxBytes} are allowed`)
+    return bytes as Uint8Array<ArrayBuffer>
+  }
+  return {
+    encode: (value) => {
+      try {
+        return checkSize(type.encode(mapping.encode(value) as never).finish())
+      } catch (error) {
+        throw new InvalidRequestError(name + describe(error))
+      }
+    },
+    decode: (bytes) => {
+      try {
+        return mapping.decode(type.decode(checkSize(bytes)) as Message)
+      } catch (error) {
+        throw new CorruptError(name + describe(error))
+      }
+    },
+  }
+}
+
+function describe(error: unknown): string {
+  const issue = error instanceof z.ZodError ? error.issues[0] : undefined
+  if (issue === undefined) return `: ${messageOf(error)}`
+  const path = issue.path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${String(key)}`)).join('')
+  return `${path}: ${issue.code === 'invalid_type' && issue.expected === 'object' ? 'missing' : issue.message}`
+}
