@@ -187,7 +187,7 @@ export function mapped<Value, Message, Input>(
     encode: (value: Value, context: z.core.ParsePayload) => NoInfer<Message>
   },
 ): z.ZodType<Value, Input> {
-  return z.codec(schema, z.any(), mapping) as z.ZodType<Value, Input>
+  return z.codec(schema, z.any(), mapping)
 }
 
 /** Refuses the value inside of a `check` or of a mapping. @param path - the wrong field, from the checked message. */

@@ -171,12 +171,9 @@ describe('createCodec', () => {
   })
 
   it('a schema that does not match the message is a type error', () => {
+    const metadata = field.list(z.object({ kye: field.text() }), 1)
     // @ts-expect-error -- `MapEntry` has no such field.
-    const misspelled = createCodec(
-      'pin',
-      pb.Pin,
-      z.object({ metadata: field.list(z.object({ kye: field.text() }), 1) }),
-    )
+    const misspelled = createCodec('pin', pb.Pin, z.object({ metadata }))
     expect(misspelled.encode({ metadata: [{ kye: 'lost' }] })).toEqual(Uint8Array.of(0x42, 0))
     // @ts-expect-error -- the field is not `optional`.
     const nullable = createCodec('pin', pb.Pin, z.object({ timestampMs: field.int().nullable() }))

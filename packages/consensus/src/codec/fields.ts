@@ -50,9 +50,12 @@ export function idempotencyKeyTimeMs(key: Uint8Array): number {
   return Buffer.from(key.buffer, key.byteOffset, 6).readUIntBE(0, 6)
 }
 
+/** A peer id, as a plain text. */
+const origin: z.ZodType<string, string> = peerId
+
 export const requestId = z
   .object({
-    peerId: peerId as z.ZodType<string, string>,
+    peerId: origin,
     storageId,
     startedMs: timeMs,
     serial: field.int({ min: 1 }),

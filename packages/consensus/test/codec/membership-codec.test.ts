@@ -17,7 +17,7 @@ const { data } = membershipEntry(1, members)
 
 const good = pb.MembershipEntry.decode(data)
 /** The generated class checks no limits. */
-const changed = (changes: pb.MembershipEntry.$Properties): Uint8Array =>
+const changed = (changes: object): Uint8Array =>
   pb.MembershipEntry.encode(Object.assign(pb.MembershipEntry.decode(data), changes)).finish()
 
 describe('membership-codec', () => {
@@ -31,10 +31,7 @@ describe('membership-codec', () => {
   })
 
   it('decodeMembershipEntry() requires an upgrade for what it does not know, but who takes part can still be read', () => {
-    for (const newer of [
-      changed({ version: 2 }),
-      changed({ cause: { requestId: good.cause.requestId, op: Number(pb.OperationKind.OPERATION_KIND_PIN_MANY) } }),
-    ]) {
+    for (const newer of [changed({ version: 2 }), changed({ cause: { requestId: good.cause.requestId, op: 8 } })]) {
       expect(() => decodeMembershipEntry(newer)).toThrow(UpgradeRequiredError)
       expect(toRaftMembership(newer)).toEqual({ voters: ['a'], learners: ['b'] })
     }
@@ -48,7 +45,7 @@ describe('membership-codec', () => {
       ['no voter', changed({ members: [second] })],
       ['out of order or twice', changed({ members: [second, first] })],
       ['out of order or twice', changed({ members: [first, first] })],
-      ['members[0].suffrage', changed({ members: [{ ...first, suffrage: Number(3) }] })],
+      ['members[0].suffrage', changed({ members: [{ ...first, suffrage: 3 }] })],
       ['members[0].peerId', changed({ members: [{ ...first, peerId: '' }] })],
       ['members[0].storageId', changed({ members: [{ ...first, storageId: 'x/y' }] })],
       ['members[0].supportedVersion', changed({ members: [{ ...first, supportedVersion: 0 }] })],
