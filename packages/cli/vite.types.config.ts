@@ -12,6 +12,8 @@ export default defineConfig({
     emptyOutDir: false,
     rolldownOptions: {
       input: { peer: 'dist/peer.d.ts' },
+      // The public types do not use zod, but the plugin would read all of its types and warn about each file.
+      external: [/^zod(\/|$)/u],
       output: { entryFileNames: '[name].js' },
       checks: { pluginTimings: false },
     },
