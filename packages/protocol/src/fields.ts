@@ -63,7 +63,9 @@ export const hash = bytes({ min: 32, max: 32 })
 export const cid: z.ZodType<CID, Uint8Array> = mapped(bytes({ min: 1, max: PIN_LIMITS.maxCidBytes }), {
   decode: (value, context) => {
     try {
-      return cidFromBytes(value)
+      const decoded = cidFromBytes(value)
+      // The result must have the same bytes, or it might not be readable after it was stored.
+      return decoded.bytes.length === value.length ? decoded : refuse(context, 'not a CID')
     } catch {
       return refuse(context, 'not a CID')
     }

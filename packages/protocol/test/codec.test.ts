@@ -128,8 +128,7 @@ describe('createCodec', () => {
     ['pin.mode: 3 is not the number of recursive, direct', Uint8Array.of(...pin.encode(small), 0x28, 3)],
     ['pin: index out of range', Uint8Array.of(0x0a, 9)],
     ['pin: The encoded data was not valid', Uint8Array.of(0x22, 1, 0xff)],
-    // A field with another wire type counts as unknown.
-    ['pin.cid: 0 bytes', Uint8Array.of(0x0d, 0, 0, 0, 0)],
+    ['pin: field 1 is known here with another type', Uint8Array.of(0x0d, 0, 0, 0, 0)],
   ])('decode() throws "%s"', (message, bytes) => {
     expect(() => pin.decode(bytes)).toThrow(CorruptError)
     expect(() => pin.decode(bytes)).toThrow(message)
