@@ -13,7 +13,7 @@ export default defineConfig({
     rolldownOptions: {
       input: { peer: 'dist/peer.d.ts' },
       // The public types do not use zod, but the plugin would read all of its types and warn about each file.
-      external: [/^zod\//u],
+      external: [/^zod(\/|$)/u],
       output: { entryFileNames: '[name].js' },
       checks: { pluginTimings: false },
     },
