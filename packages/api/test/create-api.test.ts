@@ -347,20 +347,23 @@ describe('send-response.ts', () => {
     expect(response.trailers).toEqual({ 'x-stream-error': 'first X-Evil: 1 quoted' })
   })
 
-  it('HTTP/1.0 gets only answers with a known length, because a broken connection would look like the end', async () => {
-    await using fixture = await startApi()
-    await fixture.cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
-    const responseTo = async (path: string): Promise<string> => {
-      const socket = connect(Number(new URL(fixture.url).port), '127.0.0.1')
-      socket.write(`GET ${path} HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer token-of-alice\r\n\r\n`)
-      return await text(socket)
-    }
-    fixture.cluster.files.set(await cidText('a'), Buffer.from('a'))
-    const archive = `/ipfs/${await cidText('a')}?format=tar`
+  it.each(['1.0', '2.0'])(
+    'HTTP/%s gets only responses with a known length, because it has no chunks',
+    async (version) => {
+      await using fixture = await startApi()
+      await fixture.cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
+      const responseTo = async (path: string): Promise<string> => {
+        const socket = connect(Number(new URL(fixture.url).port), '127.0.0.1')
+        socket.write(`GET ${path} HTTP/${version}\r\nHost: localhost\r\nAuthorization: Bearer token-of-alice\r\n\r\n`)
+        return await text(socket)
+      }
+      fixture.cluster.files.set(await cidText('a'), Buffer.from('a'))
+      const archive = `/ipfs/${await cidText('a')}?format=tar`
 
-    expect(await responseTo('/id')).toContain(' 200 OK')
-    for (const path of ['/peers', archive]) expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
-  })
+      expect(await responseTo('/id')).toContain(' 200 OK')
+      for (const path of ['/peers', archive]) expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
+    },
+  )
 
   it('the connection and the view are closed when a client reads nothing', async () => {
     await using fixture = await startApi({ slowReaderMs: 50 })

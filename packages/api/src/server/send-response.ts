@@ -142,7 +142,7 @@ async function sendLines(
   init: SendInit,
 ): Promise<unknown> {
   const { raw, method, url, route } = reply.request
-  if (raw.httpVersion === '1.0') throw tooOld()
+  if (raw.httpVersion !== '1.1') throw tooOld()
   const iterator = items[Symbol.asyncIterator]()
   const first = iterator.next()
   const early = await (heartbeat && framing.isEager ? withinOrNull(first, init.heartbeatMs) : first)
@@ -183,7 +183,7 @@ async function sendBytes(
   const iterator = chunks[Symbol.asyncIterator]()
   const first = await iterator.next()
   const size = headers['content-length']
-  if (method === 'HEAD' || (size === undefined && raw.httpVersion === '1.0')) {
+  if (method === 'HEAD' || (size === undefined && raw.httpVersion !== '1.1')) {
     await iterator.return?.()
     if (method !== 'HEAD') throw tooOld()
     return reply.code(status).headers(headers).send()
@@ -203,6 +203,8 @@ async function sendBytes(
     body.finish()
   }
   reply.code(status).headers(headers)
+  // Only a response in chunks can have trailers.
+  if (size !== undefined) reply.removeHeader('trailer')
   send().catch((error: unknown) => {
     const reason = toFailure(error, effectOf(route)).message
     if (!reply.raw.destroyed) init.logger.warn('An answer could not be completed', { url, reason })

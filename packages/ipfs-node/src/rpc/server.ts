@@ -42,6 +42,7 @@ export async function createRpcServer(commands: ReadonlyMap<string, Command>, st
     // Clients in Go send an empty header, which Fastify would refuse.
     if (request.headers['content-type'] === '') delete request.headers['content-type']
     if (isFromBrowser(request)) refuse(reply, 403, '403 - Forbidden')
+    else if (request.raw.httpVersion !== '1.1') refuse(reply, 505, 'use HTTP/1.1: late errors need its trailers')
     else done()
   })
   app.setNotFoundHandler(({ url }, reply) => {
