@@ -55,6 +55,7 @@ export async function* multipartParts(
   // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
   const config = { boundary, partHwm: 2 ** 30 }
   const parser = new Dicer(config)
+  refuseBadHeaders(parser)
   parser.on('finish', () => (isComplete = true))
   parser.on('part', (stream) => {
     const part: (typeof queue)[number] = { stream }
@@ -68,8 +69,8 @@ export async function* multipartParts(
     if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
     try {
       parser.write(next.value)
-    } catch {
-      throw malformed('text after a boundary')
+    } catch (error) {
+      throw error instanceof InvalidRequestError ? error : malformed('text after a boundary')
     }
     return next.value.length
   }
@@ -95,6 +96,20 @@ export async function* multipartParts(
   }
 }
 
+/**
+ * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the beginning of a file. This
+ * patch uses private members, so the library has an exact version.
+ */
+function refuseBadHeaders(parser: Dicer): void {
+  const headerParser = Reflect.get(parser, '_hparser') as { readonly buffer: string }
+  const parse = Reflect.get(headerParser, '_parseHeader') as () => void
+  Reflect.set(headerParser, '_parseHeader', () => {
+    const lines = headerParser.buffer.split('\r\n')
+    if (!lines.every((line) => /^(?:[^:\r\n]+:[^\r\n]*)?$/u.test(line))) throw malformed('bad part headers')
+    parse.call(headerParser)
+  })
+}
+
 async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncGenerator<Uint8Array> {
   for (;;) {
     const chunk = stream.read() as Buffer | null
@@ -111,7 +126,6 @@ async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncG
 
 function decodeHeaders(raw: RawHeaders): Map<string, string> {
   const lines = Object.entries(raw).flatMap(([name, values]) => values.map((value) => [name, value] as const))
-  // The parser stops at a malformed line, so such a part may have no headers.
   if (lines.length === 0 || lines.length > MAX_HEADERS) throw malformed('bad part headers')
   if (lines.flat().join('').length > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
   return new Map(lines.map(([name, value]) => [name.trim(), Buffer.from(value, 'latin1').toString().trim()]))

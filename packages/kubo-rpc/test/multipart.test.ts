@@ -105,6 +105,13 @@ describe('multipart.ts', () => {
     await expect(parse(Array.from({ length: 100 }, () => bytes('x'.repeat(1000))))).rejects.toThrow(/no boundary/)
   })
 
+  it.each([
+    ['the empty line is missing', 'X-A: 1\r\nline one\r\n\r\nrest'],
+    ['a line has no colon', 'X-A: 1\r\noops\r\nContent-Type: application/x-directory\r\n\r\n'],
+  ])('multipartParts() refuses the headers of a part if %s', async (_, part) => {
+    await expect(parse([bytes(`--${BOUNDARY}\r\n${part}\r\n--${BOUNDARY}--`)])).rejects.toThrow(/bad part headers/)
+  })
+
   it('multipartParts() reads headers as UTF-8, and yields parts that are not fields of a form', async () => {
     const disposition = 'file; filename="grüße"'
     const upload = `--${BOUNDARY}\r\nContent-Disposition: ${disposition}\r\n\r\nhello\r\n--${BOUNDARY}--`
