@@ -27,6 +27,8 @@ interface MessageClass<Message> {
 interface CodecOptions {
   /** The limit for the whole message. It is checked before decoding. Without it, the caller must limit the size. */
   readonly maxBytes?: number
+  /** Runs before decoding, and throws any error to refuse the bytes. */
+  readonly checkBytes?: (bytes: Uint8Array) => void
 }
 
 /** The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an error. */
@@ -76,7 +78,7 @@ export function createPlainCodec<Message, Value>(
   name: string,
   type: MessageClass<Message>,
   mapping: { decode(message: Message): Value; encode(value: Value): Partial<NoInfer<Message>> },
-  { maxBytes = Infinity }: CodecOptions = {},
+  { maxBytes = Infinity, checkBytes }: CodecOptions = {},
 ): MessageCodec<Value> {
   const checkSize = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => {
     if (bytes.length > maxBytes) throw new RangeError(`${bytes.length} bytes, at most ${maxBytes} are allowed`)
@@ -92,7 +94,9 @@ export function createPlainCodec<Message, Value>(
     },
     decode: (bytes) => {
       try {
-        return mapping.decode(type.decode(checkSize(bytes)) as Message)
+        checkSize(bytes)
+        checkBytes?.(bytes)
+        return mapping.decode(type.decode(bytes) as Message)
       } catch (error) {
         throw new CorruptError(name + describe(error))
       }

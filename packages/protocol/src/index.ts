@@ -5,5 +5,6 @@
  */
 export { pinset as pb } from '../generated/messages.js'
 export { createCodec, createPlainCodec, type MessageCodec, type ValueOf } from './codec.ts'
+export { countFields } from './count-fields.ts'
 export * as field from './fields.ts'
 export { stateMeta } from './state-meta.ts'

@@ -1,11 +1,12 @@
 /** One message of Bitswap 1.2.0, https://specs.ipfs.tech/bitswap-protocol/. bitswap.proto describes the fields. */
 import { cidFromBytes } from '@pinset/model'
-import { createPlainCodec, pb } from '@pinset/protocol'
+import { countFields, createPlainCodec, pb } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
 const MAX_CID_BYTES = 512
-/** A useful message of 4 MiB cannot have more items. */
-const MAX_ITEMS = 1 << 20
+/** A message of 4 MiB with ordinary CIDs has fewer items. */
+const MAX_ITEMS = 1 << 17
+const WANT_LIST_FIELD = 1
 
 export interface WantEntry {
   readonly cid: CID
@@ -32,31 +33,35 @@ export interface BitswapMessage {
 }
 
 /** Without zod, which would go on after the first wrong item. Any node on the internet can send these messages. */
-export const bitswapMessage = createPlainCodec('a Bitswap message', pb.BitswapMessage, {
-  decode: ({ wantList, blocks, presences }): BitswapMessage => ({
-    wantList: wantList && {
-      entries: limited(wantList.entries).map(({ cid, priority, isCancelled, kind, sendDontHave }) => ({
-        cid: toCid(cid),
-        priority,
-        isCancelled,
-        kind,
-        sendDontHave,
-      })),
-      isFull: wantList.isFull,
-    },
-    blocks: limited(blocks).map(({ prefix, data }) => ({ prefix, data })),
-    presences: limited(presences).map(({ cid, kind }) => ({ cid: toCid(cid), kind })),
-  }),
-  encode: ({ wantList, blocks, presences }) => ({
-    wantList: wantList && { ...wantList, entries: limited(wantList.entries).map(withCidBytes) },
-    blocks: [...limited(blocks)],
-    presences: limited(presences).map(withCidBytes),
-  }),
-})
+export const bitswapMessage = createPlainCodec(
+  'a Bitswap message',
+  pb.BitswapMessage,
+  {
+    decode: ({ wantList, blocks, presences }): BitswapMessage => ({
+      wantList: wantList && {
+        entries: wantList.entries.map(({ cid, priority, isCancelled, kind, sendDontHave }) => ({
+          cid: toCid(cid),
+          priority,
+          isCancelled,
+          kind,
+          sendDontHave,
+        })),
+        isFull: wantList.isFull,
+      },
+      blocks: blocks.map(({ prefix, data }) => ({ prefix, data })),
+      presences: presences.map(({ cid, kind }) => ({ cid: toCid(cid), kind })),
+    }),
+    encode: ({ wantList, blocks, presences }) => ({
+      wantList: wantList && { ...wantList, entries: wantList.entries.map(withCidBytes) },
+      blocks: [...blocks],
+      presences: presences.map(withCidBytes),
+    }),
+  },
+  { checkBytes },
+)
 
-function limited<Item>(items: readonly Item[]): readonly Item[] {
-  if (items.length > MAX_ITEMS) throw new RangeError(`a list has more than ${MAX_ITEMS} items`)
-  return items
+function checkBytes(bytes: Uint8Array): void {
+  if (countFields(bytes, WANT_LIST_FIELD) > MAX_ITEMS) throw new RangeError(`more than ${MAX_ITEMS} items`)
 }
 
 function checkCid(bytes: Uint8Array): Uint8Array {

@@ -1,0 +1,21 @@
+import protobuf from 'protobufjs/minimal.js'
+
+const LENGTH_DELIMITED = 2
+
+/**
+ * Counts the fields of an encoded message without decoding it. Each item of a list of messages counts. Decoding makes an object for each item, so check
+ * this number first if the message is large and its sender is not trusted.
+ *
+ * @param nested - the number of a field with a message, whose fields count too.
+ * @throws {Error} when the bytes are no protobuf message.
+ */
+export function countFields(bytes: Uint8Array, nested?: number): number {
+  const reader = protobuf.Reader.create(bytes)
+  let count = 0
+  for (; reader.pos < reader.len; count += 1) {
+    const tag = reader.uint32()
+    if (tag >>> 3 === nested && (tag & 7) === LENGTH_DELIMITED) count += countFields(reader.bytes())
+    else reader.skipType(tag & 7)
+  }
+  return count
+}
