@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs'
+import { globSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
@@ -8,20 +8,35 @@ const conditions = ['pinset-source', 'node', 'import', 'module', 'default']
 const resolve = { conditions }
 const ssr = { resolve: { conditions } }
 
+/** The files that `npm test` leaves to `npm run test:all`: the longest simulations, and most tests with real processes. */
+const LONG = [
+  'test/simulator/*/{seeds-to-*,crash-points}.test.ts',
+  'test/end-to-end/**/!(clients|content|dates|local-cluster|nginx|open-api).test.ts',
+  'test/machines/*.test.ts',
+]
+
 /** Files that take more than 40 seconds. After all others, they would leave a core without work. */
-const LONG =
-  /\/test\/(?:simulator\/peers\/(?:seeds-to-\d+|crash-points)|end-to-end\/(?:pages|faults|membership|content|dashboard|problems|recovery|pin-list|admission))\.test\.ts$/
+const FIRST =
+  /\/test\/(?:simulator\/peers\/(?:seeds-to-\d+|crash-points)|end-to-end\/(?:pages|faults|membership|content|dashboard|problems|recovery|backups|allocations))\.test\.ts$/
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification): number => Number(LONG.test(moduleId))
+    const isLong = ({ moduleId }: TestSpecification): number => Number(FIRST.test(moduleId))
     return (await super.sort(files)).toSorted((one, other) => isLong(other) - isLong(one))
   }
 }
 
 const packages = readdirSync(new URL('./packages', import.meta.url))
 
-export default defineConfig({
+/** The test files in a folder. @param mode - of `vitest --mode`. `quick`: without the long files. `long`: only those. Otherwise all. */
+function filesIn(folder: string, mode: string): string[] {
+  const cwd = import.meta.dirname
+  const long = new Set(globSync(LONG, { cwd }))
+  const files = globSync(`${folder}/**/*.test.ts`, { cwd })
+  return files.filter((file) => (long.has(file) ? mode !== 'quick' : mode !== 'long'))
+}
+
+export default defineConfig(({ mode }) => ({
   // Vitest leaves one core free by itself, which is half of a small machine. So each project asks for all of them.
   test: {
     sequence: { sequencer: LongestFirst },
@@ -32,7 +47,7 @@ export default defineConfig({
         ssr,
         test: {
           name,
-          include: [`packages/${name}/test/**/*.test.ts`],
+          include: filesIn(`packages/${name}/test`, mode),
           testTimeout: 20_000,
           hookTimeout: 20_000,
           // Load the modules once for all files of a package. Fixtures of these two add their hooks when they are loaded, so each file must load them.
@@ -46,7 +61,7 @@ export default defineConfig({
         ssr,
         test: {
           name: 'simulator',
-          include: ['test/simulator/**/*.test.ts'],
+          include: filesIn('test/simulator', mode),
           testTimeout: 300_000,
           maxWorkers: '100%',
           sequence: { groupOrder: 0 },
@@ -57,7 +72,7 @@ export default defineConfig({
         ssr,
         test: {
           name,
-          include: [`test/${name}/**/*.test.ts`],
+          include: filesIn(`test/${name}`, mode),
           testTimeout: 60_000,
           maxWorkers: '100%',
           sequence: { groupOrder: 0 },
@@ -67,7 +82,7 @@ export default defineConfig({
       ...['end-to-end', 'machines'].map((name, position) => ({
         test: {
           name,
-          include: [`test/${name}/**/*.test.ts`],
+          include: filesIn(`test/${name}`, mode),
           testTimeout: 180_000,
           hookTimeout: 120_000,
           // Peers wait more than they work, so three files together use two cores well.
@@ -79,4 +94,4 @@ export default defineConfig({
       })),
     ],
   },
-})
+}))
