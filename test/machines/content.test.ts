@@ -48,7 +48,7 @@ describe.skipIf(!canMakeMachines())('two servers that have only public addresses
 
     const status = await until('the pin has a reason', async () => {
       const text = await (await oak.fetch(`/pins/${cid}`)).text()
-      return text.includes('no data has come') && text
+      return /"error":"[^"]/u.test(text) && text
     })
     expect(status).toMatch(problem)
     expect(status).not.toContain('Check the CID')
