@@ -31,6 +31,9 @@ interface CodecOptions {
   readonly checkBytes?: (bytes: Uint8Array) => void
 }
 
+/** Otherwise zod makes an issue for each wrong item of a list: seconds for one frame. The option is internal to zod, so a test checks it. */
+const FIRST_ISSUE: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: true }
+
 /** The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an error. */
 type WrongFields<Input, Message, Name = 'message'> = Input extends undefined
   ? never
@@ -67,7 +70,7 @@ export function createCodec<Message, Schema extends z.ZodType>(
 ): MessageCodec<Readonly<z.output<Schema>>> {
   let compiled: Schema | undefined
   const mapping = {
-    decode: (message: Message) => (compiled ??= z.compile<Schema>(schema)).parse(message),
+    decode: (message: Message) => (compiled ??= z.compile<Schema>(schema)).parse(message, FIRST_ISSUE),
     encode: (value: z.output<Schema>) => schema.encode(value) as Message,
   }
   return createPlainCodec(name, type, mapping, options)

@@ -147,6 +147,14 @@ describe('createCodec', () => {
     expect(() => pin.encode({ ...small, ...changes })).toThrow(message)
   })
 
+  it('decode() stops at the first wrong item of a list, because each issue takes time and memory', () => {
+    const checked = new Set<string>()
+    const name = z.custom<string>((value) => !checked.add(value as string))
+    const names = createCodec('pins', pb.PinList, field.single('names', field.list(name, 9)))
+    expect(() => names.decode(pb.PinList.encode({ names: ['a', 'b', 'c'] }).finish())).toThrow('pins.names[0]')
+    expect([...checked]).toEqual(['a'])
+  })
+
   it('checks the size before it decodes', () => {
     const limited = createCodec('pin', pb.Pin, schema, { maxBytes: 9 })
     expect(() => limited.decode(new Uint8Array(10))).toThrow('pin: 10 bytes, at most 9')
