@@ -61,17 +61,20 @@ export const hash = bytes({ min: 32, max: 32 })
 
 /** A CID in its binary form. The decoded CID has its own copy of the bytes. */
 export const cid: z.ZodType<CID, Uint8Array> = mapped(bytes({ min: 1, max: PIN_LIMITS.maxCidBytes }), {
-  decode: (value, context) => {
-    try {
-      const decoded = cidFromBytes(value)
-      // The result must have the same bytes, or it might not be readable after it was stored.
-      return decoded.bytes.length === value.length ? decoded : refuse(context, 'not a CID')
-    } catch {
-      return refuse(context, 'not a CID')
-    }
-  },
-  encode: (value: CID) => value.bytes,
+  decode: (value, context) => tryDecodeCid(value) ?? refuse(context, 'not a CID'),
+  // A program can create a CID object whose bytes no peer can decode.
+  encode: (value: CID, context) => (tryDecodeCid(value.bytes) === null ? refuse(context, 'not a CID') : value.bytes),
 })
+
+function tryDecodeCid(value: Uint8Array): CID | null {
+  try {
+    const decoded = cidFromBytes(value)
+    // The result must have the same bytes, or it might not be readable after it was stored.
+    return decoded.bytes.length === value.length ? decoded : null
+  } catch {
+    return null
+  }
+}
 
 /** A `repeated` field. The length is checked first, so a list that is too long costs no further work. */
 export function list<Value, Input>(

@@ -2,6 +2,7 @@ import { CorruptError, InvalidRequestError, PIN_LIMITS } from '@pinset/interface
 import { pb } from '@pinset/protocol'
 import * as fc from 'fast-check'
 import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
 import {
@@ -159,7 +160,11 @@ describe('operation-codec', () => {
 
   it('what decodeOperation() would refuse is not encoded; the error names the field', () => {
     const at = envelope(1)
+    // multiformats creates a CID of version 0 with any hash function, but decodes it only with SHA-256.
+    const unreadable = CID.createV0(Digest.create(0x13, new Uint8Array(64)) as never)
     const broken: [string, () => Uint8Array][] = [
+      ['pin.cid', () => encodePinContent(pinOf(1, { cid: unreadable }))],
+      ['cids[0]', () => encodeOperation({ kind: 'unpin-many', version: 1, envelope: at, cids: [unreadable] })],
       ['envelope.requestId.serial', () => encodeOperation(pinOp(1, envelope(5, { lowWater: 5 })))],
       ['envelope.requestId.serial', () => encodeOperation(pinOp(1, envelope(LOG_LIMITS.maxSerialWindow + 1)))],
       ['envelope.requestId.startedMs', () => encodeOperation(pinOp(1, envelope(1, { startedMs: -1 })))],
