@@ -66,6 +66,11 @@ const status = field.mapped(field.text({ min: 1, max: 4096 }), {
   encode: (word: PinStatus) => word,
 })
 
+/** Content states its own total size, and may state any number. Null: not known. */
+function claimedBytes(bytes: number | undefined): number | null {
+  return bytes !== undefined && bytes <= Number.MAX_SAFE_INTEGER ? bytes : null
+}
+
 const empty: Codec<null> = {
   encode: () => new Uint8Array(0),
   decode: () => null,
@@ -104,7 +109,7 @@ const peerResponse: Codec<PeerResponse> = {
         (each) => each.count > 0,
       ),
       arrivingBytes: pins.arrivingBytes,
-      arrivingTotalBytes: pins.arrivingTotalBytes ?? null,
+      arrivingTotalBytes: claimedBytes(pins.arrivingTotalBytes),
       usedBytes: storage?.usedBytes ?? null,
       freeBytes: storage?.freeBytes ?? null,
     }),
@@ -140,7 +145,7 @@ const pinInfo = z.object({
 type InfoRow = ValueOf<typeof pinInfo>
 
 function infoToRow({ progress, ...info }: PinInfoResponse): InfoRow {
-  return { blocks: null, bytes: null, totalBytes: null, ...info, ...progress }
+  return { blocks: null, bytes: null, ...info, ...progress, totalBytes: claimedBytes(progress?.totalBytes) }
 }
 
 function rowToInfo({ blocks, bytes, totalBytes, ...info }: InfoRow): PinInfoResponse {
