@@ -63,11 +63,18 @@ const EMPTY_VALUES: Readonly<Record<string, unknown>> = { string: '', array: [],
 /** IPFS Cluster leaves out empty texts, lists and maps, or writes them as null. Returns a copy of the JSON that has them. */
 function withEmptyValues(json: unknown, issues: readonly z.core.$ZodIssue[]): unknown {
   type Parent = Record<PropertyKey, unknown>
-  const copy: Parent = { json: structuredClone(json) }
+  const copy: Parent = { json }
+  const copies = new Set<unknown>()
+  // Copies only the parents of missing values. The rest of the JSON may be large or deep.
+  const copyChild = (parent: Parent, name: PropertyKey): Parent => {
+    const child = parent[name] as Parent
+    if (!copies.has(child)) copies.add((parent[name] = Array.isArray(child) ? [...child] : { ...child }))
+    return parent[name] as Parent
+  }
   for (const issue of issues) {
     if (issue.code !== 'invalid_type') continue
     const path = ['json', ...issue.path]
-    const parent = path.slice(0, -1).reduce((each, name) => each[name] as Parent, copy)
+    const parent = path.slice(0, -1).reduce(copyChild, copy)
     parent[path.at(-1) ?? ''] ??= EMPTY_VALUES[issue.expected]
   }
   return copy['json']

@@ -181,6 +181,12 @@ describe('formats.ts', () => {
     expect(json.addresses).toBeNull()
   })
 
+  it('an unknown field is ignored, however deep it is', () => {
+    const unknown: unknown = JSON.parse('['.repeat(20_000) + ']'.repeat(20_000))
+
+    expect(PEER.read({ id: PEER_ID, unknown })).toMatchObject({ name: '' })
+  })
+
   it('a long list of wrong values has only one issue, because each issue takes time', () => {
     const [sample] = fc.sample(pin, 1) as [Pin]
     const issuesOf = (schema: z.ZodMiniType, input: unknown): unknown => z.safeParse(schema, input).error?.issues
