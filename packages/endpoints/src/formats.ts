@@ -107,9 +107,16 @@ function requestToJson(pin: PinRequest): Record<string, unknown> {
   }
 }
 
+/** Content states its own total size, and may state any number. An impossible size is left out. */
+const claimedBytes = convert(
+  z.optional(integer),
+  (bytes) => bytes as number,
+  (bytes) => (bytes <= Number.MAX_SAFE_INTEGER ? bytes : undefined),
+)
+
 /** How much of a pin has arrived. */
 export const PROGRESS = format<PinProgress>(
-  renamed({ blocks: integer, bytes: integer, total_bytes: optional(integer) }, { total_bytes: 'totalBytes' }),
+  renamed({ blocks: integer, bytes: integer, total_bytes: optional(claimedBytes) }, { total_bytes: 'totalBytes' }),
   'Progress',
 )
 
@@ -190,7 +197,7 @@ const PEER_FIELDS = renamed(
     pins: optional(z.record(text, integer)),
     /** Addition: bytes fetched so far of the pins that are being fetched. */
     arriving_bytes: optional(integer),
-    arriving_total_bytes: optional(integer),
+    arriving_total_bytes: optional(claimedBytes),
   },
   {
     cluster_peers: 'clusterPeers',

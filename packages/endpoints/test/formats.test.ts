@@ -28,6 +28,7 @@ import {
   PIN_STATUS,
   pinOptionsFromQuery,
   pinOptionsToQuery,
+  PROGRESS,
   STATUS_FILTER,
   statusesOf,
 } from '../src/index.ts'
@@ -185,6 +186,14 @@ describe('formats.ts', () => {
     const unknown: unknown = JSON.parse('['.repeat(20_000) + ']'.repeat(20_000))
 
     expect(PEER.read({ id: PEER_ID, unknown })).toMatchObject({ name: '' })
+  })
+
+  it('a total size that is impossible is left out, because content may claim any size', () => {
+    const pins = { byStatus: {}, arrivingBytes: 5 }
+    const peer = { ...PEER.read({ id: PEER_ID }), pins: { ...pins, arrivingTotalBytes: 2 ** 60 } }
+
+    expect(PEER.read(PEER.write(peer)).pins).toEqual(pins)
+    expect(JSON.stringify(PROGRESS.write({ blocks: 2, bytes: 5, totalBytes: 2 ** 60 }))).toBe('{"blocks":2,"bytes":5}')
   })
 
   it('a long list of wrong values has only one issue, because each issue takes time', () => {
