@@ -283,6 +283,15 @@ describe('create-client.ts', () => {
     expect(await all(client.add(files(), { noPin: true }))).toHaveLength(5001)
   })
 
+  it.each([
+    ['a string', 'hello'],
+    ['a list of file names', ['photos']],
+    ['a list of File objects', [new File(['A'], 'a')]],
+    ['a stream without a path', [{ content: content(Buffer.from('A')) }]],
+  ])('add() refuses %s, which JavaScript allows', async (_, source) => {
+    await expect(client.add(source as never)).rejects.toThrow(/each entry needs a path/)
+  })
+
   it('add() throws the error of its source', async () => {
     const broken = async function* (): AsyncGenerator<AddEntry> {
       yield { path: 'a', content: content(Buffer.from('A')) }

@@ -2,10 +2,15 @@
  * The headers of a file or directory in an upload. Kubo and its clients send the date and the permissions as a query in the name of the part:
  * `name="file?mtime=1700000000&mode=0755"`.
  */
-import type { AddEntry, FileAttributes } from '@pinset/interface'
+import { type AddEntry, type FileAttributes, InvalidRequestError } from '@pinset/interface'
 
 /** The whole head of a part, with its boundary. */
 export function partHead({ path, attributes }: AddEntry, kind: 'file' | 'directory', boundary: string): string {
+  // JavaScript callers may pass a list of file names, which would become an empty directory named "undefined".
+  if (typeof path !== 'string')
+    throw new InvalidRequestError(
+      "each entry needs a path; pass a list such as [{ path: 'hello.txt', content: 'hello' }]",
+    )
   const name = attributes === undefined ? 'file' : `file?${attributesQuery(attributes)}`
   return (
     `--${boundary}\r\n` +
