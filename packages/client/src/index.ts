@@ -30,3 +30,39 @@ export type {
 } from './client.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
+export {
+  CommitOutcomeUnknownError,
+  CorruptError,
+  DataLossError,
+  InvalidRequestError,
+  IpfsError,
+  LockedError,
+  NoLeaderError,
+  NoSpaceError,
+  NotAdmittedError,
+  NotFoundError,
+  OverloadedError,
+  PeerUnreachableError,
+  PinsetError,
+  RefusedError,
+  RevisionGoneError,
+  RevisionTimeoutError,
+  StoppedError,
+  UnauthorizedError,
+} from '@pinset/interface'
+export type {
+  AddSource,
+  AddSourceEntry,
+  ClusterEvent,
+  ClusterStatus,
+  GlobalPinInfo,
+  IpfsLink,
+  PeerId,
+  PeerInfo,
+  Pin,
+  PinInfo,
+  PinOptions,
+  PinRecord,
+  PinStatus,
+  User,
+} from '@pinset/interface'

@@ -1,6 +1,13 @@
+import type { RequestListener } from 'node:http'
+import { describe, expect, it } from 'vitest'
+
+import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import {
+  ApiError,
+  ApiUnreachableError,
   CommitOutcomeUnknownError,
   CorruptError,
+  createClient,
   InvalidRequestError,
   IpfsError,
   NoLeaderError,
@@ -8,12 +15,7 @@ import {
   OverloadedError,
   RefusedError,
   RevisionTimeoutError,
-} from '@pinset/interface'
-import type { RequestListener } from 'node:http'
-import { describe, expect, it } from 'vitest'
-
-import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { ApiError, ApiUnreachableError, createClient } from '../src/index.ts'
+} from '../src/index.ts'
 import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
 const { client, cluster, url } = await startSharedClient()
