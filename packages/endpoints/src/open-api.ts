@@ -19,6 +19,12 @@ const SCOPES_TEXT = {
   admin: 'Scope: admin.',
 }
 
+const FILE = { type: 'string', format: 'binary' }
+const UPLOADS = {
+  'multipart/form-data': { schema: { type: 'object', properties: { file: { type: 'array', items: FILE } } } },
+  'text/plain': { schema: { type: 'string' } },
+}
+
 /** The OpenAPI document, as a value for `JSON.stringify`. @param endpoints - by operation id. */
 export function openApi(
   endpoints: Readonly<Record<string, RouteDefinition>>,
@@ -69,7 +75,7 @@ function withoutNoise({ zodSchema, jsonSchema }: { zodSchema: z.core.$ZodType; j
 }
 
 function operation(operationId: string, endpoint: RouteDefinition, content: Content): object {
-  const { summary, scope, query, body } = endpoint
+  const { summary, scope, query, body, uploadType = 'multipart/form-data' } = endpoint
   return {
     operationId,
     summary,
@@ -78,13 +84,19 @@ function operation(operationId: string, endpoint: RouteDefinition, content: Cont
     parameters: [
       ...pathParameters(endpoint),
       ...Object.entries(query).map(([name, option]) => {
-        const schema = parameterSchema(option)
-        return { name, in: 'query', schema, ...(schema.type === 'array' ? { style: 'form', explode: false } : {}) }
+        const { description, ...schema } = parameterSchema(option)
+        const style = schema.type === 'array' ? { style: 'form', explode: false } : {}
+        return { name, in: 'query', description, schema, ...style }
       }),
     ],
     ...(body === null
       ? {}
-      : { requestBody: { content: body === 'upload' ? { '*/*': {} } : content('application/json', body) } }),
+      : {
+          requestBody: {
+            required: true,
+            content: body === 'upload' ? { [uploadType]: UPLOADS[uploadType] } : content('application/json', body),
+          },
+        }),
     responses: { ...responses(endpoint, content), default: { $ref: '#/components/responses/Error' } },
   }
 }

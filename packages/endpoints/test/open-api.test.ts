@@ -11,4 +11,19 @@ describe('open-api.ts', () => {
     expect(await new Validator().validate(description)).toEqual({ valid: true })
     expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(Object.keys(REST).length)
   })
+
+  it('tells generators how to upload, and what the options mean', () => {
+    const { paths } = openApi(REST, { title: 'Pinset', version: '1.0.0' })
+    const at = (path: string, ...keys: string[]): string[] => [path, 'post', ...keys]
+
+    expect(paths).toHaveProperty(
+      at('/add', 'requestBody', 'content', 'multipart/form-data', 'schema', 'properties', 'file'),
+    )
+    expect(paths).toHaveProperty(at('/pins', 'requestBody', 'content', 'text/plain', 'schema', 'type'), 'string')
+    expect(paths).toHaveProperty(at('/users', 'requestBody', 'required'), true)
+    expect(paths).toHaveProperty(
+      at('/pins/{cid}', 'parameters'),
+      expect.arrayContaining([expect.objectContaining({ name: 'name', description: 'A name for people' })]),
+    )
+  })
 })

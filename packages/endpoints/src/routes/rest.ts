@@ -81,6 +81,7 @@ export const PINS = {
       'dry-run': about('Only answer what would change', FLAG),
     },
     body: 'upload',
+    uploadType: 'text/plain',
     response: lines(PIN_LIST_PROGRESS),
   }),
   unpin: remove({
