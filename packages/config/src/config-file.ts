@@ -128,7 +128,8 @@ function contentProblem(text: string): Problem | null {
   const name = path.join('.')
   if (!isUnknown) return { offset, text: `${name} must have the form { "NAME": VALUE }` }
   if (!ALL_SETTINGS.some((each) => each.name === name)) return { offset, text: unknownSetting(name) }
-  return { offset, text: `write ${name} as "${name.replaceAll('.', '": { "')}": VALUE, without dots in the names` }
+  const nested = name.split('.').reduceRight((inner, key) => `{ "${key}": ${inner} }`, 'VALUE')
+  return { offset, text: `write ${name} as ${nested.slice(2, -2)}, without dots in the names` }
 }
 
 export function unknownSetting(name: string): string {

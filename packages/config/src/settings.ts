@@ -46,7 +46,7 @@ const IPFS_API = text('a URL, or the path of a Unix socket', (value) =>
   value.startsWith('/') ? !/^\/(?:ip[46]|dns[46]?)\//u.test(value) : isUrl(value),
 )
 const ADDRESSES = list(32, 'addresses', z.regex(/^\/[^\s,]+$/u))
-const ORIGINS = list(32, 'origins', z.regex(/^https?:\/\/[^/\s]+$/u))
+const ORIGINS = list(32, 'origins without a path or a final slash', z.regex(/^https?:\/\/[^/\s]+$/u))
 const HOST_NAMES = list(32, 'host names', z.regex(/^[^\s/]{1,253}$/u))
 const WEB_SERVERS = list(8, 'URLs', z.refine(isUrl))
 const TAG_PART = z.string().check(

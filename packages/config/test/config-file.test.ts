@@ -70,7 +70,12 @@ describe('config-file.ts', () => {
     ],
     [{ api: { hostName: [] } }, 'line 4: there is no setting "api.hostName"; do you mean "api.hostNames"?'],
     [{ colour: 'red' }, 'line 3: there is no setting "colour"; `pinset config` lists them'],
-    [{ 'api.listen': '0.0.0.0:9094' }, 'line 3: write api.listen as "api": { "listen": VALUE, without dots'],
+    [{ 'api.listen': '0.0.0.0:9094' }, 'line 3: write api.listen as "api": { "listen": VALUE }, without dots'],
+    [{ 'api.tls.key': 'key.pem' }, 'line 3: write api.tls.key as "api": { "tls": { "key": VALUE } }, without dots'],
+    [
+      { api: { cors: { origins: ['http://localhost:3000/'] } } },
+      'line 5: api.cors.origins must be a list of at most 32 origins without a path or a final slash',
+    ],
     [{ api: { hostNames: ['nas', 7] } }, 'line 4: api.hostNames must be a list of at most 32 host names'],
     [{ api: 9094 }, 'line 3: api must have the form { "NAME": VALUE }'],
     [{ tags: { site: 'ä'.repeat(33) } }, 'line 3: tags must be at most 8 pairs NAME=VALUE, with at most 64 bytes'],
