@@ -12,9 +12,13 @@ export default defineConfig({
     emptyOutDir: false,
     rolldownOptions: {
       input: { peer: 'dist/peer.d.ts' },
-      // The public types do not use zod, but the plugin would read all of its types and warn about each file.
-      external: [/^zod(\/|$)/u],
+      // The public types use neither zod nor the generated messages, but the plugin would read their types and warn.
+      external: [/^zod(\/|$)/u, /\/generated\/messages\./u],
       output: { entryFileNames: '[name].js' },
+      // A warning means that a type may be missing in the package.
+      onwarn({ message }) {
+        throw new Error(message)
+      },
       checks: { pluginTimings: false },
     },
     reportCompressedSize: false,
