@@ -42,7 +42,7 @@ export class FakeContent {
       return cid
     },
   }
-  async *add(entries: AddSource, options: AddOptions = {}): AsyncGenerator<AddedEntry> {
+  async *createImportStream(entries: AddSource, options: AddOptions = {}): AsyncGenerator<AddedEntry> {
     await this.enter('add', options)
     const directories: string[] = []
     let bytes = 0

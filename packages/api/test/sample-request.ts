@@ -15,7 +15,7 @@ export interface SampleRequest extends RawRequest {
 /** Prepares the cluster so that `sampleRequest` succeeds. */
 export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
   const content = Buffer.from(CONTENT)
-  for await (const { cid } of cluster.add([{ path: 'a', content }])) {
+  for await (const { cid } of cluster.createImportStream([{ path: 'a', content }])) {
     cluster.paths.set(`/ipns/${cid.toString()}`, cid)
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
   }

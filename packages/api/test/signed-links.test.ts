@@ -62,7 +62,7 @@ describe('GET /signed: what is refused', () => {
       const { cluster, url } = fixture
       await cluster.users.add(anna)
       const [cid, other] = [await cidOf('a'), await cidOf('b')]
-      for await (const _ of cluster.add([{ path: 'a', content: 'a' }]));
+      for await (const _ of cluster.createImportStream([{ path: 'a', content: 'a' }]));
       const good = link(cid)
       expect((await send(`${url}${good}`)).status).toBe(200)
 

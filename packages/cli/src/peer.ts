@@ -1,22 +1,35 @@
 /**
- * What other programs get when they import `pinset`: a peer, and the types and errors that it uses.
+ * What other programs get when they import `pinset`: a peer, a client for its HTTP API, and their types and errors.
  *
  * @module pinset
  */
+export { ApiError, ApiUnreachableError, createClient, type PinsetClient } from '@pinset/client'
 export {
   CommitOutcomeUnknownError,
+  CorruptError,
   DEFAULT_PIN_OPTIONS,
+  DataLossError,
   InvalidRequestError,
+  IpfsError,
   LockedError,
   NoLeaderError,
+  NoSpaceError,
+  NotAdmittedError,
   NotFoundError,
+  OverloadedError,
+  PeerUnreachableError,
   PinsetError,
   RefusedError,
   RevisionGoneError,
+  RevisionTimeoutError,
+  StoppedError,
+  UnauthorizedError,
   silentLogger,
 } from '@pinset/interface'
 export { parseCid } from '@pinset/model'
 export type {
+  AddedEntry,
+  AddSource,
   Cluster,
   ClusterEvent,
   ClusterStatus,

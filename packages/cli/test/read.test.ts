@@ -135,7 +135,7 @@ describe('pinset get', () => {
 
   it('restores the dates and permissions that `pinset add` has kept, but no dangerous ones', async () => {
     await using other = await startGateway()
-    other.cluster.add = async function* (entries, options) {
+    other.cluster.createImportStream = async function* (entries, options) {
       yield* other.ipfs.add(entriesFromSource(entries), options)
     }
     const umask = process.umask(0o022)
@@ -190,7 +190,7 @@ describe('pinset get', () => {
       `wrote ${car}: 1 file`,
     )
     await using other = await startGateway()
-    other.cluster.add = async function* (entries, options) {
+    other.cluster.createImportStream = async function* (entries, options) {
       yield* other.ipfs.add(entriesFromSource(entries), options)
     }
     const added = await against(other)(['add', '--format', 'car', car])

@@ -91,7 +91,8 @@ describe('startPeer()', () => {
     const peer = await startPeer({ directory, logger: silentLogger })
     await peer.cluster.ready()
     const added: AddedEntry[] = []
-    for await (const entry of peer.cluster.add([{ path: 'hello.txt', content: 'hello\n' }])) added.push(entry)
+    for await (const entry of peer.cluster.createImportStream([{ path: 'hello.txt', content: 'hello\n' }]))
+      added.push(entry)
     expect(added.map(({ path }) => path)).toEqual(['hello.txt'])
     await peer.stop()
   })

@@ -116,7 +116,7 @@ async function* addEntries(
     }
     if (!any) throw new InvalidRequestError('the upload contains no file; send each file as a part with a filename')
   }
-  yield* cluster.add(seen(), options)
+  yield* cluster.createImportStream(seen(), options)
 }
 
 async function* entriesAt(

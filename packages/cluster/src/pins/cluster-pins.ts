@@ -74,7 +74,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       return await statuses.one(cid, options)
     },
 
-    async *add(entries, options) {
+    async *createImportStream(entries, options) {
       for await (const entry of ipfs.add(entriesFromSource(entries), options)) {
         if (!entry.path.includes('/')) tracker.added(entry.cid)
         yield entry

@@ -292,18 +292,18 @@ export interface ClusterPins {
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
 
   /**
-   * Imports content into the IPFS node of this peer while the caller iterates; `await` alone imports nothing. Does not
-   * pin the content: pass the CID of the root to `pin`.
+   * Returns a stream that imports content into the IPFS node of this peer while the caller reads it. Does not pin the
+   * content: pass the CID of the root to `pin`. To import and pin in one call, use `add` of the client.
    *
    * @throws {NoSpaceError} when the disk is full.
    * @throws {IpfsError} when the IPFS node fails.
    * @example
    * ```ts
-   * for await (const { cid } of cluster.add([{ path: 'hello.txt', content: 'hello' }]))
+   * for await (const { cid } of cluster.createImportStream([{ path: 'hello.txt', content: 'hello' }]))
    *   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
    * ```
    */
-  add(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
+  createImportStream(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
   /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
   readonly content: IpfsContent
   /** Deletes unpinned content on every IPFS node. If a node fails, its error is in the list. May take hours. */
