@@ -52,7 +52,7 @@ interface Limits {
   /** The request or the response may be as large as the pinset or a file. Only a few of these run at the same time. */
   readonly stream?: 'list' | 'file' | 'upload' | 'event-stream'
   /** The content type of an upload, for OpenAPI. @default 'multipart/form-data' */
-  readonly uploadType?: 'multipart/form-data' | 'text/plain'
+  readonly uploadType?: 'multipart/form-data' | 'application/octet-stream'
   /** The endpoint serves pinned web pages: any page may embed the response, and unknown query options are allowed. */
   readonly forPages?: true
 }

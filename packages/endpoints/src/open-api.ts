@@ -22,7 +22,7 @@ const SCOPES_TEXT = {
 const FILE = { type: 'string', format: 'binary' }
 const UPLOADS = {
   'multipart/form-data': { schema: { type: 'object', properties: { file: { type: 'array', items: FILE } } } },
-  'text/plain': { schema: { type: 'string' } },
+  'application/octet-stream': { schema: FILE },
 }
 
 /** The OpenAPI document, as a value for `JSON.stringify`. @param endpoints - by operation id. */
@@ -133,8 +133,11 @@ function responses({ response, query }: RouteDefinition, content: Content): obje
           content: content('text/event-stream', response.format),
         },
       }
-    case 'bytes':
-      return { 200: { description: 'The content', content: { [response.type]: {} } } }
+    case 'bytes': {
+      // Generators make no return value for `*/*` alone.
+      const file = response.type === '*/*' ? { 'application/octet-stream': { schema: FILE } } : {}
+      return { 200: { description: 'The content', content: { ...file, [response.type]: {} } } }
+    }
     case 'empty':
       return { 204: { description: 'Done' } }
   }

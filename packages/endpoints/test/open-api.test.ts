@@ -19,7 +19,16 @@ describe('open-api.ts', () => {
     expect(paths).toHaveProperty(
       at('/add', 'requestBody', 'content', 'multipart/form-data', 'schema', 'properties', 'file'),
     )
-    expect(paths).toHaveProperty(at('/pins', 'requestBody', 'content', 'text/plain', 'schema', 'type'), 'string')
+    expect(paths).toHaveProperty(at('/pins', 'requestBody', 'content', 'application/octet-stream', 'schema'))
+    expect(paths).toHaveProperty([
+      '/ipfs/{path}',
+      'get',
+      'responses',
+      '200',
+      'content',
+      'application/octet-stream',
+      'schema',
+    ])
     expect(paths).toHaveProperty(at('/users', 'requestBody', 'required'), true)
     expect(paths).toHaveProperty(
       at('/pins/{cid}', 'parameters'),

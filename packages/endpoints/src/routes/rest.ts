@@ -81,7 +81,7 @@ export const PINS = {
       'dry-run': about('Only answer what would change', FLAG),
     },
     body: 'upload',
-    uploadType: 'text/plain',
+    uploadType: 'application/octet-stream',
     response: lines(PIN_LIST_PROGRESS),
   }),
   unpin: remove({
