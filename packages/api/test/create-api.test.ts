@@ -361,7 +361,9 @@ describe('send-response.ts', () => {
       const archive = `/ipfs/${await cidText('a')}?format=tar`
 
       expect(await responseTo('/id')).toContain(' 200 OK')
-      for (const path of ['/peers', archive]) expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
+      for (const path of ['/peers', '/allocations', archive])
+        expect(await responseTo(path)).toMatch(/ 400 .*needs HTTP\/1\.1/su)
+      expect(fixture.cluster.openViews).toBe(0)
     },
   )
 

@@ -142,12 +142,15 @@ async function sendLines(
   init: SendInit,
 ): Promise<unknown> {
   const { raw, method, url, route } = reply.request
-  if (raw.httpVersion !== '1.1') throw tooOld()
+  const isTooOld = raw.httpVersion !== '1.1'
+  // A refused write must not begin. A read must begin, because only a generator that has begun can close its view.
+  if (isTooOld && effectOf(route) === 'write') throw tooOld()
   const iterator = items[Symbol.asyncIterator]()
   const first = iterator.next()
   const early = await (heartbeat && framing.isEager ? withinOrNull(first, init.heartbeatMs) : first)
+  if (method === 'HEAD' || isTooOld) await iterator.return?.()
+  if (isTooOld) throw tooOld()
   if (early?.done === true && emptyStatus === undefined) return reply.code(204).headers(headers).send()
-  if (method === 'HEAD') await iterator.return?.()
   reply.headers(headers).headers(framing.headers)
   if (method === 'HEAD' || early?.done === true) return reply.send()
 
