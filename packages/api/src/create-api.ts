@@ -14,7 +14,7 @@ import { STATUS_HANDLERS } from './rest/status.ts'
 import { USER_HANDLERS } from './rest/users.ts'
 import { type Api, type ApiComponents, createServer } from './server/create-server.ts'
 
-const REST_SURFACE: ApiDefinition = {
+const REST_API: ApiDefinition = {
   endpoints: [
     ...endpointsOf(PINS, PIN_HANDLERS),
     ...endpointsOf(STATUS, STATUS_HANDLERS),
@@ -31,5 +31,5 @@ const REST_SURFACE: ApiDefinition = {
 }
 
 export function createApi(components: ApiComponents, init?: ApiInit): Api {
-  return createServer(REST_SURFACE, components, init)
+  return createServer(REST_API, components, init)
 }

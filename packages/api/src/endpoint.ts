@@ -112,6 +112,11 @@ export interface FinishedRequest {
   readonly durationMs: number | null
 }
 
+/** The header `X-Pinset-Revision` for the result of a read or a write. No header if the result has no revision. */
+export function revisionHeader({ revision }: { readonly revision?: number }): ResponseHeaders {
+  return revision === undefined ? {} : { 'x-pinset-revision': String(revision) }
+}
+
 /** Connects each declaration with its handler. */
 export function endpointsOf<Table extends Readonly<Record<string, RouteDefinition>>>(
   table: Table,

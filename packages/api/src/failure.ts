@@ -4,6 +4,7 @@
  * After 4xx, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
+import { messageOf } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -114,15 +115,18 @@ export interface Failure {
   readonly status: number
   readonly code: string
   readonly message: string
-  readonly modifiedIndex?: number
-  readonly retryAfterSeconds?: number
+  readonly modifiedIndex?: number | undefined
+  readonly retryAfterSeconds?: number | undefined
 }
 
 /** Turns any error into a response. @param effect - a time-out of a `write` gets the status 504. */
 export function toFailure(error: unknown, effect: Effect): Failure {
-  const { name, message, code, ...numbers } = propertiesOf(error)
+  const { name = 'Error', code: given, modifiedIndex, retryAfterSeconds } = (error ?? {}) as Partial<Error & Failure>
+  // The code of a `DOMException` is a number.
+  const code = typeof given === 'string' ? given : 'ERR_INTERNAL'
+  const message = messageOf(error) || name
   const known = error instanceof MethodNotAllowedError ? 405 : ERROR_STATUS[code]
-  if (known !== undefined) return { status: known, code, message, ...numbers }
+  if (known !== undefined) return { status: known, code, message, modifiedIndex, retryAfterSeconds }
   if (name === 'AbortError' || name === 'TimeoutError') {
     return effect === 'write'
       ? {
@@ -133,23 +137,5 @@ export function toFailure(error: unknown, effect: Effect): Failure {
         }
       : { status: 503, code: 'ERR_OVERLOADED', message: 'no answer in time; repeat the request later' }
   }
-  return { status: 500, code: code === '' ? 'ERR_INTERNAL' : code, message: message === '' ? name : message }
-}
-
-function propertiesOf(error: unknown): {
-  name: string
-  message: string
-  code: string
-  modifiedIndex?: number
-  retryAfterSeconds?: number
-} {
-  const value = (typeof error === 'object' && error !== null ? error : {}) as Readonly<Record<string, unknown>>
-  const { modifiedIndex, retryAfterSeconds } = value
-  return {
-    name: typeof value['name'] === 'string' ? value['name'] : 'Error',
-    message: typeof value['message'] === 'string' ? value['message'] : String(error),
-    code: typeof value['code'] === 'string' ? value['code'] : '',
-    ...(typeof modifiedIndex === 'number' ? { modifiedIndex } : {}),
-    ...(typeof retryAfterSeconds === 'number' ? { retryAfterSeconds } : {}),
-  }
+  return { status: 500, code, message }
 }

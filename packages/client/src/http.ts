@@ -4,7 +4,7 @@
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { RouteDefinition, Format, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
+import type { RouteDefinition, Format, Json, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import { readLines } from '@pinset/model'
 
@@ -174,7 +174,7 @@ function isWrite({ method }: RouteDefinition): boolean {
 
 function pathOf({ path }: RouteDefinition, { params = {} }: AnyRequest): string {
   const values: Readonly<Record<string, unknown>> = params
-  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: keyof typeof PATH_PARAMETERS) =>
+  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: string) =>
     part === '*' ? encodedPath(String(values['*'])) : encodeURIComponent(String(values[name])),
   )
 }

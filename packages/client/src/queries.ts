@@ -1,10 +1,18 @@
 /** Turns the options of the client into queries, and reads the headers of responses. */
-import { type Options, type PIN_FILTERS, pinOptionsToQuery, type QueryOf, type REST } from '@pinset/endpoints'
-import { CorruptError, InvalidRequestError, type ReadOptions, type WriteOptions } from '@pinset/interface'
-import { parseCid } from '@pinset/model'
+import {
+  cidFromText,
+  type Options,
+  type PIN_FILTERS,
+  pinOptionsToQuery,
+  type QueryOf,
+  type REST,
+} from '@pinset/endpoints'
+import { CorruptError, type ReadOptions, type WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { CidInput, ClientAddOptions, ResponseHeaders, PinFilters } from './client.ts'
+
+type ReadQuery = QueryOf<(typeof REST)['getPin']['query']>
 
 export interface WriteRequest<Query extends Options> {
   readonly query: QueryOf<Query>
@@ -25,41 +33,20 @@ export function writeRequest<Query extends object>(
 
 /** @throws {InvalidRequestError} when a string is not a CID. */
 export function toCid(cid: CidInput): CID {
-  if (typeof cid !== 'string') return cid
-  try {
-    return parseCid(cid)
-  } catch (cause) {
-    const message = `${JSON.stringify(cid.slice(0, 100))} is not a CID; a CID usually begins with "baf" or "Qm"`
-    throw new InvalidRequestError(message, { cause })
-  }
+  return typeof cid === 'string' ? cidFromText(cid) : cid
 }
 
 export function contentPath(cid: CidInput, path = ''): { readonly '*': string } {
   return { '*': `${toCid(cid).toString()}/${path}` }
 }
 
-export function filterQuery({
-  name,
-  search,
-  allocation,
-  metadata,
-  after,
-  ...options
-}: ReadOptions & PinFilters): QueryOf<typeof PIN_FILTERS> & ReturnType<typeof readQuery> {
-  return {
-    ...readQuery(options),
-    name,
-    search,
-    allocation,
-    'meta-*': metadata,
-    after: after === undefined ? undefined : toCid(after),
-  }
+export function filterQuery(options: ReadOptions & PinFilters): QueryOf<typeof PIN_FILTERS> & ReadQuery {
+  const { name, search, allocation, metadata } = options
+  const after = options.after === undefined ? undefined : toCid(options.after)
+  return { ...readQuery(options), name, search, allocation, 'meta-*': metadata, after }
 }
 
-export function readQuery({ minRevision, consistency }: ReadOptions): {
-  readonly 'min-revision': number | undefined
-  readonly consistency: 'local' | 'linearizable' | undefined
-} {
+export function readQuery({ minRevision, consistency }: ReadOptions): ReadQuery {
   return { 'min-revision': minRevision, consistency }
 }
 

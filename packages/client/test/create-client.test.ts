@@ -97,7 +97,7 @@ describe('create-client.ts', () => {
     ]
     for (const failure of await Promise.all(calls.map(toFailure))) {
       expect(failure).toBeInstanceOf(InvalidRequestError)
-      expect(String(failure)).toContain('"photos" is not a CID')
+      expect(String(failure)).toContain('not a CID: "photos"')
     }
   })
 

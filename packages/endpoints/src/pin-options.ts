@@ -62,16 +62,15 @@ export function chosenPinOptions(query: PinQuery, nowMs: number): Partial<PinOpt
 
 /** Writes pin options for `chosenPinOptions`. */
 export function pinOptionsToQuery(options: Partial<PinOptions>): PinQuery {
-  const { replicationFactorMin: min, replicationFactorMax: max, userAllocations, expireAtMs, pinUpdate } = options
   return {
-    ...(min === undefined ? {} : { 'replication-min': min }),
-    ...(max === undefined ? {} : { 'replication-max': max }),
-    ...(options.name === undefined ? {} : { name: options.name }),
-    ...(options.mode === undefined ? {} : { mode: options.mode }),
-    ...(userAllocations === undefined ? {} : { 'user-allocations': userAllocations }),
-    ...(expireAtMs === undefined || expireAtMs === null ? {} : { 'expire-at': expireAtMs }),
-    ...(options.metadata === undefined ? {} : { 'meta-*': options.metadata }),
-    ...(pinUpdate === undefined || pinUpdate === null ? {} : { 'pin-update': pinUpdate }),
-    ...(options.origins === undefined ? {} : { origins: options.origins }),
+    'replication-min': options.replicationFactorMin,
+    'replication-max': options.replicationFactorMax,
+    name: options.name,
+    mode: options.mode,
+    'user-allocations': options.userAllocations,
+    'expire-at': options.expireAtMs ?? undefined,
+    'meta-*': options.metadata,
+    'pin-update': options.pinUpdate ?? undefined,
+    origins: options.origins,
   }
 }

@@ -231,7 +231,8 @@ describe('pin-options.ts', () => {
   it('pinOptionsFromQuery() reads the output of pinOptionsToQuery(), also as text', () => {
     fc.assert(
       fc.property(options, (value) => {
-        const query = Object.entries(pinOptionsToQuery(value)).map(([name, item]) => {
+        const given = Object.entries(pinOptionsToQuery(value)).filter(([, item]) => item !== undefined)
+        const query = given.map(([name, item]) => {
           const parameter = PIN_OPTIONS[name as keyof typeof PIN_OPTIONS] as Parameter<unknown>
           return [name, name === 'meta-*' ? item : parameter.read(parameter.write(item))]
         })

@@ -17,21 +17,21 @@ export interface AbortOptions {
  */
 export interface ReadOptions extends AbortOptions {
   /** Wait until this peer has applied the log up to this revision (a log index). */
-  readonly minRevision?: number
+  readonly minRevision?: number | undefined
   /**
    * `local`: read the state that this peer has applied. `linearizable`: see every write that completed before the read began.
    *
    * @default 'local'
    */
-  readonly consistency?: 'local' | 'linearizable'
+  readonly consistency?: 'local' | 'linearizable' | undefined
 }
 
 /** The options of a change of one pin. */
 export interface WriteOptions extends AbortOptions {
   /** Change the pin only if its `modifiedIndex` is still this. 0: only if the pin does not exist. */
-  readonly ifModifiedIndex?: number
+  readonly ifModifiedIndex?: number | undefined
   /** A UUIDv7. A write with the same key within 15 minutes changes nothing and returns the first response again. */
-  readonly idempotencyKey?: string
+  readonly idempotencyKey?: string | undefined
   /** The name of the user who asked for the change. It is kept in the log. */
   readonly actor?: string | undefined
   /**

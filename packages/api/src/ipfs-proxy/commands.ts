@@ -131,45 +131,58 @@ export const REPO_COMMANDS = {
   }),
 }
 
-const READ = ['cat', 'get', 'ls', 'refs', 'resolve', 'id', 'version', 'block/get', 'block/stat', 'dag/get'] as const
-const READ_MORE = ['dag/export', 'dag/resolve', 'dag/stat', 'name/resolve'] as const
-const CHANGE = [
-  'block/put',
-  'block/rm',
-  'dag/import',
-  'dag/put',
-  'files/*',
-  'name/publish',
-  'pubsub/*',
-  'swarm/*',
-] as const
-const ASK = [
+/** Commands that read content, or describe the node. */
+const READ_COMMANDS = [
+  'block/get',
+  'block/stat',
+  'cat',
+  'dag/export',
+  'dag/get',
+  'dag/resolve',
+  'dag/stat',
+  'get',
+  'id',
+  'ls',
+  'name/resolve',
+  'refs',
+  'resolve',
+  'version',
+]
+/** Commands that change or inspect this one node. */
+const ADMIN_COMMANDS = [
   'bitswap/*',
+  'block/rm',
   'cid/*',
   'commands',
+  'files/*',
   'multibase/*',
   'name/inspect',
+  'name/publish',
   'pin/verify',
   'ping',
+  'pubsub/*',
   'refs/local',
-] as const
-const ASK_MORE = ['repo/ls', 'repo/version', 'routing/*', 'stats/*'] as const
+  'repo/ls',
+  'repo/version',
+  'routing/*',
+  'stats/*',
+  'swarm/*',
+]
 
 export const NODE_COMMANDS: readonly RouteDefinition[] = [
-  ...[...READ, ...READ_MORE].map((name) => nodeCommand(name, 'read')),
-  ...[...CHANGE, ...ASK, ...ASK_MORE].map((name) => nodeCommand(name, 'admin')),
+  ...READ_COMMANDS.map((name) => nodeCommand(name, 'read')),
+  ...ADMIN_COMMANDS.map((name) => nodeCommand(name, 'admin')),
 ]
 
 function nodeCommand(name: string, scope: Scope): RouteDefinition {
-  const route = {
+  return post({
     path: `${API_PATH}${name}`,
     summary: 'Passed on to the IPFS node of this peer',
     scope,
     deadline: 'none',
     body: 'upload',
     response: bytes('*/*'),
-  } as const
-  return post(route)
+  })
 }
 
 /** Every other command. */

@@ -17,15 +17,11 @@ import { uploadHandlers } from './uploads.ts'
 
 export function createIpfsProxy(components: ApiComponents & { readonly ipfs: IpfsRpc }, init?: ApiInit): Api {
   const { ipfs } = components
-  const own: readonly Endpoint[] = [
+  const endpoints: readonly Endpoint[] = [
     ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
     ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
-  ]
-  const passedOn = NODE_COMMANDS.filter(({ path }) => !own.some(({ route }) => route.path === path))
-  const endpoints: readonly Endpoint[] = [
-    ...own,
-    ...passedOn.map((route) => ({
+    ...NODE_COMMANDS.map((route) => ({
       route,
       handle: async (call: Call, context: EndpointContext) => toResponse(await askNode(ipfs, call, context)),
     })),

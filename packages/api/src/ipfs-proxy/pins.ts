@@ -7,7 +7,6 @@ import {
   type Pin,
   type PinOptions,
   type PinRecord,
-  type PinsetView,
   RefusedError,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
@@ -72,9 +71,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
       (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name))
     const cids = await cidsOf(call, context)
     const pins =
-      cids.length > 0
-        ? await found(context.cluster, cids, isListed, call.signal)
-        : pinsOf(await context.cluster.state({ signal: call.signal }), call.signal)
+      cids.length > 0 ? await found(context.cluster, cids, isListed, call.signal) : pinsOf(context.cluster, call.signal)
     return stream
       ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, isListed, names) }
       : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, isListed, names) }
@@ -163,12 +160,9 @@ async function found(
   })
 }
 
-async function* pinsOf(view: PinsetView, signal: AbortSignal): AsyncGenerator<Pin> {
-  try {
-    for await (const { pin } of view.pins({ signal })) yield pin
-  } finally {
-    await view.close()
-  }
+async function* pinsOf(cluster: Cluster, signal: AbortSignal): AsyncGenerator<Pin> {
+  await using view = await cluster.state({ signal })
+  for await (const { pin } of view.pins({ signal })) yield pin
 }
 
 type Pins = AsyncIterable<Pin> | Iterable<Pin>

@@ -2,7 +2,7 @@
 import { type CLUSTER, openApi, REST } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 
-import type { Handlers } from '../endpoint.ts'
+import { type Handlers, revisionHeader } from '../endpoint.ts'
 import { NotReadyError } from '../failure.ts'
 import { whyNotReady } from './readiness.ts'
 
@@ -37,7 +37,7 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
     if (min === undefined || max === undefined)
       throw new InvalidRequestError('give the options min and max, such as min=2&max=3')
     const { revision } = await cluster.setReplication({ min, max }, { signal })
-    return { kind: 'json', headers: { 'x-pinset-revision': String(revision) }, value: { min, max } }
+    return { kind: 'json', headers: revisionHeader({ revision }), value: { min, max } }
   },
 
   async transferLeadership({ query, signal }, { cluster }) {
@@ -45,8 +45,7 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
   },
 
   async newSecret({ signal }, { cluster }) {
-    const { revision } = await cluster.newSecret({ signal })
-    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+    return { kind: 'empty', headers: revisionHeader(await cluster.newSecret({ signal })) }
   },
 
   async metrics({ signal }, { cluster }) {
@@ -58,7 +57,7 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
     const after = last === undefined ? query.after : revisionFrom(String(last))
     return {
       kind: 'events',
-      items: cluster.watch({ signal, ...(after === undefined ? {} : { after }) }),
+      items: cluster.watch({ signal, after }),
       idOf: (event) => ('revision' in event && !('more' in event && event.more) ? event.revision : null),
     }
   },

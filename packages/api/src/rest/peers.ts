@@ -2,7 +2,7 @@
 import { type PEERS, peerIdFromText } from '@pinset/endpoints'
 import { InvalidRequestError, type OpenInvitation } from '@pinset/interface'
 
-import type { Handlers } from '../endpoint.ts'
+import { type Handlers, revisionHeader } from '../endpoint.ts'
 
 export const PEER_HANDLERS: Handlers<typeof PEERS> = {
   async id({ signal }, { cluster }) {
@@ -31,12 +31,11 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
 
   async invite({ body, signal }, { cluster }) {
     const created = await cluster.invitations.create(body, { signal })
-    return { kind: 'json', headers: { 'x-pinset-revision': String(created.revision) }, value: created }
+    return { kind: 'json', headers: revisionHeader(created), value: created }
   },
 
   async rmInvitation({ params, signal }, { cluster }) {
-    const { revision } = await cluster.invitations.remove(params.name, { signal })
-    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+    return { kind: 'empty', headers: revisionHeader(await cluster.invitations.remove(params.name, { signal })) }
   },
 
   async addPeer({ body, signal }, { cluster }) {
@@ -58,13 +57,11 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
   },
 
   async giveVote({ params, signal }, { cluster }) {
-    const { revision } = await cluster.changeVote(params.peer, true, { signal })
-    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+    return { kind: 'empty', headers: revisionHeader(await cluster.changeVote(params.peer, true, { signal })) }
   },
 
   async takeVote({ params, signal }, { cluster }) {
-    const { revision } = await cluster.changeVote(params.peer, false, { signal })
-    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+    return { kind: 'empty', headers: revisionHeader(await cluster.changeVote(params.peer, false, { signal })) }
   },
 
   async rebalance({ query, signal }, { cluster }) {

@@ -1,7 +1,6 @@
 /** Handlers that pin, unpin and list the pinset. */
 import { chosenPinOptions, cidFromText, type PINS, pinOptionsFromQuery } from '@pinset/endpoints'
 import {
-  type Committed,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
   IpfsError,
@@ -15,7 +14,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
 import { ConflictError, IdempotencyExpiredError, NOT_PINNED } from '../failure.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { pinList } from '../upload/pin-list.ts'
@@ -61,7 +60,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
       await using open = view
       if (isWanted) yield* selectedPins(open, filters, { limit, signal: call.signal })
     }
-    return { kind: 'lines', headers: { 'x-pinset-revision': String(view.revision) }, items: pins() }
+    return { kind: 'lines', headers: revisionHeader(view), items: pins() }
   },
 
   async countPins(call, { cluster }) {
@@ -69,55 +68,33 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     let count = 0
     if (selectsAll(call.query)) ({ count } = view)
     else for await (const _ of selectedPins(view, call.query, { signal: call.signal })) count += 1
-    return { kind: 'json', headers: { 'x-pinset-revision': String(view.revision) }, value: { count } }
+    return { kind: 'json', headers: revisionHeader(view), value: { count } }
   },
 
   async getPin(call, { cluster }) {
-    const {
-      revision,
-      records: [record],
-    } = await cluster.find([call.params.cid], readOptions(call))
+    const found = await cluster.find([call.params.cid], readOptions(call))
+    const [record] = found.records
     if (record === undefined) throw new NotFoundError(NOT_PINNED)
     return {
       kind: 'json',
-      headers: { 'x-pinset-revision': String(revision), 'x-pinset-modified-index': String(record.modifiedIndex) },
+      headers: { ...revisionHeader(found), 'x-pinset-modified-index': String(record.modifiedIndex) },
       value: record.pin,
     }
   },
 }
 
-export function readOptions({
-  query,
-  signal,
-}: {
-  readonly query: {
-    readonly 'min-revision'?: number | undefined
-    readonly consistency?: 'local' | 'linearizable' | undefined
-  }
-  readonly signal: AbortSignal
-}): ReadOptions {
-  const { 'min-revision': minRevision, consistency } = query
-  return {
-    signal,
-    ...(minRevision === undefined ? {} : { minRevision }),
-    ...(consistency === undefined ? {} : { consistency }),
-  }
+export function readOptions({ query, signal }: Call<string, (typeof PINS)['getPin']['query']>): ReadOptions {
+  return { signal, minRevision: query['min-revision'], consistency: query.consistency }
 }
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/iu
 
 function writeOptions({ query, headers, actor, signal }: UnpinCall): WriteOptions {
-  const ifModifiedIndex = query['if-modified-index']
   const idempotencyKey = headers['idempotency-key']
   if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || !UUID_V7.test(idempotencyKey))) {
     throw new InvalidRequestError('header Idempotency-Key is invalid; it takes a UUID of version 7')
   }
-  return {
-    actor,
-    signal,
-    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
-    ...(idempotencyKey === undefined ? {} : { idempotencyKey: idempotencyKey.toLowerCase() }),
-  }
+  return { actor, signal, ifModifiedIndex: query['if-modified-index'], idempotencyKey: idempotencyKey?.toLowerCase() }
 }
 
 async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
@@ -126,7 +103,7 @@ async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<A
   const outcome = pinnedOrThrow(committed.outcome, cid)
   return {
     kind: 'json',
-    headers: { ...committedHeaders(committed), 'x-pinset-modified-index': String(outcome.modifiedIndex) },
+    headers: { ...revisionHeader(committed), 'x-pinset-modified-index': String(outcome.modifiedIndex) },
     value: outcome.pin,
   }
 }
@@ -134,7 +111,7 @@ async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<A
 async function unpin(cid: CID, call: UnpinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
   const committed = await context.cluster.unpin(cid, writeOptions(call))
   const { pin: unpinned } = unpinnedOrThrow(committed.outcome, cid)
-  return { kind: 'json', headers: committedHeaders(committed), value: unpinned }
+  return { kind: 'json', headers: revisionHeader(committed), value: unpinned }
 }
 
 /** @throws the error for an outcome other than `pinned`. These outcomes change nothing. */
@@ -155,10 +132,6 @@ export function withoutEffect(outcome: OutcomeWithoutEffect, cid: CID): Error {
   if (outcome.kind === 'not-pinned') return new NotFoundError(NOT_PINNED)
   if (outcome.kind === 'refused') return new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
   return outcome.kind === 'conflict' ? new ConflictError(cid, outcome.modifiedIndex) : new IdempotencyExpiredError()
-}
-
-function committedHeaders(committed: Committed<PinOutcome | UnpinOutcome>): Record<string, string> {
-  return { 'x-pinset-revision': String(committed.revision) }
 }
 
 function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, context: EndpointContext): Promise<CID> {

@@ -3,7 +3,7 @@ import { type STATUS, statusesOf } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, PinStatus, StatusFilter } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { Handlers } from '../endpoint.ts'
+import { type Handlers, revisionHeader } from '../endpoint.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
 import { readOptions } from './pins.ts'
 
@@ -20,7 +20,7 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
       : statusOfSelected(cluster, call.query, options)
     // The list is read in pages. Each page must be at least as new as this revision.
     const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query['min-revision'] ?? 0)
-    return { kind: 'lines', headers: { 'x-pinset-revision': String(revision) }, items: first(limit, items) }
+    return { kind: 'lines', headers: revisionHeader({ revision }), items: first(limit, items) }
   },
 
   async status(call, { cluster }) {
@@ -62,10 +62,6 @@ async function* first<Item>(limit: number, items: AsyncIterable<Item>): AsyncGen
     count += 1
     if (count >= limit) return
   }
-}
-
-function revisionHeader({ revision }: GlobalPinInfo): Record<string, string> {
-  return revision === undefined ? {} : { 'x-pinset-revision': String(revision) }
 }
 
 async function* recoverAll(

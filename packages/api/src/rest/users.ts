@@ -2,7 +2,7 @@
 import type { USERS } from '@pinset/endpoints'
 import { LOCAL_USER, type User } from '@pinset/interface'
 
-import type { Handlers } from '../endpoint.ts'
+import { type Handlers, revisionHeader } from '../endpoint.ts'
 import { credentialsOf } from '../plugins/authentication.ts'
 
 export const USER_HANDLERS: Handlers<typeof USERS> = {
@@ -15,14 +15,13 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
 
   async addUser({ body, signal }, { cluster }) {
     const added = await cluster.users.add(body, { signal })
-    return { kind: 'json', headers: { 'x-pinset-revision': String(added.revision) }, value: added }
+    return { kind: 'json', headers: revisionHeader(added), value: added }
   },
 
   me: ({ actor, scope }) => ({ kind: 'json', value: { name: actor || LOCAL_USER, scope } }),
 
   async rmUser({ params, signal }, { cluster }) {
-    const { revision } = await cluster.users.remove(params.name, { signal })
-    return { kind: 'empty', headers: { 'x-pinset-revision': String(revision) } }
+    return { kind: 'empty', headers: revisionHeader(await cluster.users.remove(params.name, { signal })) }
   },
 
   token: ({ headers }) => ({ kind: 'json', value: { token: credentialsOf(headers)?.token ?? '' } }),

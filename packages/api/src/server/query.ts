@@ -5,13 +5,10 @@ import { InvalidRequestError, messageOf } from '@pinset/interface'
 import type { Call } from '../endpoint.ts'
 
 const MAX_OPTIONS = 256
-const NO_OPTIONS = Object.freeze({})
 
 /** @throws {InvalidRequestError} for an unknown option, unless they are ignored. If a filter or limit were ignored, the response would be wrong. */
-export function parseQuery(url: string, route: RouteDefinition, ignoresUnknown: boolean): Call['query'] {
-  const begin = url.indexOf('?')
-  if (begin === -1) return NO_OPTIONS
-  const text = url.slice(begin + 1)
+export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown: boolean): Call['query'] {
+  if (text === '') return {}
   if (text.split('&', MAX_OPTIONS + 1).length > MAX_OPTIONS)
     throw new InvalidRequestError(`more than ${MAX_OPTIONS} options in the query`)
   const query: Record<string, unknown> = {}

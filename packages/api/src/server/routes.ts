@@ -73,8 +73,7 @@ function schemaOf(route: RouteDefinition, { ignoresUnknownOptions = false }: Api
   const { body, response } = route
   return {
     params: parseParams,
-    querystring: ({ text = '' }) =>
-      parseQuery(text === '' ? '' : `?${text}`, route, route.forPages ?? ignoresUnknownOptions),
+    querystring: ({ text = '' }) => parseQuery(text, route, route.forPages ?? ignoresUnknownOptions),
     ...(body === null || body === 'upload' ? {} : { body: (json: unknown) => parseBody(body, json) }),
     response: { default: (item: unknown) => JSON.stringify('format' in response ? response.format.write(item) : item) },
   }

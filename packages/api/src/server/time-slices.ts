@@ -8,7 +8,7 @@
 const SLICE_MS = 4
 
 export class TimeSlices {
-  readonly #line: (() => void)[] = []
+  readonly #queue: (() => void)[] = []
   readonly #nowMs: () => number
   #scheduled = false
 
@@ -19,7 +19,7 @@ export class TimeSlices {
   /** Waits for a turn. Resolves with a function that tells whether the slice is over. */
   async begin(): Promise<() => boolean> {
     await new Promise<void>((resolve) => {
-      this.#line.push(resolve)
+      this.#queue.push(resolve)
       this.#schedule()
     })
     const endMs = this.#nowMs() + SLICE_MS
@@ -27,12 +27,12 @@ export class TimeSlices {
   }
 
   #schedule(): void {
-    if (this.#scheduled || this.#line.length === 0) return
+    if (this.#scheduled || this.#queue.length === 0) return
     this.#scheduled = true
     // An immediate that is set within an immediate runs in the next turn.
     setImmediate(() => {
       this.#scheduled = false
-      this.#line.shift()?.()
+      this.#queue.shift()?.()
       this.#schedule()
     })
   }

@@ -287,7 +287,7 @@ export function limitOf(pin: Pin): number | null {
 
 function writeOptions(context: Context, flags: WaitFlags): { signal: AbortSignal; ifModifiedIndex?: number } {
   const { ifModifiedIndex } = flags
-  return { signal: context.signal, ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }) }
+  return { signal: context.signal, ifModifiedIndex }
 }
 
 export async function listPins(context: Context, what?: string, types: readonly string[] = []): Promise<void> {
