@@ -1,9 +1,8 @@
-/** The types of the client. */
-import type { AddedRoot, StatusWord } from '@pinset/endpoints'
+/** The methods of the client. */
+import type { AddedRoot } from '@pinset/endpoints'
 import type {
   AbortOptions,
   AddedUser,
-  AddOptions,
   AddSource,
   ClusterEvent,
   ClusterStatus,
@@ -34,133 +33,21 @@ import type {
   WatchOptions,
   WriteOptions,
 } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 
 import type { Operation } from './operation.ts'
-
-/** The options of `createClient`. */
-export interface ClientInit {
-  /** The URL of the API, such as `http://127.0.0.1:9094`. May contain the name and the token of a user: `https://NAME:TOKEN@example.org:9094`. */
-  readonly url: string
-  /** The token of a user. Not needed on the machine of the peer, unless its `api.requireLogin` is true. */
-  readonly token?: string
-  /** @default the global `fetch` */
-  readonly fetch?: Fetch
-  /** Time limit of requests that are not streams. @default 120000 */
-  readonly timeoutMs?: number
-}
-
-/** The part of `fetch` that the client uses. */
-export type Fetch = (
-  url: string,
-  init: {
-    readonly method: string
-    readonly headers: Record<string, string>
-    readonly body?: string | Blob | ReadableStream<Uint8Array>
-    readonly signal?: AbortSignal
-    readonly redirect: 'manual'
-    readonly duplex?: 'half'
-  },
-) => Promise<Reply>
-
-export interface Reply extends Pick<Response, 'ok' | 'status' | 'statusText' | 'text'> {
-  readonly headers: ResponseHeaders
-  readonly body: { getReader(): Pick<ReadableStreamDefaultReader<Uint8Array>, 'read' | 'cancel'> } | null
-}
-
-export type ResponseHeaders = Pick<Headers, 'get'>
-
-/** The argument of `addUser`. */
-export interface NewUser extends Pick<User, 'name' | 'scope'> {
-  /** Unix milliseconds. @default null: the token never expires */
-  readonly expireAtMs?: number | null
-}
-
-/** A CID, as an object of `multiformats` or as a string such as `bafy…` or `Qm…`. */
-export type CidInput = CID | string
-
-/** For example `/ipfs/CID/album`. */
-export type IpfsPath = `/ipfs/${string}` | `/ipns/${string}`
-
-/** Options that select pins. */
-export interface PinFilters {
-  /** Only pins with this name. Quick, even in a large pinset. */
-  readonly name?: string
-  /** Only pins whose name contains this text, or whose CID begins with it. Reads all pins up to the limit. */
-  readonly search?: string
-  /** Only pins that this peer has to keep. */
-  readonly allocation?: PeerId
-  /** Only pins with this metadata. */
-  readonly metadata?: Readonly<Record<string, string>>
-  /** Begin the list after this CID. */
-  readonly after?: CidInput
-}
-
-/** The options of `pins`. */
-export interface ListOptions extends ReadOptions, PinFilters {
-  /** The highest number of pins. @default all */
-  readonly limit?: number
-  /** Called once, before the first pin, with the revision of the list. `events` can continue from there. */
-  readonly onRevision?: (revision: number) => void
-}
-
-/** The options of `statusAll`. */
-export interface StatusOptions extends ReadOptions, PinFilters {
-  /** Ask only the peer of this client, not the whole cluster. */
-  readonly local?: boolean
-  /** Only pins that have one of these statuses on at least one peer. `error` and `queued` each mean several statuses. */
-  readonly filter?: readonly StatusWord[]
-  /** Only these CIDs. */
-  readonly cids?: readonly CidInput[]
-  /** The highest number of pins. @default all */
-  readonly limit?: number
-}
-
-/** A pin that is safely on disk on a majority of the voters. */
-export interface PinResult {
-  /** The pin as the cluster has recorded it, with its allocations and its date. */
-  readonly pin: Pin
-  /** The log index of the last change of this pin. Pass it as `ifModifiedIndex` for a compare-and-swap. */
-  readonly modifiedIndex: number
-  /** A read with this `minRevision` sees the change. */
-  readonly revision: number
-}
-
-/** The pin that was removed, and the revision of the removal. */
-export type UnpinResult = Omit<PinResult, 'modifiedIndex'>
-
-/** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
-export interface ClientAddOptions extends AddOptions {
-  /** Options of the new pins. */
-  readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>
-  /** Import the files without pinning them. @default false */
-  readonly noPin?: boolean
-  /** If the content is pinned already, its pin keeps its name. @default false */
-  readonly keepName?: boolean
-}
-
-/** The options of `archive`. */
-export interface ArchiveOptions extends ContentOptions {
-  /** `tar`: files and directories. `car`: all blocks; `add()` reads this with `format: 'car'`. @default 'tar' */
-  readonly format?: 'tar' | 'car'
-  /** Called once with the approximate number of bytes. Not with `car`. */
-  readonly onSize?: (bytes: number) => void
-}
-
-/** CIDs, pins, or the bytes of a text with one CID or pin per line, such as the output of `pinset pin ls --json`. */
-export type PinListSource =
-  | Iterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
-  | AsyncIterable<Uint8Array | CidInput | (Partial<PinOptions> & { readonly cid: CidInput })>
-
-/** The options of `pinMany`. */
-export interface PinListOptions extends AbortOptions {
-  /** Refuse to change pins that somebody has changed after this revision. */
-  readonly unchangedSince?: number
-  /** Unpin what is not in the list, unless somebody has changed it meanwhile. If a CID comes twice, only the first line counts. */
-  readonly replace?: boolean
-  /** Only report what would change. */
-  readonly dryRun?: boolean
-}
+import type {
+  ArchiveOptions,
+  CidInput,
+  ClientAddOptions,
+  ListOptions,
+  NewUser,
+  PinFilters,
+  PinListOptions,
+  PinListSource,
+  PinResult,
+  StatusOptions,
+  UnpinResult,
+} from './options.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {

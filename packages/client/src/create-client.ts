@@ -2,19 +2,12 @@
 import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
 import { type ClusterEvent, CorruptError, InvalidRequestError, type Pin } from '@pinset/interface'
 
-import type {
-  ResponseHeaders,
-  CidInput,
-  ClientInit,
-  ClusterCalls,
-  ContentCalls,
-  PinCalls,
-  PinsetClient,
-} from './client.ts'
+import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit } from './http.ts'
 import { multipartBody } from './multipart.ts'
 import { createOperation } from './operation.ts'
+import type { CidInput, ClientInit, ResponseHeaders } from './options.ts'
 import { encodedList } from './pin-list.ts'
 import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
 import type { WriteRequest } from './queries.ts'

@@ -44,6 +44,7 @@ const CODE_BY_STATUS: Readonly<Record<number, string>> = {
   504: 'ERR_COMMIT_OUTCOME_UNKNOWN',
 }
 
+/** Creates the error of a failed response. @param code - the header `X-Pinset-Error`. Null: the status decides. */
 export function errorFromResponse(
   status: number,
   code: string | null,

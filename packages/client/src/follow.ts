@@ -8,6 +8,7 @@ const RETRY_MS = 1000
 /** These responses stay the same until a person changes something. */
 const FINAL_STATUSES = new Set([400, 401, 403])
 
+/** An event of `follow`: an event of the cluster, or a change of the connection. */
 export type FollowedEvent =
   | Exclude<ClusterEvent, { readonly kind: 'begin' }>
   /** A connection begins. If it does not resume the one before, changes until this revision may be missing: read the pins now. */

@@ -8,8 +8,8 @@ import type { RouteDefinition, Format, Json, Options, ParametersOf, QueryOf } fr
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import { readLines } from '@pinset/model'
 
-import type { Reply, ResponseHeaders, Fetch } from './client.ts'
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
+import type { Reply, ResponseHeaders, Fetch } from './options.ts'
 
 /** The values for one request. */
 export interface Request<Path extends string, Query extends Options, Body> {

@@ -8,25 +8,7 @@ export { follow } from './follow.ts'
 export type { FollowedEvent } from './follow.ts'
 export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
-export type {
-  ArchiveOptions,
-  CidInput,
-  ClientAddOptions,
-  ClientInit,
-  ClusterCalls,
-  ContentCalls,
-  Fetch,
-  IpfsPath,
-  ListOptions,
-  NewUser,
-  PinCalls,
-  PinResult,
-  PinFilters,
-  PinListOptions,
-  PinListSource,
-  PinsetClient,
-  StatusOptions,
-  UnpinResult,
-} from './client.ts'
+export type * from './client.ts'
+export type * from './options.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'

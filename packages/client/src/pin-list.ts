@@ -2,7 +2,7 @@
 import { PIN_REQUEST } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 
-import type { PinListSource } from './client.ts'
+import type { PinListSource } from './options.ts'
 import { toCid } from './queries.ts'
 
 const CHUNK_CHARACTERS = 65_536

@@ -10,7 +10,7 @@ import {
 import { CorruptError, type ReadOptions, type WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { CidInput, ClientAddOptions, ResponseHeaders, PinFilters } from './client.ts'
+import type { CidInput, ClientAddOptions, ResponseHeaders, PinFilters } from './options.ts'
 
 type ReadQuery = QueryOf<(typeof REST)['getPin']['query']>
 

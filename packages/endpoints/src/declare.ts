@@ -18,6 +18,7 @@ type PathName<Path extends string> = Path extends `${infer Before}/${infer After
       ? '*'
       : never
 
+/** The values in a path, such as `{ cid: CID }` for `/pins/:cid`. */
 export type ParametersOf<Path extends string> = {
   readonly [Name in PathName<Path>]: ParameterValue<(typeof PATH_PARAMETERS)[Name]>
 }
@@ -32,6 +33,7 @@ export type QueryOf<Query extends Options> = {
     | undefined
 }
 
+/** The body of a successful response. */
 export type ResponseFormat<Item> =
   | { readonly kind: 'json'; readonly format: Json<Item> }
   /** One JSON document per line. The status is 204 if there are none. */
@@ -55,6 +57,7 @@ interface Limits {
   readonly forPages?: true
 }
 
+/** One endpoint: its address, its policy, and the formats of its request and response. */
 export interface RouteDefinition<
   Path extends string = string,
   Query extends Options = Options,
@@ -90,12 +93,20 @@ function declareWith(method: RouteDefinition['method']): Declare {
   return (init) => ({ method, body: null, ...init, query: init.query ?? ({} as never) })
 }
 
+/** Declares a GET endpoint. The server also serves HEAD for it. */
 export const get = declareWith('GET')
+/** Declares a POST endpoint. */
 export const post = declareWith('POST')
+/** Declares a DELETE endpoint. */
 export const remove = declareWith('DELETE')
 
+/** A response with one JSON document. */
 export const json = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'json', format })
+/** A response with one JSON document per line (NDJSON). */
 export const lines = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'lines', format })
+/** A response with server-sent events. */
 export const events = <Item>(format: Json<Item>): ResponseFormat<Item> => ({ kind: 'events', format })
+/** A response with bytes of this media type. */
 export const bytes = (type: string): ResponseFormat<never> => ({ kind: 'bytes', type })
+/** A response without a body. */
 export const EMPTY: ResponseFormat<never> = { kind: 'empty' }

@@ -1,39 +1,22 @@
 /**
- * The JSON of pins, peers and the cluster. Names, null values and zero times are those of `api/types.go` in IPFS Cluster. "Addition" means that
+ * The JSON of pins and their content. Names, null values and zero times are those of `api/types.go` in IPFS Cluster. "Addition" means that
  * IPFS Cluster does not have this.
  */
 import {
   type AddedEntry,
-  type CopyCounts,
   type GlobalPinInfo,
   type IpfsLink,
   type PeerGarbage,
   type PeerId,
-  type PeerInfo,
   type PeerVerification,
   type Pin,
-  PIN_STATUSES,
   type PinProgress,
   type PinRequest,
-  type PinsetAgreement,
-  type Traffic,
 } from '@pinset/interface'
 import { cidText } from '@pinset/model'
 import * as z from 'zod/mini'
 
-import {
-  cid,
-  integer,
-  nanoseconds,
-  peerId,
-  peerIds,
-  status,
-  text,
-  textRecord,
-  texts,
-  time,
-  unixTime,
-} from './fields.ts'
+import { cid, integer, peerId, peerIds, status, text, textRecord, texts, time, unixTime } from './fields.ts'
 import { convert, fallback, format, type Json, nullIfEmpty, omitEmpty, optional, renamed } from './format.ts'
 import { peerIdFromText, timeToText } from './values.ts'
 
@@ -164,170 +147,7 @@ export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
   'PinStatus',
 )
 
-const PEER_FIELDS = renamed(
-  {
-    id: peerId,
-    addresses: texts,
-    cluster_peers: peerIds,
-    cluster_peers_addresses: texts,
-    version: text,
-    rpc_protocol_version: text,
-    error: text,
-    // Go clients refuse a response with an empty peer id.
-    ipfs: z.prefault(z.object({ id: omitEmpty(text, ''), addresses: texts, error: text }), {
-      id: '',
-      addresses: [],
-      error: '',
-    }),
-    peername: text,
-    /** Addition: the storage of the IPFS node. */
-    storage: optional(
-      renamed({ used_bytes: integer, free_bytes: integer }, { used_bytes: 'usedBytes', free_bytes: 'freeBytes' }),
-    ),
-    /** Addition: properties of this peer. */
-    tags: omitEmpty(textRecord, {}),
-    /** Addition: the number of pins with each status on this peer. Missing if the peer does not answer. */
-    pins: optional(z.record(text, integer)),
-    /** Addition: bytes fetched so far of the pins that are being fetched. */
-    arriving_bytes: optional(integer),
-    arriving_total_bytes: optional(integer),
-  },
-  {
-    cluster_peers: 'clusterPeers',
-    cluster_peers_addresses: 'clusterPeersAddresses',
-    rpc_protocol_version: 'rpcProtocol',
-    peername: 'name',
-    arriving_bytes: 'arrivingBytes',
-    arriving_total_bytes: 'arrivingTotalBytes',
-  },
-  { commit: '' },
-)
-
-/** A peer and its IPFS node. */
-export const PEER = format<PeerInfo>(
-  convert(
-    PEER_FIELDS,
-    ({ ipfs, storage, pins, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
-      ...peer,
-      ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses },
-      ipfsError: ipfs.error,
-      storage: storage ?? null,
-      pins:
-        pins === undefined
-          ? null
-          : {
-              // A newer version may have other statuses.
-              byStatus: Object.fromEntries(
-                Object.entries(pins).filter(([name]) => PIN_STATUSES.some((known) => known === name)),
-              ),
-              arrivingBytes,
-              ...(arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes }),
-            },
-    }),
-    ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
-      ...peer,
-      ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
-      ...(storage === null ? {} : { storage }),
-      ...(pins === null
-        ? {}
-        : {
-            pins: pins.byStatus,
-            arrivingBytes: pins.arrivingBytes,
-            ...(pins.arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes: pins.arrivingTotalBytes }),
-          }),
-    }),
-  ),
-  'Peer',
-)
-
-/** A value that IPFS Cluster measures on a peer. */
-export interface MonitorMetric {
-  readonly name: string
-  readonly peer: PeerId
-  readonly value: string
-  readonly expireMs: number
-  readonly valid: boolean
-  readonly weight: number
-  readonly receivedMs: number
-}
-
-const METRIC_FIELDS = {
-  name: text,
-  peer: peerId,
-  value: text,
-  expire: nanoseconds,
-  valid: z.boolean(),
-  weight: integer,
-  received_at: nanoseconds,
-}
-const METRIC_NAMES = { expire: 'expireMs', received_at: 'receivedMs' } as const
-
-/** One metric of one peer. */
-export const MONITOR_METRIC = format<MonitorMetric>(
-  renamed(METRIC_FIELDS, METRIC_NAMES, { partitionable: false }),
-  'Metric',
-)
-
-/** A metric that has expired, and when. */
-export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
-  renamed(
-    { ...METRIC_FIELDS, triggered_at: unixTime, message: optional(text) },
-    { ...METRIC_NAMES, triggered_at: 'triggeredMs' },
-    { partitionable: false },
-  ),
-  'Alert',
-)
-
-/** Bytes and bytes per second, by protocol. */
-export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
-  z.record(
-    text,
-    renamed(
-      { total_in: integer, total_out: integer, rate_in: integer, rate_out: integer },
-      {
-        total_in: 'receivedBytes',
-        total_out: 'sentBytes',
-        rate_in: 'receivedBytesPerSecond',
-        rate_out: 'sentBytesPerSecond',
-      },
-    ),
-  ),
-  'Traffic',
-)
-
-/** The connections between peers and IPFS nodes. The keys are peer ids. Only the keys of `ipfsLinks` are ids of IPFS nodes. */
-export interface ConnectGraph {
-  readonly self: PeerId
-  readonly names: Readonly<Record<string, string>>
-  readonly clusterLinks: Readonly<Record<string, readonly PeerId[]>>
-  readonly trust: Readonly<Record<string, boolean>>
-  readonly ipfsIds: Readonly<Record<string, string>>
-  readonly ipfsLinks: Readonly<Record<string, readonly string[]>>
-}
-
-/** The response of `GET /health/graph`. */
-export const CONNECT_GRAPH = format<ConnectGraph>(
-  renamed(
-    {
-      cluster_id: peerId,
-      id_to_peername: textRecord,
-      cluster_links: z.record(text, peerIds),
-      cluster_trust_links: z.record(text, z.boolean()),
-      cluster_to_ipfs: textRecord,
-      ipfs_links: z.record(text, texts),
-    },
-    {
-      cluster_id: 'self',
-      id_to_peername: 'names',
-      cluster_links: 'clusterLinks',
-      cluster_trust_links: 'trust',
-      cluster_to_ipfs: 'ipfsIds',
-      ipfs_links: 'ipfsLinks',
-    },
-  ),
-  'ConnectGraph',
-)
-
+/** A file or directory that `POST /add` has imported. */
 export interface AddedRoot extends AddedEntry {
   readonly allocations: readonly PeerId[]
   /** The name that the pin had before. Undefined: this content was not pinned. */
@@ -392,27 +212,6 @@ export const VERIFICATION = format<readonly PeerVerification[]>(
     ),
   ),
   'Verification',
-)
-
-/** Addition: whether each member has the same pinset. */
-export const PINSET_AGREEMENT = format<PinsetAgreement>(
-  z.object({
-    revision: integer,
-    pins: integer,
-    members: z.array(
-      renamed(
-        { peer: peerId, peername: text, pinset: z.enum(['same', 'different', 'behind', 'unreachable']) },
-        PEER_NAMES,
-      ),
-    ),
-  }),
-  'PinsetAgreement',
-)
-
-/** Addition: how many pins lack copies. */
-export const COPY_COUNTS = format<CopyCounts>(
-  z.object({ unfinished: integer, failed: integer, withoutCopy: integer, unreachable: integer, isExact: z.boolean() }),
-  'CopyCounts',
 )
 
 /** Addition: an entry of a directory. */

@@ -3,11 +3,13 @@ import {
   type AddedUser,
   type ClusterEvent,
   type ClusterStatus,
+  type CopyCounts,
   type CreatedInvitation,
   type Invitation,
   type OpenInvitation,
   type PeerIdentity,
   type PinListProgress,
+  type PinsetAgreement,
   type RebalancePlan,
   type RemovalProgress,
   type ReplicationFactors,
@@ -115,7 +117,7 @@ export const CLUSTER_STATUS = format<ClusterStatus>(
     secretIsChanging: z.boolean(),
     haltedReason: omitEmpty(z.nullable(text), null),
     backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
-    ipfsDisconnections: optional(z.array(z.object({ peerIds: peerIds, message: text }))),
+    ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
   }),
   'ClusterStatus',
 )
@@ -175,4 +177,25 @@ export const REBALANCE_PLAN = format<RebalancePlan>(
     changes: z.array(z.object({ peerId, pins: integer })),
   }),
   'RebalancePlan',
+)
+
+/** Whether each member has the same pinset. */
+export const PINSET_AGREEMENT = format<PinsetAgreement>(
+  z.object({
+    revision: integer,
+    pins: integer,
+    members: z.array(
+      renamed(
+        { peer: peerId, peername: text, pinset: z.enum(['same', 'different', 'behind', 'unreachable']) },
+        { peer: 'peerId', peername: 'peerName' },
+      ),
+    ),
+  }),
+  'PinsetAgreement',
+)
+
+/** How many pins lack copies. */
+export const COPY_COUNTS = format<CopyCounts>(
+  z.object({ unfinished: integer, failed: integer, withoutCopy: integer, unreachable: integer, isExact: z.boolean() }),
+  'CopyCounts',
 )

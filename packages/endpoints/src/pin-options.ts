@@ -5,6 +5,7 @@ import { RESERVED_METADATA } from '@pinset/model'
 import type { QueryOf } from './declare.ts'
 import { about, CID_TEXT, DURATION, FACTOR, number, ORIGIN, PEER_ID, TEXT, TIME, values, word } from './parameter.ts'
 
+/** The query options that describe a pin, by their names in the URL. */
 export const PIN_OPTIONS = {
   replication: about('How many peers keep the content. -1: all. Sets both numbers below', FACTOR),
   'replication-min': about('The smallest number of peers that must have the content', FACTOR),

@@ -8,6 +8,7 @@ const ALIASES = {
   queued: ['pin_queued', 'unpin_queued'],
 } as const satisfies Readonly<Record<string, readonly PinStatus[]>>
 
+/** A status, or a word for several: `error`, `queued` or `all`. */
 export type StatusWord = PinStatus | keyof typeof ALIASES | 'all'
 
 const WORDS: readonly StatusWord[] = [
@@ -16,6 +17,7 @@ const WORDS: readonly StatusWord[] = [
   'queued',
   'all',
 ]
+/** The option `filter`: status words with commas between them. */
 export const STATUS_FILTER = values(word(WORDS))
 
 /** The statuses that these words mean. Undefined: all. */

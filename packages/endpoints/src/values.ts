@@ -11,6 +11,7 @@ export const ZERO_TIME = '0001-01-01T00:00:00Z'
 /** The last date that was converted, because lists often repeat a date. */
 let written = { milliseconds: 0, text: ZERO_TIME }
 
+/** Writes Unix milliseconds as RFC 3339 in UTC. Null and 0 become `ZERO_TIME`. */
 export function timeToText(milliseconds: number | null): string {
   if (milliseconds === null || milliseconds === 0) return ZERO_TIME
   if (milliseconds !== written.milliseconds) written = { milliseconds, text: new Date(milliseconds).toISOString() }

@@ -55,6 +55,7 @@ export type ClusterEvent =
   /** The present leader. Comes after `begin`, and again when another peer leads. Null: there is no leader. */
   | { readonly kind: 'leader'; readonly leader: PeerId | null; readonly term: number }
 
+/** The options of `Cluster.watch`. */
 export interface WatchOptions extends AbortOptions {
   /** Begin with the first change of the pinset after this revision. @default the present revision */
   readonly after?: number | undefined

@@ -22,6 +22,7 @@ export interface IndexedRequest extends Pick<ServiceRequest, 'id' | 'name'> {
   readonly cid: CID
 }
 
+/** Selects the requests of one user of the Pinning Service API. */
 export interface RequestsOptions extends AbortOptions {
   readonly owner: string
   /** Only the request with this id. */

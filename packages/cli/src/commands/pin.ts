@@ -1,7 +1,7 @@
 /** `pinset pin`. */
 import type { IpfsPath, PinsetClient, UnpinResult } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
-import { type AbortOptions, NotFoundError, type PeerId, type Pin } from '@pinset/interface'
+import { type AbortOptions, NotFoundError, type PeerId, type Pin, type WriteOptions } from '@pinset/interface'
 import { countText, ownMetadata, requestsIn } from '@pinset/model'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
@@ -285,8 +285,7 @@ export function limitOf(pin: Pin): number | null {
   return pin.replicationFactorMin > 0 ? pin.replicationFactorMin : null
 }
 
-function writeOptions(context: Context, flags: WaitFlags): { signal: AbortSignal; ifModifiedIndex?: number } {
-  const { ifModifiedIndex } = flags
+function writeOptions(context: Context, { ifModifiedIndex }: WaitFlags): WriteOptions {
   return { signal: context.signal, ifModifiedIndex }
 }
 

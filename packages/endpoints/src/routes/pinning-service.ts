@@ -19,9 +19,12 @@ export interface WantedPin {
   readonly meta: Readonly<Record<string, string>>
 }
 
+/** The statuses of a request in the IPFS Pinning Service API. */
 export const REQUEST_STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
+/** One of `REQUEST_STATUSES`. */
 export type RequestStatus = (typeof REQUEST_STATUSES)[number]
 
+/** A request and its status: `PinStatus` in the specification. */
 export interface RequestResult {
   readonly requestid: string
   readonly status: RequestStatus
@@ -33,6 +36,7 @@ export interface RequestResult {
   readonly info: Readonly<Record<string, string>>
 }
 
+/** One page of requests: `PinResults` in the specification. */
 export interface RequestPage {
   /** The number of all requests that fit the query. */
   readonly count: number
@@ -81,6 +85,7 @@ const META = parsedText(
   JSON.stringify,
 )
 
+/** The endpoints of the IPFS Pinning Service API. */
 export const PINNING_SERVICE = {
   requests: get({
     path: '/pins',

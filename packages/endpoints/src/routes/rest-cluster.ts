@@ -5,18 +5,9 @@ import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare
 import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
 import {
-  ALERT,
-  CONNECT_GRAPH,
-  COPY_COUNTS,
-  MONITOR_METRIC,
-  type MonitorMetric,
-  PEER,
-  PINSET_AGREEMENT,
-  TRAFFIC,
-} from '../formats.ts'
-import {
   ADDED_USER,
   CLUSTER_STATUS,
+  COPY_COUNTS,
   CREATED_INVITATION,
   EVENT,
   INVITATION,
@@ -24,13 +15,16 @@ import {
   NEW_INVITATION,
   NEW_USER,
   PEER_IDENTITY,
+  PINSET_AGREEMENT,
   REBALANCE_PLAN,
   REMOVAL_PROGRESS,
   REPLICATION,
   USER,
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
+import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
 
+/** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
   id: get({ path: '/id', summary: 'This peer', scope: 'read', response: json(PEER) }),
   version: get({
@@ -111,6 +105,7 @@ export const PEERS = {
   }),
 }
 
+/** The endpoints for the state, the settings and the events of the cluster. */
 export const CLUSTER = {
   cluster: get({
     path: '/cluster',
@@ -217,6 +212,7 @@ export const HEALTH = {
   }),
 }
 
+/** The endpoints for users and their tokens. */
 export const USERS = {
   users: get({ path: '/users', summary: 'Everybody who has a token', scope: 'admin', response: lines(USER) }),
   addUser: post({
@@ -236,6 +232,7 @@ export const USERS = {
   }),
 }
 
+/** The endpoints that serve the web page. */
 export const PAGE = {
   page: get({
     path: '/',

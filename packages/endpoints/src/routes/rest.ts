@@ -1,6 +1,4 @@
-/**
- * The endpoints of the REST API. Paths, options and answers are those of IPFS Cluster.
- */
+/** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
@@ -45,6 +43,7 @@ export const PIN_FILTERS = {
   after: about('Only pins after this CID', CID_TEXT),
 }
 
+/** The endpoints that read and change the pinset. */
 export const PINS = {
   pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'pin', query: PIN_QUERY, response: json(PIN) }),
   pinIpfsPath: post({
@@ -138,6 +137,7 @@ export const PINS = {
   }),
 }
 
+/** The endpoints that show the status of pins on each peer, and retry failed pins. */
 export const STATUS = {
   statusAll: get({
     path: '/pins',
@@ -189,6 +189,7 @@ const FILE_QUERY = {
   download: about('Let the browser save the file', FLAG),
 }
 
+/** The endpoints that add, read, verify and delete content. */
 export const CONTENT = {
   add: post({
     path: '/add',

@@ -118,6 +118,7 @@ export interface CatOptions extends ContentOptions {
   readonly length?: number
 }
 
+/** The options for reading content as an archive or a block. */
 export interface GetOptions extends ContentOptions {
   /**
    * `tar`: files and directories. `car`: all blocks, with their CIDs. `raw`: the first block only.

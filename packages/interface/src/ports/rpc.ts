@@ -7,6 +7,7 @@ export type RpcPolicy = 'open' | 'member' | 'self'
 
 /** Converts a request or a response to the bytes on the wire, and back. */
 export interface Codec<Value> {
+  /** Returns the bytes that `decode` reads. */
   encode(value: Value): Uint8Array
   /** @throws when the bytes are invalid. The request is then refused. */
   decode(bytes: Uint8Array): Value

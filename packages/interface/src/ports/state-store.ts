@@ -39,6 +39,7 @@ export interface IndexKey {
   readonly key: Uint8Array
 }
 
+/** Selects keys of one index. */
 export interface IndexRange extends AbortOptions {
   readonly index: StateIndex
   /** Only keys that begin with these bytes. */
@@ -96,6 +97,7 @@ export interface StateWrite {
   readonly meta: StateMeta
 }
 
+/** Selects rows of the state. */
 export interface RowRange extends AbortOptions {
   readonly table?: StateTable
   /** Read the rows after this key. */
