@@ -19,7 +19,10 @@ protobuf.util.Long = protobuf.util.Buffer = null
 protobuf.configure()
 `
 
-/** protobufjs skips a known field that has another wire type, so a damaged number would become 0. Pinset refuses the message. */
+/**
+ * protobufjs skips a known field that has another wire type, so a damaged number would become 0. Pinset refuses the message. This patch fits the
+ * code of protobufjs 8.8.1, so the library has an exact version.
+ */
 const SKIP_WRONG_TYPE = /(?<=if \(wireType !== \d\)\s+)break;/gu
 const REFUSE_WRONG_TYPE = 'throw $Error(`field ${tag} is known here with another type`);'
 
