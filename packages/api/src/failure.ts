@@ -1,5 +1,5 @@
 /**
- * Turns errors into HTTP answers: a status, a stable code and one sentence, never a stack trace.
+ * Turns errors into HTTP responses: a status, a stable code and one sentence, never a stack trace.
  *
  * After 4xx, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
@@ -135,7 +135,7 @@ export function toFailure(error: unknown, effect: Effect): Failure {
           message:
             'the change was not confirmed in time and may still take effect; check the current state, or repeat the request',
         }
-      : { status: 503, code: 'ERR_OVERLOADED', message: 'no answer in time; repeat the request later' }
+      : { status: 503, code: 'ERR_OVERLOADED', message: 'no response in time; repeat the request later' }
   }
   return { status: 500, code, message }
 }

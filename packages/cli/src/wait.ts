@@ -64,7 +64,7 @@ export async function waitForStatus(
 }
 
 /**
- * Waits until every peer has every pin, including peers that do not answer. Peers without a vote and without allocated pins may be away.
+ * Waits until every peer has every pin, including peers that do not respond. Peers without a vote and without allocated pins may be away.
  *
  * @param idleMs - ends the wait with an error when nothing has arrived for this time.
  */

@@ -191,7 +191,7 @@ function contentCalls(http: Http, token: string): ContentCalls {
 
 async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
   for await (const value of values) return value
-  throw new CorruptError('the answer of the API is empty')
+  throw new CorruptError('the response of the API is empty')
 }
 
 /** Uses the endpoint for this kind of address. */

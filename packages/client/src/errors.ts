@@ -108,7 +108,7 @@ export function cutShort(url: string, error: unknown, write: boolean): Error {
   const advice = write
     ? 'the request may have taken effect; check the current state, or repeat it'
     : 'the log of that peer says why; repeat the request, or ask another peer'
-  return new ApiUnreachableError(`the API at ${url} did not finish its answer: ${advice}`, write, { cause: error })
+  return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, write, { cause: error })
 }
 
 function isThisMachine(url: string): boolean {

@@ -55,7 +55,7 @@ export class Http {
   ): Promise<{ readonly value: Item; readonly headers: ResponseHeaders }> {
     const deadline = new AbortController()
     const timer = setTimeout(() => {
-      deadline.abort(new DOMException(`no answer within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
+      deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
     }, this.#init.timeoutMs)
     const signal = request.signal === undefined ? deadline.signal : AbortSignal.any([request.signal, deadline.signal])
     try {
@@ -236,7 +236,7 @@ function valueOf<Item>(format: Json<Item>, json: unknown): Item {
   try {
     return format.read(json)
   } catch (error) {
-    throw new CorruptError(`the answer of the API is not as expected: ${messageOf(error)}`, { cause: error })
+    throw new CorruptError(`the response of the API is not as expected: ${messageOf(error)}`, { cause: error })
   }
 }
 
@@ -244,6 +244,8 @@ function parsed(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new CorruptError(`the answer of the API is not JSON: ${JSON.stringify(text.slice(0, 80))}`, { cause: error })
+    throw new CorruptError(`the response of the API is not JSON: ${JSON.stringify(text.slice(0, 80))}`, {
+      cause: error,
+    })
   }
 }

@@ -77,7 +77,9 @@ describe('errors.ts', () => {
 
       await expect(all(broken.peers())).rejects.toThrow(ApiUnreachableError)
       await expect(all(broken.cat(await cidOf('a')))).rejects.toThrow(ApiUnreachableError)
-      await expect(all(broken.cat(await cidOf('a')))).rejects.toThrow('did not finish its answer: the log of that peer')
+      await expect(all(broken.cat(await cidOf('a')))).rejects.toThrow(
+        'did not finish its response: the log of that peer',
+      )
       await expect(broken.pin(await cidOf('a'))).rejects.toMatchObject({ mayHaveTakenEffect: true })
     })
   })

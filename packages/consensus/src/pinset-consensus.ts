@@ -174,7 +174,7 @@ export class PinsetConsensus implements Consensus {
     this.#divergenceWatch.start()
     const join = storage.rejoin ?? this.#init.join
     if (join) this.#joiner.start(join)
-    // So the first reader sees every pin that is known to be committed. If this peer halts before, it has started, too: it answers local reads.
+    // So the first reader sees every pin that is known to be committed. If this peer halts before, it has started, too: it serves local reads.
     await replica.conditions.until(() => replica.appliedIndex >= commitIndex).catch(() => {})
   }
 

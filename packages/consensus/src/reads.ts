@@ -1,5 +1,5 @@
 /**
- * Reads of the pinset. A local read shows what this peer has applied. A linearizable read also sees every write that was answered before the read
+ * Reads of the pinset. A local read shows what this peer has applied. A linearizable read also sees every write that completed before the read
  * began: the leader confirms with a quorum that it still leads, and this peer waits until it has applied the leader's commit index.
  */
 import {
@@ -57,7 +57,7 @@ export class Reader {
   #requests = 0
   /** The newest request that a read waits for. */
   #wanted = 0
-  /** The newest request that was answered, and the response. */
+  /** The newest request that has a response, and that response. */
   #confirmed = { request: 0, index: 0 }
   #isAsking = false
   #retryAtMs = 0
@@ -146,7 +146,7 @@ export class Reader {
   /** A commit index that the leader has confirmed after this call began. @throws {NoLeaderError} */
   async #readIndex(signal: AbortSignal | undefined): Promise<number> {
     const { clock, conditions, limits } = this.#replica
-    // The leader may have answered the present request before this read began. So wait for the next one.
+    // The leader may have responded to the present request before this read began. So wait for the next one.
     const request = this.#requests + 1
     this.#wanted = request
     this.#ask()

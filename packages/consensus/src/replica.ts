@@ -76,7 +76,7 @@ export class Replica {
   /** Calls wait here, for example for an applied index or for a leader. */
   readonly conditions: Conditions
   readonly driver: Driver
-  /** When each other member last answered, and how far it had applied the log then. */
+  /** When each other member last responded, and how far it had applied the log then. */
   readonly memberResponses = new Map<PeerId, { readonly appliedIndex: number | null; readonly timeMs: number }>()
   readonly #core: Raft
   readonly #dialer: Dialer

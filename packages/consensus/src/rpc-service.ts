@@ -1,7 +1,7 @@
 /**
- * Answers the calls of other peers.
+ * Handles the calls of other peers.
  *
- * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are answered only by the leader.
+ * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are handled only by the leader.
  * Other peers do not forward them.
  */
 import { NotAdmittedError, type PeerId, RefusedError, type Rpc, type RpcContext } from '@pinset/interface'
@@ -29,7 +29,7 @@ interface Served {
   readonly changes: MembershipChanges
 }
 
-/** Begin to answer calls. Returns a function that ends this. */
+/** Begin to handle calls. Returns a function that ends this. */
 export function serve(rpc: Rpc, served: Served): () => void {
   const { replica, self } = served
   const m = CONSENSUS_METHODS

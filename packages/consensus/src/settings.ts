@@ -3,9 +3,9 @@ import type { MultiaddrText, PeerId, Suffrage } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
-  /** The cluster to join. @default the cluster of the first peer that answers */
+  /** The cluster to join. @default the cluster of the first peer that responds */
   readonly clusterId?: string
-  /** Addresses of members. One member that answers is enough. Each address ends in `/p2p/<peerId>`. */
+  /** Addresses of members. One member that responds is enough. Each address ends in `/p2p/<peerId>`. */
   readonly addresses: readonly MultiaddrText[]
   /** The secret part of the invitation. Missing: this peer is a member already. */
   readonly ticket?: Uint8Array

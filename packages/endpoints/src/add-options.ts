@@ -14,7 +14,7 @@ export const ADD_OPTIONS = {
   'preserve-mtime': about('Store the dates that the client sends as Kubo does: `name="file?mtime=SECONDS"`', FLAG),
   'preserve-mode': about('Store the permissions that come with the dates: `name="file?mtime=SECONDS&mode=0600"`', FLAG),
   'wrap-with-directory': about('Put everything into one new directory, and pin only this', FLAG),
-  'stream-channels': about('`false`: answer with one JSON array at the end', FLAG),
+  'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
   'no-pin': about('Add the files without a pin', FLAG),
   'keep-name': about('If the content is pinned already, its pin keeps its name', FLAG),
   shard: about('Refused: Pinset does not spread one file over several peers', FLAG),

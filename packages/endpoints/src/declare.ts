@@ -1,5 +1,5 @@
 /**
- * The declaration of an endpoint. The server finds its handlers with it, checks requests with it, and writes answers with it. The client builds its
+ * The declaration of an endpoint. The server finds its handlers with it, checks requests with it, and writes responses with it. The client builds its
  * requests from it. The documentation is made from it, too.
  */
 import type { Scope } from '@pinset/interface'

@@ -27,7 +27,7 @@ const PEER_FIELDS = renamed(
     ),
     /** Addition: properties of this peer. */
     tags: omitEmpty(textRecord, {}),
-    /** Addition: the number of pins with each status on this peer. Missing if the peer does not answer. */
+    /** Addition: the number of pins with each status on this peer. Missing if the peer does not respond. */
     pins: optional(z.record(text, integer)),
     /** Addition: bytes fetched so far of the pins that are being fetched. */
     arriving_bytes: optional(integer),

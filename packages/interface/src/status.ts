@@ -47,15 +47,15 @@ export interface PinCounts {
   readonly arrivingTotalBytes?: number
 }
 
-/** How many pins lack copies. Only complete copies on members that answer count. Each number counts pins, not copies. */
+/** How many pins lack copies. Only complete copies on members that respond count. Each number counts pins, not copies. */
 export interface CopyCounts {
-  /** Pins that at least one member that answers still has to fetch. */
+  /** Pins that at least one member that responds still has to fetch. */
   readonly unfinished: number
   /** Pins whose last attempt has failed on at least one member. */
   readonly failed: number
   /** Pins without any complete copy. */
   readonly withoutCopy: number
-  /** Of the pins without a copy: those that are allocated only to peers that do not answer, or whose IPFS nodes do not answer. */
+  /** Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not respond. */
   readonly unreachable: number
   /** False if there were too many pins to look at. Then the true numbers may be higher. */
   readonly isExact: boolean
@@ -78,7 +78,7 @@ export interface PinInfo {
   readonly progress?: PinProgress
 }
 
-/** The status of one pin on every peer. A peer that does not answer has the status `cluster_error`. */
+/** The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. */
 export interface GlobalPinInfo {
   readonly cid: CID
   readonly name: string

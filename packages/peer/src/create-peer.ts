@@ -251,12 +251,12 @@ async function startAboveConsensus(
   const siblings = followSiblings({ consensus, rpc: transport, ipfs, ipfsConnections, logger }, { ownPeerId: peerId })
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
-  // The cluster answers other members with data of the tracker, so it starts after the tracker and stops before it.
+  // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   for (const part of [clusterSecret, watch, tracker, cluster]) {
     owned.push(() => part.stop())
     await part.start()
   }
-  // The leader asks all peers, also itself. So this peer must answer first.
+  // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   return { cluster, ipfs, tracker }
 }

@@ -53,11 +53,11 @@ export interface RunFile extends ApiUrls {
 }
 
 /**
- * Starts the peer. Resolves when its API answers and `run.json` is written. Does not wait for a leader, because a peer without quorum can serve
+ * Starts the peer. Resolves when its API responds and `run.json` is written. Does not wait for a leader, because a peer without quorum can serve
  * reads.
  *
  * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a full disk, they start again with
- * the same database when there is free space. The API does not answer during this time.
+ * the same database when there is free space. The API does not respond during this time.
  *
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
@@ -96,7 +96,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         const reason = await Promise.race([parts.peer.ended, stopped])
         if (stopping.signal.aborted) return
         if (reason === 'has-free-space') {
-          logger.info('The disk has room again, so this peer takes part again')
+          logger.info('The disk has free space again, so this peer takes part again')
         } else if (hasNewDatabase) {
           // The disk may damage every new database, so this peer creates only one.
           logger.error('The new database of this peer is damaged, too. Check the disk, and start the peer again')

@@ -15,7 +15,7 @@ export function handlePropose(core: Core, data: Uint8Array, context: number): vo
   appendOwn(core, leader, 'operations', data, context, null)
 }
 
-/** Append an entry of the current term. If there is no room, drop the request `context` and return false. */
+/** Append an entry of the current term. If a limit is reached, drop the request `context` and return false. */
 export function appendOwn(
   core: Core,
   leader: LeaderState,

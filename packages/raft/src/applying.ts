@@ -41,8 +41,9 @@ export function handOut(core: Core): readonly Entry[] {
   const { apply, log, settings } = core
   const from = apply.handedOutIndex + 1
   const count = applicableTo(core) - apply.handedOutIndex
-  const room = settings.maxApplyingBytes - apply.outstandingBytes
-  const entries = apply.staged.length > 0 ? firstEntries(apply.staged, 0, count, room) : log.slice(from, count, room)
+  const freeBytes = settings.maxApplyingBytes - apply.outstandingBytes
+  const entries =
+    apply.staged.length > 0 ? firstEntries(apply.staged, 0, count, freeBytes) : log.slice(from, count, freeBytes)
   invariant(entries[0]?.index === from, () => `entry ${from} must be applied next, not ${entries[0]?.index}`)
   apply.staged = apply.staged.slice(entries.length)
   let bytes = 0

@@ -199,7 +199,7 @@ function isSame(one: Uint8Array, other: Uint8Array): boolean {
 }
 
 function dispatch(core: Core, input: Input): void {
-  // A halted node only answers questions.
+  // A halted node only serves queries.
   if (core.role.role === 'halted' && !('context' in input)) return
   switch (input.kind) {
     case 'tick':

@@ -120,7 +120,7 @@ export function tickElection(core: Core, isPassive: boolean): void {
   else core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
 }
 
-/** Step down if no majority of the voters has answered within an election timeout. */
+/** Step down if no majority of the voters has responded within an election timeout. */
 export function checkQuorum(core: Core, leader: LeaderState): void {
   const active = hasQuorum(votersOf(core), (id) => {
     if (id === core.id) return true

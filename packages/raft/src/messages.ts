@@ -57,9 +57,9 @@ function enterTerm(core: Core, message: Message): boolean {
 }
 
 /**
- * Whether a removed node answers this leader. A higher term in its response does not end the leadership (P23).
+ * Whether a removed node responds to this leader. A higher term in its response does not end the leadership (P23).
  *
- * If a newer leader exists, most voters know its term. This leader then learns the term from them, or steps down because too few of them answer.
+ * If a newer leader exists, most voters know its term. This leader then learns the term from them, or steps down because too few of them respond.
  */
 function isResponseOfRemoved(core: Core, { kind, from }: Message): boolean {
   if (core.role.role !== 'leader' || (kind !== 'appendEntriesResponse' && kind !== 'heartbeatResponse')) return false

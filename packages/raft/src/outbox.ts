@@ -68,7 +68,7 @@ export class Outbox {
     this.#gathered.restore = item
   }
 
-  /** Do not send answers to the leader of an earlier term. */
+  /** Do not send responses to the leader of an earlier term. */
   discardAcknowledgements(): void {
     const { sendAfter } = this.#gathered
     this.#gathered.sendAfter = sendAfter.filter(({ message }) => message.kind !== 'appendEntriesResponse')

@@ -15,7 +15,7 @@ export interface RaftLogStore {
   read(from: Index, to: Index, maxBytes: number): Promise<readonly Entry[]>
 }
 
-/** How a node answers when another node wants to send it a snapshot. */
+/** How a node responds when another node wants to send it a snapshot. */
 export type SnapshotResponse =
   | { readonly kind: 'refused'; readonly reason: string }
   /** `resumeAfter` is the cursor of the last chunk that is already there. It is empty for a new transfer. */

@@ -151,7 +151,7 @@ export class Inflights {
 
   /** A message was sent. Its last entry is at `lastIndex`. */
   add(lastIndex: Index, bytes: number): void {
-    invariant(!this.full, 'a message may be sent only while there is room in flight')
+    invariant(!this.full, 'a message may be sent only while the window is not full')
     invariant((this.#messages.at(-1)?.lastIndex ?? 0) < lastIndex, 'in-flight indexes must ascend')
     this.#messages.push({ lastIndex, bytes })
     this.#bytes += bytes

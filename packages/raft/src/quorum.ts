@@ -25,7 +25,7 @@ export function quorumIndex(voters: readonly NodeId[], valueOf: (id: NodeId) => 
   return descending[majorityOf(count) - 1] as number
 }
 
-/** The result of an election so far. `votes` contains only voters that have answered. */
+/** The result of an election so far. `votes` contains only voters that have responded. */
 export function tallyVotes(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   let granted = 0
   let rejected = 0

@@ -79,7 +79,7 @@ export class ReadQueue {
     this.#sent = true
   }
 
-  /** A majority has confirmed `round`: answer the reads up to this round. */
+  /** A majority has confirmed `round`: release the reads up to this round. */
   confirm(round: number, emit: (context: number, index: Index) => void): void {
     let taken = 0
     for (const group of this.#groups) {

@@ -1,7 +1,7 @@
 /**
  * Linearizable reads.
  *
- * The leader notes its commit index, and asks the voters whether it still leads. When a majority says yes, the read can be answered from any state
+ * The leader notes its commit index, and asks the voters whether it still leads. When a majority says yes, the read can be served from any state
  * that contains this index (ReadIndex, thesis §6.4).
  */
 import { quorumIndex } from './quorum.ts'
@@ -23,7 +23,7 @@ export function unparkReads(core: Core, leader: LeaderState): void {
   for (const context of leader.reads.unpark()) addRead(core, leader, context)
 }
 
-/** Answer the reads that a majority of the voters has confirmed. Learners do not count (P15). */
+/** Release the reads that a majority of the voters has confirmed. Learners do not count (P15). */
 export function confirmReads(core: Core, leader: LeaderState): void {
   if (leader.reads.pending === 0) return
   const round = quorumIndex(votersOf(core), (id) =>

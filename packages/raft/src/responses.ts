@@ -41,7 +41,7 @@ export function handleHeartbeatResponse(core: Core, message: HeartbeatResponse):
   conclude(core, role)
 }
 
-/** Messages to this node were lost. Send one message at a time until it answers. */
+/** Messages to this node were lost. Send one message at a time until it responds. */
 export function handleUnreachable(core: Core, node: NodeId): void {
   const { role } = core
   if (role.role !== 'leader') return
@@ -78,7 +78,7 @@ function hear(core: Core, leader: LeaderState, progress: Progress, readRound: nu
   if (readRound > progress.ackedRound && readRound <= leader.reads.round) progress.ackedRound = readRound
 }
 
-/** Answer the reads that this response has confirmed, unless it has ended the leadership. */
+/** Release the reads that this response has confirmed, unless it has ended the leadership. */
 function conclude(core: Core, leader: LeaderState): void {
   if (core.role !== leader) return
   confirmReads(core, leader)

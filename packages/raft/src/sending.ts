@@ -40,7 +40,7 @@ export function broadcastHeartbeat(core: Core, leader: LeaderState): void {
   }
 }
 
-/** Whether the node has answered within an election timeout. A new node has the same time for its first response. */
+/** Whether the node has responded within an election timeout. A new node has the same time for its first response. */
 export function isActive(core: Core, progress: Progress): boolean {
   return core.now - Math.max(progress.heardTick, progress.sinceTick) < core.settings.electionTicks
 }
@@ -107,7 +107,7 @@ function entriesFor(core: Core, progress: Progress, shared: SharedSlices): reado
 }
 
 function askForSnapshot(core: Core, progress: Progress): void {
-  // Do not send a whole state to a node that does not answer.
+  // Do not send a whole state to a node that does not respond.
   const responses = progress.heardTick >= 0 && isActive(core, progress)
   if (!responses || core.now < progress.snapshotRetryTick) {
     if (progress.flow.kind === 'replicate') progress.becomeProbe()

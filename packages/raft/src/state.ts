@@ -162,7 +162,7 @@ export function leaderOrDrop(core: Core, context: number, request: 'read' | 'cha
   return role
 }
 
-/** Answer a request of the host that has no effect. */
+/** Respond to a request of the host that has no effect. */
 export function drop(
   core: Core,
   context: number,

@@ -13,7 +13,7 @@ export interface ProgressStatus {
   readonly inflightBytes: number
   /** Only heartbeats are sent now. */
   readonly paused: boolean
-  /** The node has answered within an election timeout. */
+  /** The node has responded within an election timeout. */
   readonly recentActive: boolean
   /** Index of the snapshot that is being sent; null if there is none. */
   readonly pendingSnapshot: Index | null

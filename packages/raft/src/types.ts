@@ -148,7 +148,7 @@ export type Input =
   | { readonly kind: 'applied'; readonly index: Index }
   /** The state is on disk up to `index`, so the log may be compacted up to there. */
   | { readonly kind: 'compact'; readonly index: Index }
-  /** The response to one of `loads`. Answer all of them: meanwhile, the core does not compact the log. */
+  /** The response to one of `loads`. Respond to all of them: meanwhile, the core does not compact the log. */
   | { readonly kind: 'entriesLoaded'; readonly request: number; readonly entries: readonly Entry[] }
   /** The host has opened a snapshot for a follower. If the next `Ready` has no `installSnapshot` for it, close it. */
   | { readonly kind: 'snapshotOpened'; readonly to: NodeId; readonly snapshot: SnapshotMeta }
@@ -210,7 +210,7 @@ export interface Ready {
     readonly leader: NodeId | null
     readonly detail: string
   }[]
-  /** Answer these reads once `index` is applied. */
+  /** Serve these reads once `index` is applied. */
   readonly reads: readonly { readonly context: number; readonly index: Index }[]
   /** Transfers of the leadership that have ended, successful or not. `leader` leads now. */
   readonly transferred: readonly { readonly context: number; readonly leader: NodeId | null }[]

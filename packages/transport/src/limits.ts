@@ -18,7 +18,7 @@ export interface TransportLimits {
   readonly snapshotStallMs: number
   /** Longest time to read or write one chunk, or to verify a snapshot. */
   readonly snapshotStepMs: number
-  /** Unanswered calls to one peer. */
+  /** Pending calls to one peer. */
   readonly rpcOutboundCalls: number
   /** Requests of one peer that are served at the same time. */
   readonly rpcInboundCalls: number
@@ -38,7 +38,7 @@ export interface TransportLimits {
   readonly pendingLinks: number
   /** Connections from all peers together that are not members. */
   readonly nonMemberLinks: number
-  /** Peers that are not members and whose addresses are kept, to answer or call them again. */
+  /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   readonly rememberedPeers: number
 }
 

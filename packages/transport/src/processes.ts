@@ -2,8 +2,8 @@
  * Detects two processes that run with copies of one data directory, for example after a machine was cloned. Both would vote as the same voter, and
  * acknowledged pins could be lost.
  *
- * Each process has a random id. A process that answers again after another process has answered is not an old one that was restarted: both are
- * running. Then both are refused, until a third process answers. Only responses count, because a message of a dead process can arrive late.
+ * Each process has a random id. A process that responds again after another process has responded is not an old one that was restarted: both are
+ * running. Then both are refused, until a third process responds. Only responses count, because a message of a dead process can arrive late.
  */
 import type { PeerId } from '@pinset/interface'
 
@@ -16,7 +16,7 @@ interface Known {
   readonly storageId: string
   /** In the order of their first responses. The last one is the present process. */
   readonly processIds: readonly string[]
-  /** The step at which the present process answered first. */
+  /** The step at which the present process responded first. */
   readonly sinceStep: number
   readonly areTwo: boolean
 }

@@ -16,7 +16,7 @@ interface RequestList {
 }
 
 const DEFAULT_LIMIT = 10
-/** Members answer for this many pins at a time. */
+/** Members report the status of this many pins at a time. */
 const READ_TOGETHER = 128
 const MAX_COUNTS = 1000
 

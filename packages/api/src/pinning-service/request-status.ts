@@ -61,7 +61,7 @@ export async function pinsOf(
 /**
  * The status of each pin that is not complete on some peer, by CID.
  *
- * @returns null if there are too many such pins, or a peer does not answer. Then ask for the pins of the requests.
+ * @returns null if there are too many such pins, or a peer does not respond. Then ask for the pins of the requests.
  */
 export async function unfinishedPins(
   cluster: Cluster,

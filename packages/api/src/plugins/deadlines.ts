@@ -26,7 +26,7 @@ export const deadlines = fastifyPlugin<ApiSettings>(async (app, { deadlineMs, fi
             () => reply.raw.headersSent || abortController.abort(new ContentTimeoutError(findContentMs)),
             findContentMs,
           )
-        : setTimeout(() => abortController.abort(new DOMException('no answer in time', 'TimeoutError')), deadlineMs)
+        : setTimeout(() => abortController.abort(new DOMException('no response in time', 'TimeoutError')), deadlineMs)
     reply.onClose(() => clearTimeout(timer))
     done()
   })

@@ -20,7 +20,7 @@ export function errorHandler(
     const { code, message, modifiedIndex, retryAfterSeconds } = failure
     if (failure.status === 500) logger.error('A request failed', { method, url, err: error })
     else if (failure.status > 500 && !reply.raw.destroyed)
-      logger.warn('A request could not be answered', { method, url, status: failure.status, reason: message })
+      logger.warn('A request could not be served', { method, url, status: failure.status, reason: message })
     if (!request.raw.complete) discardRest(reply, lingerMs)
 
     const { status, json } = definition.failure(failure)

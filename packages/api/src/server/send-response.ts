@@ -166,7 +166,7 @@ async function sendLines(
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
       if (!reply.raw.destroyed && !(error instanceof StoppedError))
-        init.logger.warn('An answer could not be completed', { url, reason: message })
+        init.logger.warn('A response could not be completed', { url, reason: message })
       streamError = singleLine(message)
       body.append(framing.failure(JSON.stringify({ stream_error: { code: status, message, error: code } })))
     })
@@ -210,7 +210,7 @@ async function sendBytes(
   if (size !== undefined) reply.removeHeader('trailer')
   send().catch((error: unknown) => {
     const reason = toFailure(error, effectOf(route)).message
-    if (!reply.raw.destroyed) init.logger.warn('An answer could not be completed', { url, reason })
+    if (!reply.raw.destroyed) init.logger.warn('A response could not be completed', { url, reason })
     reply.raw.destroy()
   })
   return body
@@ -252,7 +252,7 @@ async function pump<Item>(
 
 function tooOld(): InvalidRequestError {
   return new InvalidRequestError(
-    'this answer needs HTTP/1.1, because in HTTP/1.0 an incomplete answer looks complete; in nginx, set `proxy_http_version 1.1`',
+    'this response needs HTTP/1.1, because in HTTP/1.0 an incomplete response looks complete; in nginx, set `proxy_http_version 1.1`',
   )
 }
 

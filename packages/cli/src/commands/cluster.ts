@@ -31,7 +31,7 @@ export function clusterCommand(context: Context): Command {
       if (context.json || context.io.stdout.isTTY !== true) {
         await context.print(found, CLUSTER_STATUS.write, clusterText)
       } else {
-        // Members do not answer a removed peer, so its table would be wrong.
+        // Members do not respond to a removed peer, so its table would be wrong.
         const rows = found.relation === 'member' ? rowsOf(found) : []
         if (rows.length > 0) await context.printTable(MEMBER_COLUMNS, rows)
         for (const sentence of sentencesOf(found)) context.note(sentence)

@@ -10,7 +10,7 @@ import type { Context, GlobalOptions } from '../context.ts'
 import { example } from '../options/arguments.ts'
 import { visible } from '../output/format.ts'
 
-/** A person waits for the suggestions. A peer usually answers within 50 ms, but the machine may be busy. */
+/** A person waits for the suggestions. A peer usually responds within 50 ms, but the machine may be busy. */
 const MAX_WAIT_MS = 1000
 const MAX_PINS = 1000
 

@@ -75,7 +75,7 @@ async function lead(context: Context, words: readonly string[], { wait, killAfte
   }
 }
 
-/** If the peer does not answer, it may not lead any more. */
+/** If the peer does not respond, it may not lead any more. */
 async function* leaders(context: Context, signal: AbortSignal): AsyncGenerator<Leader> {
   let peerId = ''
   let problem = ''

@@ -16,7 +16,7 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
       request.destroy(Object.assign(new Error('no connection'), { code: 'ERR_CONNECT_TIMEOUT' }))
   })
   const responded = once(request, 'response') as Promise<[IncomingMessage]>
-  // The server may answer and close the connection before it has read the whole body.
+  // The server may respond and close the connection before it has read the whole body.
   request.on('error', () => {})
   if (body === undefined || typeof body === 'string') request.end(body)
   else pipeline(Readable.fromWeb(body instanceof Blob ? body.stream() : body), request).catch(() => {})

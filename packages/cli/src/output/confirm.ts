@@ -9,7 +9,7 @@ import { wrapped } from './table.ts'
  * Resolves when the user has said yes, or has used `--yes`.
  *
  * @param question - without a request mark, such as `remove 3 pins`.
- * @throws {CommandError} when the user says no, or when nobody can answer.
+ * @throws {CommandError} when the user says no, or when nobody can reply.
  */
 export async function confirm(context: Context, question: string, { yes }: { readonly yes: boolean }): Promise<void> {
   if (yes) return

@@ -27,10 +27,10 @@ interface Row {
   readonly cid: string
   readonly pinnedOn: string
   readonly detail: string
-  /** False if no peer that answers has a complete copy. */
+  /** False if no peer that responds has a complete copy. */
   readonly hasCopy: boolean
   readonly state: (typeof STATES)[number]
-  /** Names of the peers that do not answer. */
+  /** Names of the peers that do not respond. */
   readonly silent: readonly string[]
 }
 
@@ -165,7 +165,7 @@ function fetchedText(peers: readonly PinInfo[]): string {
   return arrived.bytes === 0 ? '' : `${arrivedText(arrived)} fetched`
 }
 
-/** For example `204 pins: 203 complete, 1 incomplete; 1 pin has no reachable copy; bob does not answer`. */
+/** For example `204 pins: 203 complete, 1 incomplete; 1 pin has no reachable copy; bob does not respond`. */
 function summary(rows: readonly Row[], isLocal: boolean): string {
   const counts = STATES.map((state) => ({ state, count: rows.filter((row) => row.state === state).length }))
     .filter(({ count }) => count > 0)

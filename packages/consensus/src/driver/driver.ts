@@ -64,7 +64,7 @@ export class Driver {
   readonly #turnListeners: (() => void)[] = []
   #scheduled = false
   #inTurn = false
-  /** Answers the current offer of a snapshot. Null: there is no offer without a response. */
+  /** Responds to the current offer of a snapshot. Null: there is no offer without a response. */
   #respondToOffer: ((isAccepted: boolean) => void) | null = null
   #loadsInFlight = new Set<Promise<void>>()
   #haltCause: Error | null = null
@@ -137,12 +137,12 @@ export class Driver {
     this.#ask(asker, (context) => ({ kind: 'proposeMembership', data, expectedIndex, context }))
   }
 
-  /** Answers with a commit index, once a quorum has confirmed that this node leads. */
+  /** Responds with a commit index, once a quorum has confirmed that this node leads. */
   readIndex(asker: Asker<Index>): void {
     this.#ask(asker, (context) => ({ kind: 'readIndex', context }))
   }
 
-  /** Answers with the new leader, if it is known. */
+  /** Responds with the new leader, if it is known. */
   transfer(to: NodeId | null, asker: Asker<NodeId | null>): void {
     this.#ask(asker, (context) => ({ kind: 'transfer', to, context }))
   }
@@ -210,7 +210,7 @@ export class Driver {
     }
   }
 
-  /** The order matters: the role first, then messages, then writes, then answers. */
+  /** The order matters: the role first, then messages, then writes, then responses. */
   #carryOut(ready: Ready): void {
     if (ready.soft !== null) {
       this.#handler.softStateChanged(ready.soft)

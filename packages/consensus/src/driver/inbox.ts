@@ -1,4 +1,4 @@
-/** The queue in front of the Raft core, and the requests that the core has not answered yet. */
+/** The queue in front of the Raft core, and the requests that the core has not responded to yet. */
 import type { DropReason, Input, Message, NodeId, Ready } from '@pinset/raft'
 
 const MAX_MESSAGES = 16_384
@@ -58,7 +58,7 @@ export interface Asker<Reply> {
   dropped(dropped: Dropped): void
 }
 
-/** Requests that the core has not answered yet, by the number that the core returns with its response (`context`). */
+/** Requests that the core has not responded to yet, by the number that the core returns with its response (`context`). */
 export class Contexts {
   readonly #askers = new Map<number, Asker<unknown>>()
   #next = 1
@@ -68,7 +68,7 @@ export class Contexts {
     return this.#next++
   }
 
-  /** Pass on what the core has answered. */
+  /** Pass on the responses of the core. */
   respond({ accepted, dropped, reads, transferred }: Ready): void {
     for (const { context, id } of accepted) this.#done(context, id)
     for (const { context, reason, leader, detail } of dropped) this.#take(context)?.dropped({ reason, leader, detail })

@@ -2,7 +2,7 @@
  * Applies one operation to the pinset and decides its outcome.
  *
  * The checks have this order: the peer that received the request is a member, the request id, the idempotency key, `ifModifiedIndex`, the
- * operation itself. The state keeps the outcome: a repeated request gets the same answer and changes nothing.
+ * operation itself. The state keeps the outcome: a repeated request gets the same response and changes nothing.
  */
 import {
   type Membership,
@@ -289,7 +289,7 @@ function shortFingerprint({ envelope: { fingerprint, requestId } }: Operation): 
   return short
 }
 
-/** Answer a request again whose id was answered before. */
+/** Repeat the response to a request that has finished before. */
 function repeatRequest(
   run: MachineRun,
   index: number,

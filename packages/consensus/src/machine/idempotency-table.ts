@@ -32,7 +32,7 @@ import {
 /** The idempotency key of a request, and the fingerprint of the request. */
 type KeyedRequest = Pick<Envelope, 'idempotencyKey' | 'fingerprint'>
 
-/** With `revision` and `repeated` when the same request was answered before. */
+/** With `revision` and `repeated` when the same request has finished before. */
 type KnownResponse = Pick<AppliedOperation, 'outcome'> & Partial<AppliedOperation>
 
 export class IdempotencyTable {

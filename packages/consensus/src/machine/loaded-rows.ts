@@ -175,7 +175,7 @@ export function expirableRows(operations: number): number {
 
 interface OriginUse {
   readonly key: RowKey
-  /** Answers up to this serial may be deleted. */
+  /** Responses up to this serial may be deleted. */
   lowWater: number
   /** These requests may be repeated. */
   readonly serials: Set<number>

@@ -1,5 +1,5 @@
 /**
- * The answered requests of each origin. An origin is a peer with its database; it received the requests from its clients.
+ * The finished requests of each origin. An origin is a peer with its database; it received the requests from its clients.
  *
  * A request takes effect at most once. The table keeps its response until the origin has received it: the low-water mark that comes with later
  * requests says so. A request at or below the mark takes no effect any more. The mark never goes back.
@@ -35,7 +35,7 @@ export type Admittance =
   | { readonly kind: 'forgotten' }
   /** `removed`: the row of the pin that an `unpinned` request removed. */
   | { readonly kind: 'answered'; readonly request: FinishedRequest; readonly removed: Uint8Array | undefined }
-  /** The table keeps as many answers of this origin as it may. */
+  /** The table keeps as many responses of this origin as it may. */
   | { readonly kind: 'full' }
 
 export class OriginTable {

@@ -7,7 +7,7 @@ import * as z from 'zod'
  * The rows of the state: their keys and values.
  *
  * - `pin`: CID → content, time and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
- * - `origin`: peer and database → the low-water mark and the answers above it.
+ * - `origin`: peer and database → the low-water mark and the responses above it.
  * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
  * - `idempotency`: idempotency key → fingerprint and outcome.
  * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
@@ -96,7 +96,7 @@ export interface FinishedRequest extends Omit<ValueOf<typeof openRequest>, 'offs
 
 interface OriginRow {
   readonly lowWater: number
-  /** The answers above `lowWater`, by serial. */
+  /** The responses above `lowWater`, by serial. */
   readonly open: Map<number, FinishedRequest>
 }
 
@@ -222,6 +222,6 @@ export interface AppliedOperation {
   readonly outcome: OperationOutcome
   /** The index of the entry that decided the outcome. For a repeated request this is an earlier entry. */
   readonly revision: number
-  /** The request was answered before. Nothing was changed. */
+  /** The request has finished before. Nothing was changed. */
   readonly repeated: boolean
 }

@@ -19,7 +19,7 @@ const PAUSE = 5
 /** The same on a removed peer. It still asks, because new members may have added it again. */
 const PAUSE_WHEN_REMOVED = 60
 /** Log a warning after so many rounds without any response. */
-const UNANSWERED = 12
+const MAX_SILENT_ROUNDS = 12
 
 interface Network {
   readonly rpc: Pick<Rpc, 'call'>
@@ -34,7 +34,7 @@ export class ClusterMembers implements Admission {
   readonly #onNews: (index: number) => void
   readonly #stopping = new AbortController()
   #watching: Promise<void> | null = null
-  #unanswered = 0
+  #silentRounds = 0
 
   /**
    * @param onNews - is called when a member knows a newer membership, or one without this peer. Gets the log index of this membership.
@@ -117,8 +117,8 @@ export class ClusterMembers implements Admission {
     others.delete(this.#replica.peerId)
     const epochs = await Promise.all([...others.keys()].map((peer) => this.#askOne(peer)))
     this.#setLeftBehind(epochs.some((epoch) => epoch !== null && epoch > this.identity().epoch))
-    this.#unanswered = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#unanswered + 1
-    if (this.#unanswered === UNANSWERED && this.#replica.peerset.relation !== 'removed') {
+    this.#silentRounds = epochs.some((epoch) => epoch !== null) || others.size === 0 ? 0 : this.#silentRounds + 1
+    if (this.#silentRounds === MAX_SILENT_ROUNDS && this.#replica.peerset.relation !== 'removed') {
       this.#replica.logger.warn(
         'No other member answers. If all of them were replaced while this peer was away, ' +
           `run "pinset peers rm ${this.#replica.peerId}" on a member, and "pinset init --force --join INVITATION" here. Otherwise, start them`,

@@ -58,7 +58,7 @@ export interface LeaderView {
 /**
  * Decides when to promote a learner or to demote a voter.
  *
- * A learner is promoted after it was close to the end of the log, and answered, for two election timeouts. Its responses matter: in an idle cluster, a
+ * A learner is promoted after it was close to the end of the log, and responded, for two election timeouts. Its responses matter: in an idle cluster, a
  * stopped learner has all entries too. A voter is demoted only if the others can write without it.
  */
 export class PromotionWatch {

@@ -8,7 +8,7 @@ import type { PeerId } from '@pinset/interface'
 
 import type { Replica } from '../replica.ts'
 
-/** A clock that is further off is wrong. Slow answers alone make a difference of some seconds. */
+/** A clock that is further off is wrong. Slow responses alone make a difference of some seconds. */
 const TOLERANCE_MS = 10_000
 
 export class MemberClocks {

@@ -139,7 +139,7 @@ export class Peerset {
   /** A member has sent its newest membership. Returns whether this is news. */
   learn(told: ToldMembers): boolean {
     const before = { index: this.#told?.index, relation: this.relation }
-    // An earlier answer was newer.
+    // An earlier response was newer.
     if (told.appliedIndex < (this.#told?.appliedIndex ?? 0)) return false
     this.#told = told
     this.#refresh()

@@ -1,4 +1,4 @@
-/** Counts voters: how many must answer, and whether the others are enough without a certain one. */
+/** Counts voters: how many must respond, and whether the others are enough without a certain one. */
 import type { ClusterStatus, Member, PeerId } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 

@@ -61,7 +61,7 @@ export class SnapshotReception {
     this.#reception = null
   }
 
-  /** Resolves once no snapshot is written any more. Stop the driver first, because it answers the last offer. */
+  /** Resolves once no snapshot is written any more. Stop the driver first, because it responds to the last offer. */
   async stop(): Promise<void> {
     this.#stopped = true
     const reception = this.#reception

@@ -102,7 +102,7 @@ export class Forwarder {
         { signal },
       )
       for (const [at, { respond }] of sent.entries()) {
-        respond(responses[at] ?? { kind: 'lost', detail: 'the leader gave no answer for this request' })
+        respond(responses[at] ?? { kind: 'lost', detail: 'the leader sent no response to this request' })
       }
     } catch (err) {
       const said = errorToResponse(toError(err))

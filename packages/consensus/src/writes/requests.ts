@@ -2,7 +2,7 @@
  * The requests of this peer's callers that have no response yet: pins, unpins and membership changes.
  *
  * Each request has an id and goes to the leader. The leader only confirms that the request is in its log. The result comes from the log of this
- * peer, once it has applied the entry with this id. The peer sends a request again with the same id if the leader changes or does not answer, or if
+ * peer, once it has applied the entry with this id. The peer sends a request again with the same id if the leader changes or does not respond, or if
  * a snapshot has replaced the entry. The state applies each request once.
  */
 import {
@@ -149,7 +149,7 @@ export class Requests {
     for (const open of Array.from(this.#open.values())) this.#send(open, leader)
   }
 
-  /** This peer was removed at this index. It receives no more entries, so it cannot answer. */
+  /** This peer was removed at this index. It receives no more entries, so it cannot respond. */
   removed(index: number): void {
     for (const open of [...this.#open.values(), ...this.#withoutSerial]) {
       const { asked, doubts } = open
@@ -355,7 +355,7 @@ export class Serials {
     await this.#reserving
   }
 
-  /** @throws {OverloadedError} the disk has not answered for long. */
+  /** @throws {OverloadedError} the disk has not responded for long. */
   take(): number {
     // If the write fails, the peer halts, and all requests end.
     if (this.#end - this.#next < SERIALS_PER_BLOCK / 2) this.reserveAbove(0).catch(() => {})

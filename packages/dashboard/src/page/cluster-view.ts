@@ -5,7 +5,7 @@ import { type ReadonlySignal, signal } from '@preact/signals'
 
 import { together } from './together.ts'
 
-/** `lost`: the peer behind this page does not answer. */
+/** `lost`: the peer behind this page does not respond. */
 export type Contact = 'connecting' | 'live' | 'lost'
 
 /** For the disks, which have no events. */

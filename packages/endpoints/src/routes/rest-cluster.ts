@@ -79,7 +79,7 @@ export const PEERS = {
     deadline: 'none',
     query: {
       force: about('Do not wait until other peers have the pins', FLAG),
-      progress: about('Answer with lines that tell what is left', FLAG),
+      progress: about('Respond with lines that tell what is left', FLAG),
     },
     response: lines(REMOVAL_PROGRESS),
   }),
@@ -163,7 +163,7 @@ export const CLUSTER = {
     query: { after: about('For `GET /events`: begin with the first change after this revision', REVISION) },
     response: events(EVENT),
   }),
-  health: get({ path: '/health', summary: 'The process answers', scope: 'open', response: EMPTY }),
+  health: get({ path: '/health', summary: 'The process responds', scope: 'open', response: EMPTY }),
   ready: get({
     path: '/ready',
     summary: 'The peer is a member, has a leader and has applied what was committed',
@@ -217,7 +217,7 @@ export const USERS = {
   users: get({ path: '/users', summary: 'Everybody who has a token', scope: 'admin', response: lines(USER) }),
   addUser: post({
     path: '/users',
-    summary: 'Add a user. Only this answer contains the token',
+    summary: 'Add a user. Only this response contains the token',
     scope: 'admin',
     body: NEW_USER,
     response: json(ADDED_USER),

@@ -13,10 +13,10 @@ import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 
 const READ_OPTIONS = {
   'min-revision': about(
-    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier answer',
+    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier response',
     REVISION,
   ),
-  consistency: about('`linearizable`: see every write that was answered before', word(['local', 'linearizable'])),
+  consistency: about('`linearizable`: see every write that completed before', word(['local', 'linearizable'])),
 }
 const WRITE_OPTIONS = {
   'if-modified-index': about(
@@ -77,7 +77,7 @@ export const PINS = {
       ...PIN_OPTIONS,
       'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
       replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
-      'dry-run': about('Only answer what would change', FLAG),
+      'dry-run': about('Only report what would change', FLAG),
     },
     body: 'upload',
     response: lines(PIN_LIST_PROGRESS),

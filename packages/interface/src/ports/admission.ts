@@ -40,7 +40,7 @@ export interface Dialer {
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
    * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not connected. Other calls do not count,
-   * because a halted peer still answers them.
+   * because a halted peer still serves them.
    */
   sinceHeardMs(peer: PeerId): number | null
   /** Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no others. */

@@ -29,16 +29,16 @@ export interface PeerInfo {
   readonly rpcProtocol: string
   readonly clusterPeers: readonly PeerId[]
   readonly clusterPeersAddresses: readonly MultiaddrText[]
-  /** Null if the IPFS node did not answer. `ipfsError` then has the reason. */
+  /** Null if the IPFS node did not respond. `ipfsError` then has the reason. */
   readonly ipfs: IpfsIdentity | null
   readonly ipfsError: string
   /** Null if it is not known. */
   readonly storage: IpfsStorage | null
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /** Null if the peer did not answer. */
+  /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
-  /** Why this peer did not answer. Empty if it did. */
+  /** Why this peer did not respond. Empty if it did. */
   readonly error: string
 }
 
@@ -62,7 +62,7 @@ export interface PeerLinks {
   readonly ipfsNodes: readonly string[]
 }
 
-/** A member has stopped answering this peer, or cannot exchange content with another member. */
+/** A member has stopped responding to this peer, or cannot exchange content with another member. */
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
@@ -116,7 +116,7 @@ export interface PinsetAgreement {
     readonly peerName: string
     /**
      * `same`: as most members. `different`: other pins at the same revision. `behind`: the peer has not applied the log up to this revision.
-     * `unreachable`: the peer does not answer.
+     * `unreachable`: the peer does not respond.
      */
     readonly pinset: 'same' | 'different' | 'behind' | 'unreachable'
   }[]
@@ -192,7 +192,7 @@ export interface Traffic {
 export interface ClusterPeers {
   /** Describes this peer and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
-  /** Asks all members in parallel. A member that does not answer is in the list, with its error. */
+  /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
   /** The connections of all members. */
   links(options?: AbortOptions): Promise<readonly PeerLinks[]>

@@ -238,8 +238,8 @@ export interface Consensus extends Startable {
   /**
    * Adds the peer at this address as a learner. It becomes a voter when it has caught up. It is safe to repeat the call.
    *
-   * @throws {PeerUnreachableError} when no peer answers at the address.
-   * @throws {InvalidRequestError} when another peer answers at the address.
+   * @throws {PeerUnreachableError} when no peer responds at the address.
+   * @throws {InvalidRequestError} when another peer responds at the address.
    * @throws {RefusedError} when the peer belongs to another cluster, or still takes part with another database.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */

@@ -215,7 +215,7 @@ export interface IpfsResponse {
 
 /** Direct access to the RPC API of the IPFS node, for clients of Kubo. */
 export interface IpfsRpc {
-  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not answer. */
+  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not respond. */
   call(request: IpfsCall): Promise<IpfsResponse>
   /** Protects content of the node from garbage collection until the cluster has pinned it, like the content of `IpfsConnector.add`. */
   keep(cid: CID, options?: AbortOptions): Promise<void>

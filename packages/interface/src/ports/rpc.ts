@@ -36,7 +36,7 @@ export interface RpcContext {
 export type RpcHandler<Request, Response> = (request: Request, context: RpcContext) => Promise<Response>
 
 /**
- * Calls methods of other peers, and answers their calls.
+ * Calls methods of other peers, and handles their calls.
  *
  * If a handler throws an error of this package, the caller gets an error of the same class, otherwise a `RemoteError`. After a
  * `PeerUnreachableError`, the handler may have run or not.

@@ -56,13 +56,13 @@ export class Counters {
   })
   readonly #requests = new Counter({
     name: 'pinset_http_requests_total',
-    help: 'Requests to the HTTP APIs. Status 499: the client disconnected before the answer.',
+    help: 'Requests to the HTTP APIs. Status 499: the client disconnected before the response.',
     labelNames: ['api', 'endpoint', 'status'],
     registers: this.#registers,
   })
   readonly #requestSeconds = new Histogram({
     name: 'pinset_http_request_duration_seconds',
-    help: 'Time from a request to the end of its answer, without lists, files and uploads of any length.',
+    help: 'Time from a request to the end of its response, without lists, files and uploads of any length.',
     labelNames: ['api', 'endpoint'],
     buckets: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30],
     registers: this.#registers,

@@ -1,7 +1,7 @@
 /**
  * All metrics of a peer, in the text format of Prometheus.
  *
- * Most of them are read when Prometheus asks. If a part of the peer does not answer, only its metrics are missing.
+ * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
 import { type Allocator, countPins, type IpfsConnections, type IpfsWatch, type PinTracker } from '@pinset/cluster'
 import type {

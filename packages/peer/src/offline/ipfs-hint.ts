@@ -6,7 +6,7 @@ import { KuboConnector } from '@pinset/kubo-rpc'
 import { isFree } from '../repo/ports-file.ts'
 
 const KUBO_API = 'http://127.0.0.1:5001'
-const ANSWER_MS = 2_000
+const RESPONSE_MS = 2_000
 
 /** @returns one sentence, or null if there is no problem. Contacts only the configured IPFS node and nodes on this machine. */
 export async function ipfsHint({ ipfs }: Config): Promise<string | null> {
@@ -25,7 +25,7 @@ export async function ipfsHint({ ipfs }: Config): Promise<string | null> {
 async function responses(api: string): Promise<boolean> {
   const ipfs = new KuboConnector({ api, clusterId: () => null, logger: silentLogger })
   try {
-    await ipfs.id({ signal: AbortSignal.timeout(ANSWER_MS) })
+    await ipfs.id({ signal: AbortSignal.timeout(RESPONSE_MS) })
     return true
   } catch {
     return false

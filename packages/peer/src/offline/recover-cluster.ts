@@ -19,7 +19,7 @@ import { dataDirectory } from '../repo/data-directory.ts'
 import { type Identity, readIdentity } from '../repo/keys.ts'
 import { VERSION } from '../version.ts'
 
-/** The time for the other members to answer. Busy machines sometimes need more than 3 seconds. */
+/** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
 const RESPONSE_TIMEOUT_MS = 10_000
 
 /** What `recoverCluster` keeps and what it gives up. */
@@ -33,9 +33,9 @@ export interface RecoveryPlan {
   readonly lastChangeMs: number
   /** The members that the cluster gives up, by name. */
   readonly lost: readonly string[]
-  /** Those that still answer. */
+  /** Those that still respond. */
   readonly responding: readonly string[]
-  /** Those that still answer and have newer changes than this peer, the newest first. */
+  /** Those that still respond and have newer changes than this peer, the newest first. */
   readonly newer: readonly string[]
   /** The log of this peer is damaged, so its last changes may be missing. */
   readonly isDamaged: boolean

@@ -15,7 +15,7 @@ export type Hello = ValueOf<typeof hello>
 
 export const helloFrame = createCodec('the first frame', pb.Hello, hello)
 export const helloResponseFrame = createCodec(
-  'the answer to the first frame',
+  'the response to the first frame',
   pb.HelloResponse,
   z.object({ hello, refusal: field.note(2048), isDuplicate: z.boolean() }),
 )

@@ -164,6 +164,6 @@ function decodeResponse<Req, Res>(peer: PeerId, method: RpcMethod<Req, Res>, bod
   try {
     return method.response.decode(body)
   } catch (err) {
-    throw new RemoteError(`the answer of ${peer} to ${method.name} cannot be decoded`, 'ERR_CORRUPT', { cause: err })
+    throw new RemoteError(`the response of ${peer} to ${method.name} cannot be decoded`, 'ERR_CORRUPT', { cause: err })
   }
 }

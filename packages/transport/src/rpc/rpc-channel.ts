@@ -97,7 +97,7 @@ export class RpcChannel {
     })
   }
 
-  /** Accept no new calls, and close the stream once the others are answered. */
+  /** Accept no new calls, and close the stream once the others have their responses. */
   retire(): void {
     if (this.#pending.size === 0) this.#frames.finish()
     else this.#retired = true

@@ -77,14 +77,14 @@ async function transfer(
     channel.frames.finish()
     return { kind: 'refused', reason: response.reason }
   }
-  if (response.kind !== 'accept') throw new Error(`the snapshot was answered with "${response.kind}"`)
+  if (response.kind !== 'accept') throw new Error(`the snapshot got the response "${response.kind}"`)
   await sendChunks(channel, response.resumeAfter, init)
   channel.send({ kind: 'end' })
   for (;;) {
     const last = await channel.take()
     if (last.kind === 'credit') continue
     if (last.kind === 'failed') throw new Error(`the receiver could not take it: ${last.reason}`)
-    if (last.kind !== 'received') throw new Error(`the end of the snapshot was answered with "${last.kind}"`)
+    if (last.kind !== 'received') throw new Error(`the end of the snapshot got the response "${last.kind}"`)
     channel.frames.finish()
     return { kind: 'received' }
   }
@@ -109,7 +109,7 @@ async function sendChunks(channel: SnapshotChannel, resumeAfter: Uint8Array, ini
         const frame = await channel.take()
         if (frame.kind === 'failed') throw new Error(`the receiver could not take it: ${frame.reason}`)
         if (frame.kind !== 'credit' || frame.bytes > onTheWay)
-          throw new Error(`a chunk was answered with "${frame.kind}"`)
+          throw new Error(`a chunk got the response "${frame.kind}"`)
         onTheWay -= frame.bytes
       }
       onTheWay += bytes

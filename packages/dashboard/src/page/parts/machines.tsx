@@ -1,4 +1,4 @@
-/** The machines as cards: who leads, who answers, the disk and the pins. */
+/** The machines as cards: who leads, who responds, the disk and the pins. */
 import { type ClusterStatus, type MemberStatus, type PeerInfo } from '@pinset/interface'
 import { bytesText, countText, mayBeAway, numberText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'

@@ -66,7 +66,7 @@ function Overview({ onOpen }: { readonly onOpen: (pin: ListedPin) => void }): JS
   )
 }
 
-/** The machine that answers this page, and the person who has signed in. */
+/** The machine that serves this page, and the person who has signed in. */
 function Connection(): JSX.Element {
   const { cluster, session, notices } = useApp()
   const status = cluster.status.value

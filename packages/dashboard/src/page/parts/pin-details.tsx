@@ -140,7 +140,7 @@ function Facts({ pin: { cid, timestampMs } }: { readonly pin: ListedPin }): JSX.
   useEffect(() => {
     const reading = new AbortController()
     const found = session.client.get(cid, { signal: reading.signal })
-    found.then((record) => setPin(record.pin)).catch(() => {}) // The list knows enough for a useful answer.
+    found.then((record) => setPin(record.pin)).catch(() => {}) // The list knows enough for a useful view.
     return () => reading.abort()
   }, [])
   return (
