@@ -17,7 +17,7 @@ describe('Inflights', () => {
     const inflights = new Inflights(3, 1_000_000)
     for (const index of [5, 6, 9]) inflights.add(index, 10)
     expect(inflights.full).toBe(true)
-    expect(() => inflights.add(10, 1)).toThrow('room in flight')
+    expect(() => inflights.add(10, 1)).toThrow('the window is not full')
   })
 
   it('full is true after the message that reaches the limit of bytes', () => {
