@@ -12,6 +12,12 @@ export const TIME_DOCS = { type: 'string', format: 'date-time' }
 
 export const text = z.string()
 export const integer = z.int()
+/** Content states its own total size, and may state any number. An impossible size is left out. */
+export const claimedBytes = convert(
+  z.optional(integer),
+  (bytes) => bytes as number,
+  (bytes) => (bytes <= Number.MAX_SAFE_INTEGER ? bytes : undefined),
+)
 
 /** A list of texts. `z.array` would make an issue for each wrong item, and a request can have many thousands. */
 function textList(items: object): z.ZodMiniType<readonly string[]> {

@@ -142,12 +142,15 @@ async function sendLines(
   init: SendInit,
 ): Promise<unknown> {
   const { raw, method, url, route } = reply.request
-  if (raw.httpVersion !== '1.1') throw tooOld()
+  const isTooOld = raw.httpVersion !== '1.1'
+  // A refused write must not begin. A read must begin, because only a generator that has begun can close its view.
+  if (isTooOld && effectOf(route) === 'write') throw tooOld()
   const iterator = items[Symbol.asyncIterator]()
   const first = iterator.next()
   const early = await (heartbeat && framing.isEager ? withinOrNull(first, init.heartbeatMs) : first)
+  if (method === 'HEAD' || isTooOld) await iterator.return?.()
+  if (isTooOld) throw tooOld()
   if (early?.done === true && emptyStatus === undefined) return reply.code(204).headers(headers).send()
-  if (method === 'HEAD') await iterator.return?.()
   reply.headers(headers).headers(framing.headers)
   if (method === 'HEAD' || early?.done === true) return reply.send()
 
@@ -163,7 +166,7 @@ async function sendLines(
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
       if (!reply.raw.destroyed && !(error instanceof StoppedError))
-        init.logger.warn('An answer could not be completed', { url, reason: message })
+        init.logger.warn('A response could not be completed', { url, reason: message })
       streamError = singleLine(message)
       body.append(framing.failure(JSON.stringify({ stream_error: { code: status, message, error: code } })))
     })
@@ -207,7 +210,7 @@ async function sendBytes(
   if (size !== undefined) reply.removeHeader('trailer')
   send().catch((error: unknown) => {
     const reason = toFailure(error, effectOf(route)).message
-    if (!reply.raw.destroyed) init.logger.warn('An answer could not be completed', { url, reason })
+    if (!reply.raw.destroyed) init.logger.warn('A response could not be completed', { url, reason })
     reply.raw.destroy()
   })
   return body
@@ -249,7 +252,7 @@ async function pump<Item>(
 
 function tooOld(): InvalidRequestError {
   return new InvalidRequestError(
-    'this answer needs HTTP/1.1, because in HTTP/1.0 an incomplete answer looks complete; in nginx, set `proxy_http_version 1.1`',
+    'this response needs HTTP/1.1, because in HTTP/1.0 an incomplete response looks complete; in nginx, set `proxy_http_version 1.1`',
   )
 }
 

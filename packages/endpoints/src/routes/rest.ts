@@ -1,6 +1,4 @@
-/**
- * The endpoints of the REST API. Paths, options and answers are those of IPFS Cluster.
- */
+/** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
@@ -15,10 +13,10 @@ import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 
 const READ_OPTIONS = {
   'min-revision': about(
-    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier answer',
+    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier response',
     REVISION,
   ),
-  consistency: about('`linearizable`: see every write that was answered before', word(['local', 'linearizable'])),
+  consistency: about('`linearizable`: see every write that completed before', word(['local', 'linearizable'])),
 }
 const WRITE_OPTIONS = {
   'if-modified-index': about(
@@ -45,6 +43,7 @@ export const PIN_FILTERS = {
   after: about('Only pins after this CID', CID_TEXT),
 }
 
+/** The endpoints that read and change the pinset. */
 export const PINS = {
   pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'pin', query: PIN_QUERY, response: json(PIN) }),
   pinIpfsPath: post({
@@ -78,7 +77,7 @@ export const PINS = {
       ...PIN_OPTIONS,
       'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
       replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
-      'dry-run': about('Only answer what would change', FLAG),
+      'dry-run': about('Only report what would change', FLAG),
     },
     body: 'upload',
     uploadType: 'application/octet-stream',
@@ -139,6 +138,7 @@ export const PINS = {
   }),
 }
 
+/** The endpoints that show the status of pins on each peer, and retry failed pins. */
 export const STATUS = {
   statusAll: get({
     path: '/pins',
@@ -190,6 +190,7 @@ const FILE_QUERY = {
   download: about('Let the browser save the file', FLAG),
 }
 
+/** The endpoints that add, read, verify and delete content. */
 export const CONTENT = {
   add: post({
     path: '/add',

@@ -118,6 +118,7 @@ export interface CatOptions extends ContentOptions {
   readonly length?: number
 }
 
+/** The options for reading content as an archive or a block. */
 export interface GetOptions extends ContentOptions {
   /**
    * `tar`: files and directories. `car`: all blocks, with their CIDs. `raw`: the first block only.
@@ -214,7 +215,7 @@ export interface IpfsResponse {
 
 /** Direct access to the RPC API of the IPFS node, for clients of Kubo. */
 export interface IpfsRpc {
-  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not answer. */
+  /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not respond. */
   call(request: IpfsCall): Promise<IpfsResponse>
   /** Protects content of the node from garbage collection until the cluster has pinned it, like the content of `IpfsConnector.add`. */
   keep(cid: CID, options?: AbortOptions): Promise<void>
