@@ -2,6 +2,8 @@
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import * as z from 'zod'
 
+import { invertSchema } from './invert-schema.ts'
+
 /** Encodes and decodes one kind of message. The encoder refuses every value that the decoder refuses. */
 export interface MessageCodec<Value> {
   /**
@@ -65,10 +67,11 @@ export function createCodec<Message, Schema extends z.ZodType>(
   schema: Schema & Matching<z.input<Schema>, Message>,
   options?: CodecOptions,
 ): MessageCodec<Readonly<z.output<Schema>>> {
-  let compiled: Schema | undefined
+  let decoder: Schema | undefined
+  let encoder: z.ZodType | undefined
   const mapping = {
-    decode: (message: Message) => (compiled ??= z.compile<Schema>(schema)).parse(message),
-    encode: (value: z.output<Schema>) => schema.encode(value) as Message,
+    decode: (message: Message) => (decoder ??= z.compile<Schema>(schema)).parse(message),
+    encode: (value: z.output<Schema>) => (encoder ??= z.compile(invertSchema(schema))).parse(value) as Message,
   }
   return createPlainCodec(name, type, mapping, options)
 }
