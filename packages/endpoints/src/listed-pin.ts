@@ -8,7 +8,9 @@ import {
   type PinRequest,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import * as z from 'zod/mini'
 
+import { format, type Json } from './format.ts'
 import { PIN, PIN_REQUEST } from './formats.ts'
 import { cidFromText } from './values.ts'
 
@@ -86,9 +88,12 @@ function objectOf(text: string): PinFields {
   throw new InvalidRequestError(`this is not JSON of a pin: ${JSON.stringify(text.slice(0, 80))}`)
 }
 
+/** Compiled at the first use, so that the web page needs no compiler. */
+let compiled: Json<PinRequest> | undefined
+
 function requestOf(json: PinFields): PinRequest {
   try {
-    return PIN_REQUEST.read(json)
+    return (compiled ??= format(z.compile(PIN_REQUEST.schema))).read(json)
   } catch (error) {
     throw new InvalidRequestError(`the pin is wrong: ${messageOf(error)}`, { cause: error })
   }
