@@ -89,7 +89,8 @@ export class WatchedCluster {
     const { profiles } = this.#init
     const profile = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}/${name}`]
     const child = fork(new URL('watched-peer.ts', import.meta.url), [own], {
-      execArgv: ['--max-semi-space-size=4', '--no-parallel-scavenge', ...profile], // as much as `pinset start` has
+      // The same heap as `pinset start` has.
+      execArgv: ['--max-semi-space-size=4', '--no-parallel-scavenge', '--heap-growing-percent=100', ...profile],
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     const [url] = (await once(child, 'message', { signal: this.signal })) as [string]

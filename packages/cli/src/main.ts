@@ -51,6 +51,8 @@ async function loadPeer(): ReturnType<Io['loadPeer']> {
   setFlagsFromString('--semi-space-growth-factor=1')
   // More threads for this small generation only cost CPU time: 15 % of an import.
   setFlagsFromString('--no-parallel-scavenge')
+  // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
+  setFlagsFromString('--heap-growing-percent=100')
   return peer
 }
 
