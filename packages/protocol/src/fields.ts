@@ -199,5 +199,5 @@ export function refuse(context: z.core.ParsePayload, message: string, ...path: (
 }
 
 function checked<Value>(isValid: (value: Value) => boolean, why: (value: Value) => string): z.ZodType<Value, Value> {
-  return z.custom<Value>((value) => isValid(value as Value), { error: ({ input }) => why(input as Value) })
+  return z.custom<Value>(isValid as (value: unknown) => boolean, { error: ({ input }) => why(input as Value) })
 }

@@ -110,5 +110,6 @@ export function fingerprintOf({
 }: Pick<ProposedOperation, 'request' | 'ifModifiedIndex' | 'serviceRequest'>): Uint8Array {
   const head = JSON.stringify([ifModifiedIndex, serviceRequest])
   const bytes = Buffer.concat([Buffer.from(`${head.length}:${head}`), encodePinsetRequest(request)])
-  return new Uint8Array(hash('sha256', bytes, 'buffer'))
+  // With the output `buffer`, Node.js allocates memory outside of the heap, which takes longer than the hash.
+  return new Uint8Array(Buffer.from(hash('sha256', bytes, 'binary'), 'binary'))
 }

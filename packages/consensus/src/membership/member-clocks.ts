@@ -44,11 +44,12 @@ export class MemberClocks {
     const { clock, peerId, peerset } = this.#replica
     const sinceMs = clock.nowMs()
     const peers = peerset.members.filter(({ suffrage }) => suffrage === 'voter')
-    const times = peers.flatMap((voter) => {
-      if (voter.peerId === peerId) return [ownMs]
+    const times: number[] = []
+    for (const voter of peers) {
       const originMs = this.#origins.get(voter.peerId)
-      return originMs === undefined ? [] : [Math.round(originMs + sinceMs)]
-    })
+      if (voter.peerId === peerId) times.push(ownMs)
+      else if (originMs !== undefined) times.push(Math.round(originMs + sinceMs))
+    }
     times.sort((a, b) => a - b)
     const quorum = Math.floor(peers.length / 2) + 1
     return { earliestMs: times[times.length - quorum] ?? -Infinity, latestMs: times[quorum - 1] ?? Infinity }
