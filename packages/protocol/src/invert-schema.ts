@@ -7,7 +7,7 @@ import * as z from 'zod'
  * @throws {TypeError} for a type of schema that no protobuf field needs.
  */
 export function invertSchema(schema: z.core.$ZodType): z.ZodType {
-  const { def } = (schema as z.core.$ZodTypes)._zod
+  const def = (schema as z.ZodType).def as z.core.$ZodTypes['_zod']['def']
   // The checks of a schema see its output, so here they run first.
   const withChecks = (inverse: z.ZodType): z.ZodType =>
     def.checks?.length ? z.pipe(z.any().check(...(def.checks as z.core.$ZodCheck<unknown>[])), inverse) : inverse
