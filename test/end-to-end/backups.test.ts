@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { packedBlocks, rot } from '../pack-files.ts'
 import { bytesOf, cidOf, PinsetCluster, TestCluster, type TestPeer, until } from './harness.ts'
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map(cidOf) as [string, string, string, string]
@@ -85,11 +86,7 @@ describe('backups', () => {
     const path = join(cluster.directory, 'film.bin')
     writeFileSync(path, bytesOf('film', 3_000_000))
     await first.must('add', path, '--wait')
-    const blocks = join(first.directory, 'ipfs', 'blocks')
-    const block = readdirSync(blocks, { recursive: true, encoding: 'utf8' }).find((name) =>
-      /^[0-9a-f]{2}\/[0-9a-f]+$/u.test(name),
-    )
-    writeFileSync(join(blocks, block ?? ''), 'not the content')
+    for (const block of packedBlocks(join(first.directory, 'ipfs')).slice(0, 1)) rot(block)
 
     expect(await second.must('verify', '--content', 'film.bin')).toMatch(
       /^peer-1: checked \d+ blocks, 1 damaged block came again from other peers\npeer-2: checked \d+ blocks, none is damaged\n$/u,

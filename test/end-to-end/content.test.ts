@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
+import { packFiles } from '../pack-files.ts'
 import { ipfsNodeOf, bytesOf, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const MEGABYTE = 1 << 20
@@ -94,11 +95,9 @@ describe('content: add, pin, read (N=3)', () => {
       writeFileSync(file, bytesOf(name, 20_000))
       cids.push((await leader.must('add', file, '--quieter')).trim())
     }
-    const blocks = join(leader.directory, 'ipfs', 'blocks')
-    for (const name of readdirSync(blocks, { recursive: true, encoding: 'utf8' })) {
-      if (!/[0-9a-f]{68}$/.test(name)) continue
-      renameSync(join(blocks, name), join(cluster.directory, `lost-${name.slice(-68)}`))
-      execFileSync('mkfifo', [join(blocks, name)]) // A read of this pipe waits forever, because nobody writes.
+    for (const path of packFiles(join(leader.directory, 'ipfs'))) {
+      rmSync(path)
+      execFileSync('mkfifo', [path]) // A read of this pipe waits forever, because nobody writes.
     }
     const left = new AbortController()
     const reads = cids.map((cid) => leader.fetch(`/ipfs/${cid}`, { signal: left.signal }))

@@ -28,11 +28,6 @@ export class CidSet {
     shard.set(key, codec)
     return true
   }
-
-  /** True if any CID in the set has this multihash. */
-  hasBlock(multihash: MultihashDigest): boolean {
-    return this.#shards[shardOf(multihash)]?.has(multihashKey(multihash)) === true
-  }
 }
 
 /** The key of a block in a `Map`: its whole multihash, one character per byte. */

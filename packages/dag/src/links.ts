@@ -2,6 +2,7 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
 import * as dagPb from '@ipld/dag-pb'
+import { identity } from 'multiformats/hashes/identity'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as json from 'multiformats/codecs/json'
@@ -38,6 +39,17 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
   } catch (cause) {
     throw new Error(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
   }
+}
+
+/** As `blockLinks`, but an identity CID contains its block, so the links of this block take its place. */
+export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
+  const stored: CID[] = []
+  const stack = blockLinks(cid, bytes, small).reverse()
+  for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
+    if (link.multihash.code !== identity.code) stored.push(link)
+    else for (const inner of blockLinks(link, link.multihash.digest, small).reverse()) stack.push(inner)
+  }
+  return stored
 }
 
 /** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */

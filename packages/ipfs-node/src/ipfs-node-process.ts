@@ -21,7 +21,7 @@ const STOP_MS = 5_000
 const MIN_RESTART_MS = 1_000
 const MAX_RESTART_MS = 60_000
 /** Tests run the sources without a build. */
-const SOURCE_FLAGS = ['-C', 'pinset-source', '--experimental-transform-types', '--disable-warning=ExperimentalWarning']
+const SOURCE_FLAGS = ['-C', 'pinset-source', '--experimental-transform-types']
 
 export class IpfsNodeProcess implements Startable {
   readonly #logger: Logger
@@ -85,6 +85,7 @@ export class IpfsNodeProcess implements Startable {
       process.execPath,
       [
         `--max-semi-space-size=${SEMI_SPACE_MB}`,
+        '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
         ...(isSource ? SOURCE_FLAGS : []),
         main,
         ...settingsToArguments(this.#settings),

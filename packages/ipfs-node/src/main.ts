@@ -19,7 +19,7 @@ const write = (level: string, msg: string, fields: LogFields = {}): void => {
   const err = fields['err'] instanceof Error ? { err: messageOf(fields['err']) } : {}
   stderr.write(`${JSON.stringify({ level, msg, ...fields, ...err })}\n`)
 }
-/** LevelDB gives the reason for a failed opening only in `cause`. */
+/** Some errors have their reason only in `cause`. */
 const messageOf = ({ message, cause }: Error): string =>
   cause instanceof Error && !message.includes(cause.message) ? `${message}: ${cause.message}` : message
 const logger: Logger = {
@@ -44,7 +44,7 @@ process.umask(0o077)
 
 /** Ends the process, so that the parent restarts it. Running calls get their responses first. */
 const onBroken = (err: unknown): void => {
-  logger.error('The IPFS node cannot write to its disk; it restarts', { err })
+  logger.error('The IPFS node has lost its index; it restarts', { err })
   setTimeout(end, ANSWER_MS)
 }
 

@@ -12,17 +12,16 @@ import { isPrivate } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
-import { ClassicLevel } from 'classic-level'
-import { readFileSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { existsSync, readFileSync } from 'node:fs'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 
 import { Bitswap } from './bitswap/bitswap.ts'
 import { BlockStore } from './blockstore/block-store.ts'
-import { WriteGuard } from './blockstore/write-guard.ts'
+import { collectGarbage } from './blockstore/collect-garbage.ts'
+import { DagTransfer } from './dag-transfer/dag-transfer.ts'
 import { NodeError } from './errors.ts'
 import { GarbageCollector } from './pins/garbage-collector.ts'
-import { PinTable } from './pins/pin-table.ts'
 import { Pins } from './pins/pins.ts'
 import { parsePeerAddress, Peering } from './routing/peering.ts'
 import { Reprovider } from './routing/reprovider.ts'
@@ -38,6 +37,7 @@ export interface IpfsNode {
   readonly store: BlockStore
   readonly bitswap: Bitswap
   readonly pins: Pins
+  readonly garbage: GarbageCollector
   readonly peering: Peering
   close(): Promise<void>
 }
@@ -53,7 +53,7 @@ const MAX_STREAM_BYTES = new Map([['/ipfs/id/1.0.0', 17 << 10]])
 
 export interface NodeComponents {
   readonly logger: Logger
-  /** Called when the node accepts no more writes. Close the node and open it again. */
+  /** Called when the index or the directory of the blocks is damaged or gone. Close the node and open it again. */
   readonly onBroken?: (err: unknown) => void
 }
 
@@ -61,29 +61,31 @@ export async function openNode(
   { logger, onBroken }: NodeComponents,
   settings: Omit<NodeSettings, 'api'>,
 ): Promise<IpfsNode> {
-  const { directory, listen, routing: servers = [], dht = [], announcePins = false } = settings
+  const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes } = settings
   const closers: (() => unknown)[] = []
   const close = async (): Promise<void> => {
     for (const closer of closers.splice(0).toReversed()) await closer()
   }
   try {
     await makeDirectory(directory)
-    const db = new ClassicLevel<string, unknown>(join(directory, 'data'), { valueEncoding: 'json' })
-    await db.open().catch((cause: Error) => explainLock(cause, directory))
-    closers.push(() => db.close())
-    const guard = new WriteGuard(onBroken)
-    const store = new BlockStore({
+    if (existsSync(join(directory, 'data')))
+      throw new NodeError(`${directory} is from an older version, which this one cannot read; move it away`)
+    const store = await BlockStore.open({
       directory: join(directory, 'blocks'),
+      logger,
+      maxBytes,
+      onBroken,
       onPut: (cid) => {
         garbage.blockAdded()
         bitswap.offer(cid)
       },
-      freeUpSpace: () => garbage.freeUpSpace(),
-      guard,
+      freeUpSpace: (isNew) => {
+        if (isNew) garbage.pinRemoved()
+        return garbage.freeUpSpace()
+      },
     })
-    await store.open()
     closers.push(() => store.close())
-    const privateKey = await loadKey(db)
+    const privateKey = await loadKey(join(directory, 'key'))
     const libp2p = await createNode({
       privateKey,
       listen,
@@ -100,24 +102,29 @@ export async function openNode(
     const bitswap = new Bitswap({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
     await bitswap.start()
     closers.push(() => bitswap.stop(new Error('the IPFS node is stopping')))
-    await Promise.resolve(libp2p.start()).catch(explainListenError)
     const peering = new Peering({ libp2p, logger })
     closers.push(() => peering.stop())
-    for (const text of dht) {
-      const { id, address } = parsePeerAddress(text)
-      peering.add(id, [address])
-    }
-    const table = new PinTable(db, guard)
-    const reprovider = announcePins ? new Reprovider({ libp2p, table, logger }) : undefined
-    closers.push(() => reprovider?.stop())
-    const pins = new Pins(
-      { table, store, bitswap },
+    const bootstrap = dht.map(parsePeerAddress)
+    const isMember = (peer: string): boolean => peering.has(peer) && !bootstrap.some(({ id }) => id.equals(peer))
+    const dagTransfer = new DagTransfer({ libp2p, store, logger, isMember })
+    await dagTransfer.start()
+    await Promise.resolve(libp2p.start()).catch(explainListenError)
+    for (const { id, address } of bootstrap) peering.add(id, [address])
+    const pins: Pins = new Pins(
+      { store, bitswap, dagTransfer },
       { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
     )
-    const garbage = new GarbageCollector({ pins, store, logger })
+    const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, logger }) : undefined
+    closers.push(() => reprovider?.stop())
+    const garbage = new GarbageCollector({
+      collect: (options) => collectGarbage(store, options),
+      isAlmostFull: () => store.isAlmostFull(),
+      logger,
+    })
+    if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
     const publicKey = publicKeyToProtobuf(privateKey.publicKey)
-    return { version: VERSION, directory, publicKey, libp2p, store, bitswap, pins, peering, close }
+    return { version: VERSION, directory, publicKey, libp2p, store, bitswap, pins, garbage, peering, close }
   } catch (err) {
     await close()
     throw err
@@ -131,13 +138,6 @@ async function makeDirectory(path: string): Promise<void> {
   } catch (err) {
     if ((err as NodeJS.ErrnoException).code !== 'EEXIST') throw err
   }
-}
-
-/** LevelDB lets only one process use a database. */
-function explainLock(cause: Error, directory: string): never {
-  const { code } = (cause.cause ?? {}) as { readonly code?: unknown }
-  if (code !== 'LEVEL_LOCKED') throw cause
-  throw new NodeError(`another process uses ${directory}; stop it first`, { cause })
 }
 
 function explainListenError(cause: Error): never {
@@ -163,13 +163,13 @@ async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnT
   }
 }
 
-/** The private key of this node, which determines its id. Created at the first start. */
-async function loadKey(db: ClassicLevel<string, unknown>): Promise<PrivateKey> {
-  const stored = (await db.get('key')) as string | undefined
-  if (stored !== undefined) return privateKeyFromProtobuf(Buffer.from(stored, 'base64'))
-  if ((await db.keys({ limit: 1 }).all()).length > 0)
-    throw new NodeError(`${dirname(db.location)} is from an older version, which this one cannot read; move it away`)
+/** The private key of this node determines its id. A missing or damaged key is replaced, and the peers learn the new id. */
+async function loadKey(path: string): Promise<PrivateKey> {
+  const stored = await readFile(path)
+    .then(privateKeyFromProtobuf)
+    .catch(() => undefined)
+  if (stored !== undefined) return stored
   const key = await generateKeyPair('Ed25519')
-  await db.put('key', Buffer.from(privateKeyToProtobuf(key)).toString('base64'), { sync: true })
+  await writeFile(path, privateKeyToProtobuf(key), { mode: 0o600, flush: true })
   return key
 }

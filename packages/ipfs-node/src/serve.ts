@@ -7,6 +7,7 @@ import { isIP, BlockList } from 'node:net'
 import { openNode } from './node.ts'
 import type { NodeComponents } from './node.ts'
 import { blockCommands } from './rpc/commands/block-commands.ts'
+import { clusterCommands } from './rpc/commands/cluster-commands.ts'
 import { fileCommands } from './rpc/commands/file-commands.ts'
 import { nodeCommands } from './rpc/commands/node-commands.ts'
 import { pinCommands } from './rpc/commands/pin-commands.ts'
@@ -36,6 +37,7 @@ export async function serve(components: NodeComponents, settings: NodeSettings):
       ...fileCommands(node),
       ...blockCommands(node),
       ...nodeCommands(node),
+      ...clusterCommands(node),
     }),
   )
   const server = await createRpcServer(commands, stopping.signal)

@@ -14,6 +14,10 @@ export interface NodeSettings {
   readonly dht?: readonly string[]
   /** Announce the pins in the DHT, so that everybody can find them. Needs `dht`. @default false */
   readonly announcePins?: boolean
+  /** The most bytes that the blocks may use. @default no limit */
+  readonly maxBytes?: number | undefined
+  /** Delete no block before the call `pinset/reconciled`. @default false */
+  readonly awaitReconciliation?: boolean
 }
 
 export function settingsToArguments({
@@ -23,6 +27,8 @@ export function settingsToArguments({
   routing = [],
   dht = [],
   announcePins = false,
+  maxBytes,
+  awaitReconciliation = false,
 }: NodeSettings): string[] {
   return [
     `--directory=${directory}`,
@@ -31,6 +37,8 @@ export function settingsToArguments({
     ...routing.map((url) => `--routing=${url}`),
     ...dht.map((address) => `--dht=${address}`),
     ...(announcePins ? ['--announce'] : []),
+    ...(maxBytes === undefined ? [] : [`--max-bytes=${maxBytes}`]),
+    ...(awaitReconciliation ? ['--await-reconciliation'] : []),
   ]
 }
 
@@ -45,6 +53,8 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
       routing: { type: 'string', multiple: true },
       dht: { type: 'string', multiple: true },
       announce: { type: 'boolean' },
+      'max-bytes': { type: 'string' },
+      'await-reconciliation': { type: 'boolean', default: false },
     },
   })
   const { directory, listen, api, routing = [], dht = [], announce = false } = values
@@ -52,5 +62,8 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
     throw new Error('--directory, --listen and --api are required')
   for (const url of routing) if (!URL.canParse(url)) throw new Error(`--routing=${url} is not a URL`)
   if (announce && dht.length === 0) throw new Error('--announce needs --dht')
-  return { directory, listen, api, routing, dht, announcePins: announce }
+  const maxBytes = values['max-bytes'] === undefined ? undefined : Number(values['max-bytes'])
+  if (Number.isNaN(maxBytes)) throw new Error('--max-bytes needs a number')
+  const awaitReconciliation = values['await-reconciliation']
+  return { directory, listen, api, routing, dht, announcePins: announce, maxBytes, awaitReconciliation }
 }

@@ -146,7 +146,9 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
       for (const [at, { root, isRecursive }] of roots.entries()) {
         const dag = must(dags[at])
         const lines = await node.lines<{ Progress?: number }>(`repo/verify?heal=true&arg=${root.cid.toString()}`)
-        expect(Math.max(...lines.map(({ Progress = 0 }) => Progress))).toBe(dag.size)
+        // Identity CIDs below the root have no block to read, and the version of a CID makes no difference.
+        const read = [root, ...[...dag.values()].filter(isStored)].map(({ cid }) => cid.toV1().toString())
+        expect(Math.max(...lines.map(({ Progress = 0 }) => Progress))).toBe(new Set(read).size)
         if (!isRecursive) continue
         const car = await CarBlockIterator.fromBytes(await node.bytes(`dag/export?arg=${root.cid.toString()}`))
         const exported = (await toArray(car)).filter(isStored)

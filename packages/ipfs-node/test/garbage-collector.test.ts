@@ -24,15 +24,20 @@ describe('the garbage collector', () => {
     durationMs = 0
     isAlmostFull = false
     beforeEnd = Promise.resolve()
-    const pins = {
-      async *collectGarbage() {
+    collector = new GarbageCollector({
+      async *collect({ onFreed }) {
         collections += 1
         if (durationMs > 0) await new Promise((resolve) => setTimeout(resolve, durationMs))
-        yield* garbage.splice(0)
+        for (const block of garbage.splice(0)) {
+          yield block
+          onFreed?.()
+        }
         await beforeEnd
       },
-    }
-    collector = new GarbageCollector({ pins, store: { isAlmostFull: async () => isAlmostFull }, logger: silentLogger })
+      isAlmostFull: async () => isAlmostFull,
+      logger: silentLogger,
+    })
+    collector.allow()
   })
   afterEach(async () => {
     await collector.stop()

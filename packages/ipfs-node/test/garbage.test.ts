@@ -1,42 +1,54 @@
 import * as dagCbor from '@ipld/dag-cbor'
-import { blockLinks, CidSet } from '@pinset/dag'
-import { ClassicLevel } from 'classic-level'
+import { cidOf } from '@pinset/dag'
+import { silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
-import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 
-import { must } from '../../kubo-rpc/test/samples.ts'
+import { packedBlocks } from '../../../test/pack-files.ts'
+import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
-import { BlockFiles } from '../src/blockstore/block-files.ts'
-import { BlockStore } from '../src/blockstore/block-store.ts'
-import { cidOf } from '../src/blockstore/codecs.ts'
-import { WriteGuard } from '../src/blockstore/write-guard.ts'
+import { BlockStore, type BlockStoreInit } from '../src/blockstore/block-store.ts'
+import { collectGarbage } from '../src/blockstore/collect-garbage.ts'
+import { PackFiles } from '../src/blockstore/pack-files.ts'
 import { NodeError } from '../src/errors.ts'
-import { PinTable } from '../src/pins/pin-table.ts'
+import { GarbageCollector } from '../src/pins/garbage-collector.ts'
 import { Pins } from '../src/pins/pins.ts'
-import { until } from './test-nodes.ts'
+import { TestNodes, until } from './test-nodes.ts'
+
+const nodes = new TestNodes()
+const stores: BlockStore[] = []
+afterEach(async () => {
+  vi.restoreAllMocks()
+  for (const store of stores.splice(0)) await store.close()
+  await nodes.close()
+})
+const { signal } = new AbortController()
+
+async function openStore(init: Partial<BlockStoreInit> = {}): Promise<BlockStore> {
+  const store = await BlockStore.open({ directory: await nodes.directory(), logger: silentLogger, ...init })
+  stores.push(store)
+  return store
+}
 
 interface Block {
   readonly cid: CID
   readonly bytes: Uint8Array
+  readonly below: readonly Block[]
 }
 
-function blockOf(value: unknown): Block {
-  const bytes = dagCbor.encode(value)
-  return { cid: cidOf(bytes, 'dag-cbor', 'sha2-256', 1), bytes }
+function blockOf(text: string, below: readonly Block[] = []): Block {
+  const bytes = dagCbor.encode({ text, below: below.map(({ cid }) => cid) })
+  return { cid: cidOf(bytes, 'dag-cbor', 'sha2-256', 1), bytes, below }
 }
 
 /** Each list has the numbers of earlier blocks that a block links to, so DAGs overlap. */
 const dags = fc.array(fc.array(fc.nat(), { maxLength: 4 }), { minLength: 3, maxLength: 25 }).map((shape) => {
   const blocks: Block[] = []
   for (const [index, links] of shape.entries()) {
-    const below = index === 0 ? [] : links.map((link) => blocks[link % index]?.cid)
-    // Every third block is large enough for a file.
-    blocks.push(blockOf({ index, below, text: 'x'.repeat(index % 3 === 0 ? 20_000 : 0) }))
+    const below = index === 0 ? [] : links.map((link) => must(blocks[link % index]))
+    blocks.push(blockOf(`${index}`.padEnd(index % 3 === 0 ? 20_000 : 0), below))
   }
   return blocks
 })
@@ -52,58 +64,61 @@ const steps = fc.array(
 /** The part of all blocks that fits on the disk. */
 const roominess = fc.constantFrom(0.4, 0.6, 0.8, 2)
 
-describe('garbage collection', () => {
-  it('deletes exactly the unneeded blocks, with any other calls at the same time, even when the disk is full', async () => {
-    const directory = await mkdtemp(join(tmpdir(), 'pinset-garbage-'))
-    const db = new ClassicLevel<string, unknown>(join(directory, 'data'), { valueEncoding: 'json' })
-    let run = 0
-    try {
-      await fc.assert(
-        fc.asyncProperty(dags, steps, roominess, async (blocks, plan, share) => {
-          const capacity = share * blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
-          run += 1
-          await db.clear()
-          const store = new BlockStore({
-            directory: join(directory, String(run)),
-            reservedBytes: 0,
-            freeBytes: async () => capacity - (await store.usage()).bytes,
-            onPut: () => {},
-            freeUpSpace: async () => (await collect(pins)) > 0,
-          })
-          await store.open()
-          const table = new PinTable(db)
-          const bitswap = bitswapOf(blocks)
-          const pins = new Pins({ table, store, bitswap }, { onPin: () => {}, onUnpin: () => {} })
-          await play(blocks, plan, { store, table, pins })
-          await store.close()
-        }),
-        { numRuns: 15 },
-      )
-    } finally {
-      await db.close()
-      await rm(directory, { recursive: true })
-    }
-  }, 60_000)
-})
-
-/** @returns the number of deleted blocks. */
-async function collect(pins: Pins): Promise<number> {
-  let count = 0
-  for await (const _ of pins.collectGarbage(new AbortController().signal)) count += 1
-  return count
+interface Parts {
+  readonly directory: string
+  readonly store: BlockStore
+  readonly pins: Pins
+  readonly collect: () => Promise<boolean>
 }
 
+describe('garbage collection', () => {
+  it('deletes exactly the unneeded blocks, with any other calls at the same time, even when the disk is full', async () => {
+    const property = fc.asyncProperty(dags, steps, roominess, async (blocks, plan, share) => {
+      const directory = await nodes.directory()
+      const store = await openStore({
+        directory: join(directory, 'blocks'),
+        maxBytes: share * blocks.reduce((sum, { bytes }) => sum + bytes.byteLength, 0),
+        freeUpSpace: () => collect(),
+      })
+      const collector = new GarbageCollector({
+        collect: (options) => collectGarbage(store, options),
+        isAlmostFull: async () => false,
+        logger: silentLogger,
+      })
+      collector.allow()
+      const collect = async (): Promise<boolean> => {
+        let hasFreed = false
+        for await (const _ of collector.collect({ signal, onFreed: () => void (hasFreed = true) }));
+        return hasFreed
+      }
+      const pins = new Pins({ store, bitswap: bitswapOf(store, blocks) }, { onPin: () => {}, onUnpin: () => {} })
+      await play(blocks, plan, { directory, store, pins, collect })
+      await collector.stop()
+    })
+    await fc.assert(property, { numRuns: Number(process.env["PINSET_RUNS"] ?? 30) })
+  }, 600_000)
+
+  it('reads no block of a pack that has no garbage', async () => {
+    const node = await nodes.start()
+    await node.add(bytesOf(3_000_000, 1))
+    await node.add('garbage', 'pin=false')
+    const read = vi.spyOn(PackFiles.prototype, 'read')
+    expect(await node.lines('repo/gc')).toHaveLength(1)
+    expect(read).not.toHaveBeenCalled()
+  })
+})
+
 /** Another node that has all blocks. */
-function bitswapOf(blocks: readonly Block[]): Pick<Bitswap, 'get'> {
+function bitswapOf(store: BlockStore, blocks: readonly Block[]): Pick<Bitswap, 'get'> {
   const known = new Map(blocks.map(({ cid, bytes }) => [cid.toString(), bytes]))
   return {
-    get: async (cid, { transfer, signal }) => {
-      const here = await transfer.get(cid)
+    get: async (cid, options) => {
+      const here = await store.get(cid)
       if (here !== undefined) return here
       await new Promise(setImmediate)
-      signal?.throwIfAborted()
+      options.signal?.throwIfAborted()
       const bytes = must(known.get(cid.toString()))
-      await transfer.put(cid, bytes)
+      await options.transfer.put(cid, bytes)
       return bytes
     },
   }
@@ -112,21 +127,21 @@ function bitswapOf(blocks: readonly Block[]): Pick<Bitswap, 'get'> {
 async function play(
   blocks: readonly Block[],
   plan: readonly { readonly kind: string; readonly target: number; readonly round: number }[],
-  { store, table, pins }: { readonly store: BlockStore; readonly table: PinTable; readonly pins: Pins },
+  parts: Parts,
 ): Promise<void> {
-  const signal = new AbortController().signal
+  const { store, pins, collect } = parts
   const act = async (kind: string, cid: CID): Promise<void> => {
     if (kind === 'pin') await pins.add(cid, { isRecursive: true, name: '', signal })
     else if (kind === 'pin direct') await pins.add(cid, { isRecursive: false, name: '', signal })
     else if (kind === 'give up') await pins.add(cid, { isRecursive: true, name: '', signal: AbortSignal.timeout(1) })
-    else if (kind === 'unpin') await pins.remove(cid, true)
-    else if (kind === 'collect') await collect(pins)
+    else if (kind === 'unpin') pins.remove(cid, true)
+    else if (kind === 'collect') await collect()
     else {
       const transfer = store.begin()
       try {
         for (const block of blocks) await transfer.put(block.cid, block.bytes)
-        await transfer.settle()
-        await pins.addWritten(cid, '')
+        await transfer.flush()
+        await pins.addPresent([{ cid, isRecursive: true, name: '' }])
       } finally {
         transfer.end()
       }
@@ -140,133 +155,77 @@ async function play(
         try {
           await act(kind, cid)
         } catch (err) {
-          // The CID was not pinned, or already pinned recursively, or the call was aborted.
+          // The CID was not pinned, or already pinned recursively, or the disk is full, or the call was aborted.
           if (!(err instanceof NodeError) && (err as Error).name !== 'TimeoutError') throw err
         }
       }),
     )
-    await checkPinned(table, store)
+    await collect() // also waits for a collection that is moving blocks
+    checkDisk(blocks, parts)
   }
   // An aborted pin may still write the block that it was waiting for.
   await until(async () => {
-    await collect(pins)
-    return (await store.usage()).blocks === (await checkPinned(table, store))
+    await collect()
+    return (await store.usage()).blocks === checkDisk(blocks, parts)
   })
+  expect(packedBlocks(parts.directory)).toHaveLength(checkDisk(blocks, parts))
 }
 
-/** Checks that every block of every pin is on disk. @returns the number of these blocks. */
-async function checkPinned(table: PinTable, store: BlockStore): Promise<number> {
-  const needed = new Set<string>()
-  for await (const { cid: root, isRecursive } of table.list()) {
-    const waiting = [root]
-    for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
-      const bytes = await store.get(cid)
-      if (bytes === undefined) throw new Error(`a block of pin ${root.toString()} is gone`)
-      needed.add(cid.toString())
-      if (isRecursive) waiting.push(...blockLinks(cid, bytes))
-    }
+/** Checks that the files have all blocks of all pins, and of all complete DAGs. @returns the number of pinned blocks. */
+function checkDisk(blocks: readonly Block[], { directory, store, pins }: Parts): number {
+  const onDisk = new Set(packedBlocks(directory).map(({ cid }) => cid.toString()))
+  const needed = new Set<Block>()
+  const dagsOf = new Map<Block, Set<Block>>()
+  for (const block of blocks) {
+    const dag = new Set([block, ...block.below.flatMap((child) => [...must(dagsOf.get(child))])])
+    dagsOf.set(block, dag)
+    const pin = pins.table.get(block.cid)
+    for (const each of pin === undefined ? [] : pin.isRecursive ? dag : [block]) needed.add(each)
+    if (store.isComplete(block.cid)) for (const { cid } of dag) expect(onDisk).toContain(cid.toString())
   }
+  for (const { cid } of needed) expect(onDisk).toContain(cid.toString())
+  expect(pins.table.damaged(1)).toEqual([])
   return needed.size
 }
 
-it('keeps a block whose transfer ends while pins are being listed', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'pinset-garbage-'))
-  try {
-    const store = new BlockStore({ directory, onPut: () => {} })
-    await store.open()
-    const bytes = Buffer.from('new')
-    const cid = cidOf(bytes, 'raw', 'sha2-256', 1)
+describe('a full disk', () => {
+  it('says what to do, also to a transfer that has read the block from memory', async () => {
+    const store = await openStore({ reservedBytes: Number.MAX_SAFE_INTEGER })
+    const { cid, bytes } = blockOf('no space')
+    const pins = new Pins({ store, bitswap: bitswapOf(store, [{ cid, bytes, below: [] }]) }, { onPin() {}, onUnpin() {} })
     const transfer = store.begin()
     await transfer.put(cid, bytes)
-    await transfer.settle()
-    const collection = store.collectGarbage(async () => {
-      transfer.end()
-      return new CidSet()
-    })
-    for await (const { digest } of collection) expect(digest).toBeUndefined()
-    expect(Buffer.from((await store.get(cid)) ?? [])).toEqual(bytes)
-    await store.close()
-  } finally {
-    await rm(directory, { recursive: true })
-  }
-})
+    await expect(pins.add(cid, { isRecursive: true, name: '', signal })).rejects.toThrow(/no space left/u)
+    await expect(transfer.flush()).rejects.toThrow(/no space left on the disk.*remove pins/u)
+  })
 
-it('fetches a pinned block again that the disk has lost, and keeps the blocks below', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'pinset-garbage-'))
-  const db = new ClassicLevel<string, unknown>(join(directory, 'data'), { valueEncoding: 'json' })
-  try {
-    const leaf = blockOf({ text: 'leaf' })
-    const root = blockOf({ leaf: leaf.cid, text: 'x'.repeat(20_000) }) // large enough for a file
-    const store = new BlockStore({ directory: join(directory, 'blocks'), onPut: () => {} })
-    await store.open()
-    const pins = new Pins(
-      { table: new PinTable(db), store, bitswap: bitswapOf([leaf, root]) },
-      { onPin: () => {}, onUnpin: () => {} },
-    )
-    await pins.add(root.cid, { isRecursive: true, name: '', signal: new AbortController().signal })
-    const names = await readdir(join(directory, 'blocks'), { recursive: true })
-    const file = join(directory, 'blocks', must(names.find((name) => /\w{68}$/.test(name))))
-    await rm(file)
-    expect(await store.get(root.cid)).toBeUndefined()
+  it('ends the largest transfer, and gives its space to the others', async () => {
+    const node = await nodes.start({ maxBytes: 2_000_000 })
+    await expect(node.add(bytesOf(10_000_000, 1))).rejects.toThrow(/no space left.*storage limit/u)
+    const cid = await node.add(bytesOf(1_500_000, 2))
+    expect(await node.pinned()).toEqual([cid])
+  })
 
-    expect(await collect(pins)).toBe(0)
-    expect(Buffer.from((await store.get(root.cid)) ?? []).equals(root.bytes)).toBe(true)
-    await until(() => existsSync(file))
-    await store.close()
-  } finally {
-    await db.close()
-    await rm(directory, { recursive: true })
-  }
-})
-
-it('says what to do when the disk is full, and can still remove pins then', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'pinset-full-'))
-  try {
-    const store = new BlockStore({ directory, onPut: () => {}, reservedBytes: Number.MAX_SAFE_INTEGER })
-    await store.open()
-    const bytes = Buffer.from('no room')
-    const transfer = store.begin()
-    await transfer.put(cidOf(bytes, 'raw', 'sha2-256', 1), bytes)
-    const other = store.begin()
-    expect(await other.get(cidOf(bytes, 'raw', 'sha2-256', 1))).toEqual(bytes)
-
-    await expect(transfer.settle()).rejects.toThrow(/no space left on the disk.*remove pins/)
-    await expect(other.settle()).rejects.toThrow(/no space left/)
-    await store.close()
-  } finally {
-    await rm(directory, { recursive: true })
-  }
-})
-
-it('deletes garbage when a quota refuses a file, although the disk has free bytes', async () => {
-  const directory = await mkdtemp(join(tmpdir(), 'pinset-quota-'))
-  const write = vi.spyOn(BlockFiles.prototype, 'write')
-  try {
-    write.mockRejectedValueOnce(Object.assign(new Error('quota exceeded'), { code: 'EDQUOT' }))
+  it('deletes garbage when a quota refuses a write, although the disk has free bytes', async () => {
+    vi.spyOn(PackFiles.prototype, 'append').mockRejectedValueOnce(Object.assign(new Error('quota'), { code: 'EDQUOT' }))
     const freeUpSpace = vi.fn<() => Promise<boolean>>(async () => true)
-    const store = new BlockStore({ directory, onPut: () => {}, freeUpSpace })
-    await store.open()
-    const bytes = Buffer.alloc(100_000)
+    const store = await openStore({ freeUpSpace })
+    const { cid, bytes } = blockOf('quota')
     const transfer = store.begin()
-    await transfer.put(cidOf(bytes, 'raw', 'sha2-256', 1), bytes)
-    await transfer.settle()
+    await transfer.put(cid, bytes)
+    await transfer.flush()
     expect(freeUpSpace).toHaveBeenCalledOnce()
-    await store.close()
-  } finally {
-    write.mockRestore()
-    await rm(directory, { recursive: true })
-  }
+    expect(store.isComplete(cid)).toBe(true)
+  })
 })
 
-it('reports no write as successful after a failed write to a database', async () => {
-  const failures: unknown[] = []
-  const guard = new WriteGuard((err) => failures.push(err))
-  const full = new Error('IO error: No space left on device')
-  const behind = Promise.withResolvers<void>()
-  const writes = [guard.write(() => Promise.reject(full)), guard.write(() => behind.promise)]
-  await expect(writes[0]).rejects.toMatchObject({ code: 'ENOSPC' })
-  behind.resolve()
-  await expect(writes[1]).rejects.toBe(full)
-  await expect(guard.write(() => Promise.reject(new Error('not called')))).rejects.toBe(full)
-  expect(failures).toEqual([full])
+it('counts no block as stored whose sync has failed', async () => {
+  const store = await openStore()
+  const { cid, bytes } = blockOf('not synced')
+  const transfer = store.begin()
+  await transfer.put(cid, bytes)
+  await transfer.flush()
+  vi.spyOn(PackFiles.prototype, 'sync').mockRejectedValueOnce(new Error('input/output error'))
+  await expect(store.sync()).rejects.toThrow('input/output error')
+  expect(store.isComplete(cid)).toBe(false)
 })

@@ -2,7 +2,7 @@
 import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readdir, rename, stat } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
+import { packFiles } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
@@ -108,13 +109,13 @@ describe('the IPFS node process', () => {
 
   it('answers other calls while reads of some blocks never return, and can still stop', async () => {
     const directory = await nodes.directory()
+    const before = await nodes.start({ directory })
+    const cids = await Promise.all(Array.from({ length: 8 }, (_, index) => before.add(bytesOf(20_000, index))))
+    await before.running?.close()
     const running = await start(directory)
     const node = new TestNode(`http://${running.api}`, directory)
-    const cids = await Promise.all(Array.from({ length: 8 }, (_, index) => node.add(bytesOf(20_000, index))))
-    for (const name of await readdir(join(directory, 'blocks'), { recursive: true })) {
-      const path = join(directory, 'blocks', name)
-      if (!/[0-9a-f]{68}$/.test(name)) continue
-      await rename(path, join(directory, `lost-${name.slice(-8)}`))
+    for (const path of packFiles(directory)) {
+      await rm(path)
       execFileSync('mkfifo', [path]) // a read of this pipe waits forever, because nobody writes
     }
     const left = new AbortController()

@@ -3,7 +3,7 @@ import { silentLogger } from '@pinset/interface'
 import { expect, it } from 'vitest'
 
 import { RemotePeer, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
-import { cidOf } from '../src/blockstore/codecs.ts'
+import { cidOf } from '@pinset/dag'
 
 const ROUNDS = 50
 const WANTS = 1000

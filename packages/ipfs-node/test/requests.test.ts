@@ -8,7 +8,7 @@ import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { stallingProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { bitswapMessage } from '../src/bitswap/messages.ts'
 import { PROTOCOL } from '../src/bitswap/remote-peer.ts'
-import { cidOf } from '../src/blockstore/codecs.ts'
+import { cidOf } from '@pinset/dag'
 import { type TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()

@@ -52,6 +52,11 @@ export class TestNode {
     return must((await this.lines<T>(call, init)).at(-1))
   }
 
+  /** For commands with a JSON body. */
+  async json(call: string, body: unknown): Promise<unknown> {
+    return await (await fetch(`${this.url}/api/v0/${call}`, { method: 'POST', body: JSON.stringify(body) })).json()
+  }
+
   async bytes(call: string): Promise<Buffer> {
     const response = await this.request(call)
     const bytes = Buffer.from(await response.arrayBuffer())

@@ -1,36 +1,50 @@
 import { CID } from 'multiformats/cid'
-import { readdir, rm, writeFile } from 'node:fs/promises'
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
-import { type TestNode, TestNodes } from './test-nodes.ts'
+import { TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
 
-/** The files of large blocks. */
-async function blockFiles({ directory }: TestNode): Promise<string[]> {
-  const names = await readdir(join(directory, 'blocks'), { recursive: true })
-  return names.filter((name) => /^[0-9a-f]{2}\/[0-9a-f]+$/u.test(name)).map((name) => join(directory, 'blocks', name))
+interface Verified {
+  readonly Blocks: number
+  readonly Repaired: number
+  readonly Lost: readonly string[]
+  readonly Copy: { readonly Bytes: number; readonly CheckedMs: number } | null
 }
+
+/** Four leaves and their root. */
+const content = bytesOf(1_000_000, 1)
 
 /** Without the last message, which says that the check is complete. */
 const messages = async (node: TestNode, query = ''): Promise<string[]> =>
   (await node.lines<{ Msg?: string }>(`repo/verify?heal=true${query}`)).flatMap(({ Msg }) => Msg ?? []).slice(0, -1)
+const verify = (node: TestNode, query: string): Promise<Verified> =>
+  node.one(`pinset/verify?heal-timeout=100ms&arg=${query}`)
+const damagedPins = async (node: TestNode): Promise<unknown> => (await node.one('pinset/status'))['DamagedPins']
 
-describe('repo/verify', () => {
+async function restart(node: TestNode, change: () => void): Promise<TestNode> {
+  await node.running?.close()
+  change()
+  return await nodes.start({ directory: node.directory, awaitReconciliation: true })
+}
+
+describe('verification', () => {
   it('finds damaged and missing blocks of pins, and fetches them from other nodes', async () => {
     const [node, other] = [await nodes.start(), await nodes.start()]
-    const content = bytesOf(1_000_000, 1)
     const cid = await node.add(content)
     await other.connect(node)
     await other.one(`pin/add?arg=${cid}`)
     expect(await messages(node)).toEqual([])
 
-    const [damaged, missing] = await blockFiles(node)
-    await writeFile(must(damaged), 'not the content')
-    await rm(must(missing))
+    const blocks = packedBlocks(node.directory)
+    rot(must(blocks[0]))
+    truncateSync(must(blocks.at(-1)).file, must(blocks.at(-1)).start)
     expect(await messages(node, `&arg=${cid}`)).toEqual([
       expect.stringMatching(/^block \S+ was corrupt, healed$/u),
       expect.stringMatching(/^block \S+ was corrupt, healed$/u),
@@ -40,13 +54,110 @@ describe('repo/verify', () => {
     expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
   })
 
-  it('names the blocks that no other node has', async () => {
+  it('names the blocks that no other node has, and remembers the damage until it is repaired', async () => {
+    let node = await nodes.start()
+    const cid = await node.add(content)
+    const damaged = must(packedBlocks(node.directory)[1])
+    rot(damaged)
+    expect(await messages(node, '&heal-timeout=100ms')).toEqual([
+      `block ${damaged.cid.toString()} was corrupt, failed to heal`,
+    ])
+    node = await restart(node, () => {})
+    expect(await damagedPins(node)).toEqual([cid])
+    expect(await verify(node, cid)).toMatchObject({ Lost: [damaged.cid.toString()], Copy: null })
+
+    await node.add(content)
+    expect(await damagedPins(node)).toEqual([])
+    expect(await verify(node, cid)).toMatchObject({ Blocks: 5, Lost: [] })
+  })
+
+  it('keeps a block that could not be read for a while, and the blocks below it', async () => {
     const node = await nodes.start()
-    await node.add(bytesOf(1_000_000, 2))
-    const [damaged = ''] = await blockFiles(node)
-    await writeFile(damaged, 'not the content')
-    const [message = ''] = await messages(node, '&heal-timeout=100ms')
-    const [, cid = ''] = /^block (\S+) was corrupt, failed to heal$/u.exec(message) ?? []
-    expect(damaged.endsWith(Buffer.from(CID.parse(cid).multihash.bytes).toString('hex'))).toBe(true)
+    const cid = await node.add(content)
+    const root = must(packedBlocks(node.directory).at(-1))
+    const sound = readFileSync(root.file)
+    rot(root)
+    expect((await verify(node, cid)).Lost).toEqual([cid])
+    expect(await node.lines('repo/gc')).toEqual([])
+
+    writeFileSync(root.file, sound)
+    expect(await verify(node, cid)).toMatchObject({ Blocks: 5, Repaired: 0, Lost: [] })
+    expect(await damagedPins(node)).toEqual([])
+  })
+
+  it('reads blocks once that several pins share, and reports the time of the oldest check', async () => {
+    const node = await nodes.start()
+    const first = await node.add(content)
+    const second = await node.add(Buffer.concat([content, Buffer.from('more')]))
+    const since = Date.now()
+    const { Blocks, Copy } = await verify(node, `${first}&since=${since}`)
+    expect(Blocks).toBe(5)
+    expect(Copy?.CheckedMs).toBeGreaterThan(since)
+    expect(Copy?.Bytes).toBe(packedBlocks(node.directory).slice(0, 5).reduce((sum, { bytes }) => sum + bytes.length, 0))
+    expect((await verify(node, `${second}&since=${since}`)).Blocks).toBe(2)
+    expect((await verify(node, `${first}&since=${since}`)).Blocks).toBe(0)
+  })
+})
+
+describe('the directory of the blocks', () => {
+  it('notices a deleted pack at the next health check, and also its return', async () => {
+    const node = await nodes.start()
+    const cid = await node.add(content)
+    const pack = must(packFiles(node.directory)[0])
+    renameSync(pack, join(node.directory, 'away'))
+    expect(await damagedPins(node)).toEqual([cid])
+    renameSync(join(node.directory, 'away'), pack)
+    expect(await damagedPins(node)).toEqual([])
+  })
+
+  it('fails the health check when it was replaced', async () => {
+    const node = await nodes.start()
+    renameSync(join(node.directory, 'blocks'), join(node.directory, 'away'))
+    mkdirSync(join(node.directory, 'blocks'))
+    await expect(node.one('pinset/status')).rejects.toThrow(/was deleted or replaced/u)
+  })
+
+  it.each([
+    ['deleted', (path: string) => rmSync(path)],
+    ['overwritten', (path: string) => writeFileSync(path, bytesOf(50_000, 3))],
+  ])('rebuilds an index that was %s, and deletes nothing before the pins are back', async (_, damage) => {
+    let node = await nodes.start()
+    const cid = await node.add(content)
+    node = await restart(node, () => damage(join(node.directory, 'blocks', 'index.sqlite')))
+    await expect(node.lines('repo/gc')).rejects.toThrow(/has not compared its pins/u)
+
+    const missing = CID.parse('bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy').toString()
+    const pins = [cid, missing].map((Cid) => ({ Cid, Recursive: true, Name: '' }))
+    expect(await node.json('pinset/pin', pins)).toEqual([expect.objectContaining({}), null])
+    await node.one(`pinset/reconciled?arg=${String((await node.one('pinset/status'))['Instance'])}`)
+    expect(await node.lines('repo/gc')).toEqual([])
+    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+  })
+
+  it('loses nothing if the index is older than a compaction', async () => {
+    let node = await nodes.start()
+    const removed = await node.add(bytesOf(3_000_000, 4))
+    const cid = await node.add(content)
+    const [index, old] = [join(node.directory, 'blocks', 'index.sqlite'), join(node.directory, 'old')]
+    await node.running?.close()
+    cpSync(index, old)
+    node = await nodes.start({ directory: node.directory })
+    await node.one(`pin/rm?arg=${removed}`)
+    await node.lines('repo/gc')
+    expect(packedBlocks(node.directory)).toHaveLength(5)
+
+    node = await restart(node, () => cpSync(old, index))
+    expect(await damagedPins(node)).toEqual([removed])
+    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+  })
+
+  it.skipIf(!hasKubo)('has packs that Kubo imports', async () => {
+    await using kubo = await TestKubo.start()
+    const node = await nodes.start()
+    const cid = await node.add(content)
+    const other = new TestNode(await kubo.url(), '')
+    const files = packFiles(node.directory).map((path) => ({ path: 'pack', content: readFileSync(path) }))
+    await other.lines('dag/import?pin-roots=false', { files })
+    expect((await other.bytes(`cat?offline=true&arg=${cid}`)).equals(content)).toBe(true)
   })
 })

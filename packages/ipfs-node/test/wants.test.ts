@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { blockKey } from '../src/bitswap/keys.ts'
 import { RemotePeer, type RemotePeerComponents, WANT_BLOCK } from '../src/bitswap/remote-peer.ts'
 import { Session, Wants } from '../src/bitswap/wants.ts'
-import { cidOf } from '../src/blockstore/codecs.ts'
+import { cidOf } from '@pinset/dag'
 
 /** Records the requests instead of sending them. */
 class RecordingPeer extends RemotePeer {

@@ -9,9 +9,9 @@ import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { checkHash, multihashOf } from '../blockstore/codecs.ts'
+import { checkHash, multihashOf } from '@pinset/dag'
 import { NodeError, toError } from '../errors.ts'
-import { readHashCode } from './keys.ts'
+import { readHashFunction } from './keys.ts'
 import { type BitswapMessage, bitswapMessage } from './messages.ts'
 import { HAVE, PROTOCOL, RemotePeer } from './remote-peer.ts'
 import { Wants } from './wants.ts'
@@ -95,11 +95,11 @@ export class Bitswap {
 
   async #get(cid: CID, options: GetOptions): Promise<Uint8Array> {
     options.signal?.throwIfAborted()
-    const here = await options.transfer.get(cid)
+    const here = await this.#components.store.get(cid)
     if (here !== undefined) return here
     checkHash(cid)
     const bytes = await this.#wants.get(cid, options.session, options.signal)
-    await options.transfer.put(cid, bytes, true)
+    await options.transfer.put(cid, bytes)
     return bytes
   }
 
@@ -149,7 +149,8 @@ export class Bitswap {
 
   #handle(name: string, message: BitswapMessage): void {
     for (const { prefix, data } of message.blocks) {
-      const multihash = multihashOf(readHashCode(prefix), data)
+      const { code, length } = readHashFunction(prefix)
+      const multihash = multihashOf(code, data, length)
       if (multihash === undefined) throw new NodeError('a block has an unknown hash function')
       this.#wants.receiveBlock(name, Buffer.from(multihash.bytes).toString('latin1'), data)
     }

@@ -22,14 +22,15 @@ export function varints(...numbers: readonly number[]): Uint8Array<ArrayBuffer> 
   return bytes
 }
 
-/** The code of the hash function in a prefix. */
-export function readHashCode(prefix: Uint8Array): number {
+/** The code of the hash function in a prefix, and the length of the digest. */
+export function readHashFunction(prefix: Uint8Array): { readonly code: number; readonly length: number } {
   let offset = 0
-  let field = 0
-  for (let index = 0; index < 3; index += 1) {
-    const [value, length] = varint.decode(prefix, offset)
-    field = value
-    offset += length
+  const next = (): number => {
+    const [value, bytes] = varint.decode(prefix, offset)
+    offset += bytes
+    return value
   }
-  return field
+  next() // the version
+  next() // the codec
+  return { code: next(), length: next() }
 }

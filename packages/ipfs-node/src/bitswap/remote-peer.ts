@@ -177,7 +177,7 @@ export class RemotePeer {
     const { store, logger } = this.#components
     let bytes: Uint8Array | undefined
     try {
-      const size = request.wantsBlock ? 0 : await store.size(cid)
+      const size = request.wantsBlock ? 0 : store.size(cid)
       if (size !== undefined && size > SMALL_BLOCK_BYTES) {
         this.#presences.push({ cid, kind: HAVE })
         this.#send()

@@ -1,213 +1,313 @@
 /**
- * The blocks of this node, and the decision which of them may be deleted.
+ * The blocks of this node.
  *
- * Every pin, add, download and import is a **transfer**. A transfer remembers each block that it reads or writes. Garbage collection deletes a block
- * only if no pin and no transfer needs it.
- *
- * - `get` checks the hash of each block. A damaged block counts as missing, and `put` replaces it.
- * - A transfer remembers a block before it looks for the block on disk. The garbage collector decides and starts a deletion without a pause in
- *   between. So a transfer either keeps the block, or waits for the deletion and finds the block missing.
- * - If a transfer ends during a garbage collection, its blocks stay until the next one, because the collector may not know the new pin.
- * - `get` also returns blocks that another transfer still writes. `settle` then waits for that write too.
+ * - `get` checks the hash of each block. A damaged block counts as missing, its DAGs count as incomplete, and `put`
+ *   replaces it.
+ * - Every pin, upload and download is a **transfer**. Garbage collection keeps the blocks of running transfers.
+ * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
-import { CidSet, multihashKey } from '@pinset/dag'
+import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
+import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import type { MultihashDigest } from 'multiformats/hashes/interface'
+import { mkdirSync } from 'node:fs'
+import { statfs } from 'node:fs/promises'
 
 import { NodeError } from '../errors.ts'
 import { BlockDisk } from './block-disk.ts'
-import type { BlockDiskInit, Usage } from './block-disk.ts'
-import { IDENTITY, isBlockOf } from './codecs.ts'
-import { WriteGuard } from './write-guard.ts'
+import type { BlockIndex, StoredRow } from './block-index.ts'
+import { Database } from './database.ts'
 
 const RESERVED_BYTES = 64 << 20
-const MAX_DELETIONS = 64
+/** Limit of memory for blocks that wait to be written. Above this limit, `put` applies backpressure. */
+const MAX_WAITING_BYTES = 4 << 20
+/** Memory of a waiting block in addition to its bytes. */
+const WAITING_BYTES = 1 << 10
+/** Check the free space again after writing this many bytes. */
+const LOOK_AGAIN_BYTES = 16 << 20
+/** The disk is almost full if it has less free space than one of these. Alerts and the web page use the same limits. */
+const ALMOST_FULL_BYTES = 1e9
+const ALMOST_FULL_SHARE = 0.05
+/** These errors of a read say nothing about the block. */
+const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
-export interface BlockStoreInit extends Pick<BlockDiskInit, 'directory' | 'freeBytes'> {
+export interface BlockStoreInit {
+  /** Created if it is missing. Its parent must exist. */
+  readonly directory: string
+  readonly logger: Logger
+  /** The most bytes that the blocks may use. @default no limit */
+  readonly maxBytes?: number | undefined
   /** Space on the disk that blocks must not use. @default 64 MiB */
   readonly reservedBytes?: number
-  /** Called for every new block, as soon as `get` finds the block. */
-  readonly onPut: (cid: CID) => void
-  /** Called again and again while a write does not fit. Deletes some garbage. @returns false if there was none. */
-  readonly freeUpSpace?: () => Promise<boolean>
-  readonly guard?: WriteGuard
+  /** Called for every stored block. */
+  readonly onPut?: (cid: CID) => void
+  /** Called when the store has to be closed and opened again. */
+  readonly onBroken?: ((err: unknown) => void) | undefined
+  /**
+   * Called again and again while a write does not fit. Deletes some garbage.
+   *
+   * @param isNew - there is new garbage.
+   * @returns false if there was none.
+   */
+  readonly freeUpSpace?: (isNew: boolean) => Promise<boolean>
+}
+
+/** One pin, upload or download. */
+export interface Transfer {
+  /**
+   * Stores a block whose hash was checked. Resolves when there is memory for the next block.
+   *
+   * @throws {NodeError} when the block is too large, or an earlier block did not fit.
+   */
+  put(cid: CID, bytes: Uint8Array): Promise<void>
+  /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
+  flush(): Promise<void>
+  /** Lets garbage collection delete the blocks that no pin needs. */
+  end(): void
+}
+
+interface TransferState {
+  /** The ids of rows that garbage collection keeps, with everything below them. */
+  readonly held: Set<number>
+  readonly hasRoot: boolean
+  bytes: number
+  written: Promise<void>
+  failure?: { readonly cause: unknown }
+}
+
+interface Batch extends PromiseWithResolvers<void> {
+  blocks: (Block & { readonly transfer: TransferState })[]
+  bytes: number
 }
 
 export class BlockStore {
-  readonly #disk: BlockDisk
-  readonly #transfers = new Set<Transfer>()
-  readonly #onPut: (cid: CID) => void
-  /** Running deletions, by multihash. */
-  readonly #deleting = new Map<string, Promise<void>>()
-  #collection: { readonly done: Promise<void>; readonly ended: Set<Transfer> } | undefined
+  readonly db: Database
+  readonly disk: BlockDisk
+  readonly index: BlockIndex
+  /** Since the start. */
+  damagedBlocks = 0
+  readonly #init: BlockStoreInit
+  readonly #transfers = new Set<TransferState>()
+  /** The bytes of blocks that wait to be written, by multihash. */
+  readonly #waiting = new Map<string, Uint8Array>()
+  #batch: Batch | undefined
+  #lastBatch = Promise.resolve()
+  /** Bytes that may be written before the next check of the free space. */
+  #freeBytes = 0
 
-  constructor(init: BlockStoreInit) {
-    const {
-      onPut,
-      freeUpSpace = async () => false,
-      reservedBytes = RESERVED_BYTES,
-      guard = new WriteGuard(),
-      ...rest
-    } = init
-    this.#disk = new BlockDisk({ ...rest, reservedBytes, freeUpSpace, guard })
-    this.#onPut = onPut
-  }
-
-  async open(): Promise<void> {
-    await this.#disk.open()
-  }
-
-  async close(): Promise<void> {
-    await this.#disk.close()
-  }
-
-  /** The caller must end the transfer. */
-  begin(): Transfer {
-    const transfer = new Transfer({
-      disk: this.#disk,
-      deletion: (cid) => this.#deleting.get(multihashKey(cid.multihash)),
-      onPut: this.#onPut,
-      onEnd: () => {
-        this.#transfers.delete(transfer)
-        this.#collection?.ended.add(transfer)
-      },
-    })
-    this.#transfers.add(transfer)
-    return transfer
-  }
-
-  /** Reads a block without protecting it from garbage collection. Undefined if the block is missing. */
-  async get(cid: CID): Promise<Uint8Array | undefined> {
-    return await readChecked(this.#disk, cid)
-  }
-
-  async size(cid: CID): Promise<number | undefined> {
-    return cid.multihash.code === IDENTITY ? cid.multihash.digest.byteLength : await this.#disk.size(cid)
-  }
-
-  async usage(): Promise<Readonly<Usage>> {
-    return await this.#disk.usage()
-  }
-
-  async isAlmostFull(): Promise<boolean> {
-    return await this.#disk.isAlmostFull()
-  }
-
-  /**
-   * Deletes the blocks that are not in the set from `mark` and that no transfer needs. Waits for a running collection first.
-   *
-   * @param mark - called after the collection has begun.
-   */
-  async *collectGarbage(mark: () => Promise<CidSet>): AsyncGenerator<MultihashDigest> {
-    while (this.#collection !== undefined) await this.#collection.done
-    const { promise, resolve } = Promise.withResolvers<void>()
-    this.#collection = { done: promise, ended: new Set() }
-    const deletions: Promise<MultihashDigest>[] = []
+  /** Opens the store. After a crash, or without an index, this reads the packs that the index does not know. */
+  static async open(init: BlockStoreInit): Promise<BlockStore> {
+    const store = new BlockStore(init)
     try {
-      const pinned = await mark()
-      for await (const multihash of this.#disk.list()) {
-        const deletion = !pinned.hasBlock(multihash) && this.#deleteUnlessUsed(multihash)
-        if (deletion && deletions.push(deletion) === MAX_DELETIONS) yield* await Promise.all(deletions.splice(0))
-      }
-      yield* await Promise.all(deletions.splice(0))
-    } finally {
-      await Promise.allSettled(deletions)
-      this.#collection = undefined
-      resolve()
+      await store.disk.reconcile(true)
+      await store.createBallast()
+      return store
+    } catch (err) {
+      await store.close()
+      throw err
     }
   }
 
-  /** Runs without a pause until all transfers can see the deletion. */
-  #deleteUnlessUsed(multihash: MultihashDigest): Promise<MultihashDigest> | false {
-    for (const transfer of this.#transfers) if (transfer.blocks.hasBlock(multihash)) return false
-    for (const transfer of this.#collection?.ended ?? []) if (transfer.blocks.hasBlock(multihash)) return false
-    const key = multihashKey(multihash)
-    const deletion = this.#disk.delete(multihash)
-    const known = deletion.catch(() => {}).finally(() => this.#deleting.delete(key))
-    this.#deleting.set(key, known)
-    return deletion.then(() => multihash)
-  }
-}
-
-interface TransferInit {
-  readonly disk: BlockDisk
-  readonly deletion: (cid: CID) => Promise<void> | undefined
-  readonly onPut: (cid: CID) => void
-  readonly onEnd: () => void
-}
-
-export class Transfer {
-  /** The blocks that this transfer has read and written. */
-  readonly blocks = new CidSet()
-  readonly #init: TransferInit
-  readonly #writes = new Set<Promise<void>>()
-  #failure: { readonly cause: unknown } | undefined
-
-  constructor(init: TransferInit) {
+  private constructor(init: BlockStoreInit) {
+    const { directory, logger, onBroken = () => {} } = init
     this.#init = init
+    mkdirSync(directory, { recursive: true })
+    this.db = new Database(directory, onBroken)
+    this.disk = new BlockDisk(directory, this.db, logger)
+    this.index = this.disk.index
+  }
+
+  async close(): Promise<void> {
+    await this.#lastBatch
+    await this.disk.close()
+    this.db.close()
+  }
+
+  /** Notices deleted files. Cheap enough for every health check. @throws {NodeError} when the directory is gone. */
+  async check(): Promise<void> {
+    this.db.checkPath()
+    await this.disk.reconcile(false)
   }
 
   /** Undefined if the block is missing or damaged. */
   async get(cid: CID): Promise<Uint8Array | undefined> {
-    this.blocks.add(cid)
-    await this.#init.deletion(cid)
-    const { disk } = this.#init
-    const write = disk.writeOf(cid)
-    if (write !== undefined) this.#follow(write)
-    return await readChecked(disk, cid)
+    const { multihash } = cid
+    if (multihash.code === IDENTITY) return multihash.digest
+    const waiting = this.#waiting.get(multihashKey(multihash))
+    if (waiting !== undefined) return waiting
+    for (let row = this.index.locate(multihash.bytes); row !== undefined; ) {
+      const bytes = await this.#read(cid, row)
+      const isDamaged = bytes === undefined
+      if (!isDamaged && row.isDamaged === 0) return bytes
+      const read: StoredRow = row
+      if (this.db.transaction(() => this.index.setDamaged(read, isDamaged)) && isDamaged) this.#reportDamage(cid, read)
+      row = this.index.locate(multihash.bytes)
+      if (!isDamaged || (row?.pack === read.pack && row.start === read.start)) return bytes
+    }
+    return undefined
+  }
+
+  /** In bytes. Undefined if the block is missing or known to be damaged. */
+  size({ multihash }: CID): number | undefined {
+    if (multihash.code === IDENTITY) return multihash.digest.byteLength
+    const row = this.index.locate(multihash.bytes)
+    return row?.isDamaged === 0 ? row.length : undefined
+  }
+
+  /** Whether all blocks of the DAG are stored, and none is known to be damaged. Reads no block. */
+  isComplete(cid: CID): boolean {
+    return this.index.find(cid)?.pending === 0
   }
 
   /**
-   * Stores a block whose hash was already checked. Resolves when there is memory for the next block. `settle` resolves when the block is on disk.
+   * The caller must end the transfer.
    *
-   * @param isMissing - `get` has not found the block. This saves a look-up.
+   * @param root - keep the DAG of this CID. Otherwise, keep each block of `put`.
    */
-  async put(cid: CID, bytes: Uint8Array, isMissing = false): Promise<void> {
-    if (cid.multihash.code === IDENTITY) return
-    this.blocks.add(cid)
-    await this.#init.deletion(cid)
-    const { disk, onPut } = this.#init
-    this.#follow(disk.write(cid, bytes, isMissing))
-    onPut(cid)
-    await disk.drained()
-    this.#throwIfFailed()
+  begin(root?: CID): Transfer {
+    const held = new Set(root === undefined ? [] : [this.db.transaction(() => this.index.reserve(root).id)])
+    const transfer: TransferState = { held, hasRoot: root !== undefined, bytes: 0, written: Promise.resolve() }
+    this.#transfers.add(transfer)
+    return {
+      put: (cid, bytes) => this.#put(transfer, cid, bytes),
+      flush: () => transfer.written.then(() => throwIfFailed(transfer)),
+      end: () => void this.#transfers.delete(transfer),
+    }
   }
 
-  /** Resolves when every block of this transfer is on disk. */
-  async settle(): Promise<void> {
-    await Promise.all(this.#writes)
-    this.#throwIfFailed()
-    await this.#init.disk.sync()
+  /** Whether a running transfer needs this row. */
+  isHeld(id: number): boolean {
+    for (const { held } of this.#transfers) if (held.has(id)) return true
+    return false
   }
 
-  end(): void {
-    this.#init.onEnd()
+  /** Resolves when all blocks in the index survive a power cut. */
+  async sync(): Promise<void> {
+    await this.disk.sync()
   }
 
-  #follow(write: Promise<void>): void {
-    const followed = write
-      .catch((cause: unknown) => void (this.#failure ??= { cause }))
-      .finally(() => this.#writes.delete(followed))
-    this.#writes.add(followed)
+  /** `freeBytes` includes the reserve. */
+  async usage(): Promise<{ readonly blocks: number; readonly bytes: number; readonly freeBytes: number }> {
+    const { maxBytes = Infinity } = this.#init
+    const diskBytes = await this.#diskBytes()
+    const { blocks, bytes } = this.index.usage()
+    return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
   }
 
-  #throwIfFailed(): void {
-    if (this.#failure === undefined) return
-    const { cause } = this.#failure
-    const { code } = cause as { readonly code?: unknown }
-    throw code === 'ENOSPC' || code === 'EDQUOT'
-      ? new NodeError('no space left on the disk of the IPFS node; remove pins or make room on the disk', { cause })
-      : cause
+  async isAlmostFull(): Promise<boolean> {
+    const { bytes, freeBytes } = await this.usage()
+    return freeBytes < ALMOST_FULL_SHARE * (bytes + freeBytes) || (await this.#diskBytes()) < ALMOST_FULL_BYTES
+  }
+
+  /** See `Database.createBallast`. Does nothing while the disk is full. */
+  async createBallast(): Promise<void> {
+    if ((await this.#diskBytes()) > RESERVED_BYTES) this.db.createBallast()
+  }
+
+  async #read(cid: CID, row: StoredRow): Promise<Uint8Array | undefined> {
+    try {
+      const bytes = await this.disk.read(row)
+      return isBlockOf(cid, bytes) ? bytes : undefined
+    } catch (err) {
+      if (RESOURCE_ERRORS.has(codeOf(err))) throw err
+      this.#init.logger.debug('A block cannot be read', { cid: cid.toString(), err })
+      return undefined
+    }
+  }
+
+  /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
+  #reportDamage(cid: CID, { pack }: StoredRow): void {
+    const count = (this.damagedBlocks += 1)
+    if (Number.isInteger(Math.log2(count)))
+      this.#init.logger.error('A block is damaged; check the disk', { cid: cid.toString(), file: `${pack}.car`, count })
+  }
+
+  async #put(transfer: TransferState, cid: CID, bytes: Uint8Array): Promise<void> {
+    throwIfFailed(transfer)
+    if (bytes.byteLength > MAX_BLOCK_BYTES)
+      throw new NodeError(`block ${cid.toString()} is over 2MiB: big blocks can't be exchanged with other peers`)
+    const batch = (this.#batch ??= this.#nextBatch())
+    batch.blocks.push({ cid, bytes, transfer })
+    batch.bytes += bytes.byteLength + WAITING_BYTES
+    transfer.bytes += bytes.byteLength
+    transfer.written = batch.promise
+    this.#waiting.set(multihashKey(cid.multihash), bytes)
+    if (batch.bytes > MAX_WAITING_BYTES) await batch.promise
+  }
+
+  /** Blocks that arrive while one batch is written go into the next batch. */
+  #nextBatch(): Batch {
+    const batch: Batch = { blocks: [], bytes: 0, ...Promise.withResolvers() }
+    const previous = this.#lastBatch
+    this.#lastBatch = batch.promise
+    void (async () => {
+      await previous
+      await new Promise(setImmediate)
+      this.#batch = undefined
+      const { blocks } = batch
+      await this.#write(batch).catch((cause: unknown) => {
+        for (const { transfer } of batch.blocks) transfer.failure ??= { cause }
+      })
+      for (const { cid } of blocks) this.#waiting.delete(multihashKey(cid.multihash))
+      batch.resolve()
+    })()
+    return batch
+  }
+
+  /** If the batch does not fit, the largest transfer fails. Its blocks become garbage, which makes space for the rest. */
+  async #write(batch: Batch): Promise<void> {
+    const { freeUpSpace = async () => false } = this.#init
+    for (let isNewGarbage = false; ; ) {
+      batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
+      if (await this.#writeIfItFits(batch)) return
+      const hasFreed = await freeUpSpace(isNewGarbage)
+      isNewGarbage = !hasFreed
+      if (hasFreed) continue
+      const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
+        .filter(({ failure }) => failure === undefined)
+        .reduce((a, b) => (b.bytes > a.bytes ? b : a))
+      largest.failure = { cause: this.#noSpace() }
+      largest.held.clear()
+    }
+  }
+
+  async #writeIfItFits({ blocks, bytes }: Batch): Promise<boolean> {
+    const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES, onPut } = this.#init
+    if (blocks.length === 0) return true
+    this.#freeBytes -= bytes
+    if (this.#freeBytes < 0) {
+      const free = Math.min((await this.#diskBytes()) - reservedBytes, maxBytes - this.index.usage().bytes)
+      const needed = this.disk.absent(blocks).reduce((sum, block) => sum + block.bytes.byteLength, 0)
+      if (needed > 0 && needed > free) return false
+      this.#freeBytes = Math.min(free - needed, LOOK_AGAIN_BYTES)
+    }
+    try {
+      await this.disk.write(blocks, (ids) => {
+        for (const [at, { transfer }] of blocks.entries()) if (!transfer.hasRoot) transfer.held.add(ids[at] as number)
+      })
+    } catch (err) {
+      // A quota can refuse the write although the disk has free bytes.
+      if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return false
+      throw err
+    }
+    for (const { cid } of blocks) onPut?.(cid)
+    return true
+  }
+
+  #noSpace(): NodeError {
+    const advice = this.#init.maxBytes === undefined ? 'free some disk space' : 'raise its storage limit'
+    return new NodeError(`no space left on the disk of the IPFS node; remove pins or ${advice}`)
+  }
+
+  async #diskBytes(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.#init.directory)
+    return bavail * bsize
   }
 }
 
-async function readChecked(disk: BlockDisk, cid: CID): Promise<Uint8Array | undefined> {
-  if (cid.multihash.code === IDENTITY) return cid.multihash.digest
-  let bytes: Uint8Array | undefined
-  try {
-    bytes = await disk.read(cid)
-  } catch (cause) {
-    throw new NodeError(`block ${cid.toString()} cannot be read; check the disk of the IPFS node`, { cause })
-  }
-  return bytes !== undefined && isBlockOf(cid, bytes) ? bytes : undefined
+function throwIfFailed({ failure }: TransferState): void {
+  if (failure !== undefined) throw failure.cause
+}
+
+function codeOf(err: unknown): string {
+  return (err as NodeJS.ErrnoException).code ?? ''
 }

@@ -1,8 +1,7 @@
-/** The pins of this node, in LevelDB. A write resolves when it is on disk. */
-import type { ClassicLevel } from 'classic-level'
+/** The pins of this node. They are in the database of the block store, so garbage collection sees each pin at once. */
 import { CID } from 'multiformats/cid'
 
-import { WriteGuard } from '../blockstore/write-guard.ts'
+import type { BlockStore } from '../blockstore/block-store.ts'
 
 export interface Pin {
   readonly cid: CID
@@ -11,42 +10,57 @@ export interface Pin {
 }
 
 interface Row {
-  readonly recursive: boolean
+  readonly cid: string
+  readonly isRecursive: number
   readonly name: string
 }
 
-const PREFIX = 'pin/'
-/** `0` is the character after `/`, so this key is the end of the range. */
-const PREFIX_END = 'pin0'
+const PAGE_ROWS = 1024
 
 export class PinTable {
-  readonly #db: ClassicLevel<string, unknown>
-  readonly #guard: WriteGuard
+  readonly #store: Pick<BlockStore, 'db' | 'index'>
 
-  constructor(db: ClassicLevel<string, unknown>, guard = new WriteGuard()) {
-    this.#db = db
-    this.#guard = guard
+  constructor(store: Pick<BlockStore, 'db' | 'index'>) {
+    this.#store = store
   }
 
-  async get(cid: CID): Promise<Pin | undefined> {
-    const row = (await this.#db.get(PREFIX + cid.toString())) as Row | undefined
-    return row === undefined ? undefined : { cid, isRecursive: row.recursive, name: row.name }
+  get(cid: CID): Pin | undefined {
+    const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cid.toString())
+    return row && { cid, isRecursive: row.isRecursive === 1, name: row.name }
   }
 
-  async put({ cid, isRecursive, name }: Pin): Promise<void> {
-    const row: Row = { recursive: isRecursive, name }
-    await this.#guard.write(() => this.#db.put(PREFIX + cid.toString(), row, { sync: true }))
+  put({ cid, isRecursive, name }: Pin): void {
+    const { db, index } = this.#store
+    const sql = 'INSERT OR REPLACE INTO pins VALUES (?, ?, ?, ?)'
+    db.transaction(() => db.run(sql, cid.toString(), index.reserve(cid).id, Number(isRecursive), name))
   }
 
-  async delete(cid: CID): Promise<void> {
-    await this.#guard.write(() => this.#db.del(PREFIX + cid.toString(), { sync: true }))
+  delete(cid: CID): void {
+    const { db } = this.#store
+    db.transaction(() => db.run('DELETE FROM pins WHERE cid = ?', cid.toString()))
   }
 
-  /** All pins at the time of the call. */
-  async *list(): AsyncGenerator<Pin> {
-    for await (const [key, value] of this.#db.iterator({ gte: PREFIX, lt: PREFIX_END })) {
-      const row = value as Row
-      yield { cid: CID.parse(key.slice(PREFIX.length)), isRecursive: row.recursive, name: row.name }
+  /** Reads one page at a time. A pin that changes meanwhile may be missing. */
+  *list(): Generator<Pin> {
+    for (let after: string | undefined = ''; after !== undefined; ) {
+      const page: Row[] = this.#store.db.all('SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?', after, PAGE_ROWS)
+      for (const { cid, isRecursive, name } of page) yield { cid: CID.parse(cid), isRecursive: isRecursive === 1, name }
+      after = page.at(-1)?.cid
     }
+  }
+
+  /** The CIDs of pins with missing or damaged blocks. */
+  damaged(limit: number): string[] {
+    const sql = `SELECT cid FROM blocks INDEXED BY incompleteBlocks CROSS JOIN pins ON block = id
+      WHERE pending > 0 AND (isRecursive OR pack IS NULL OR isDamaged) LIMIT ?`
+    return this.#store.db.all<Row>(sql, limit).map(({ cid }) => cid)
+  }
+
+  /** A recursive pin that links to the block, directly or indirectly. */
+  above(cid: CID): CID | undefined {
+    const sql = `WITH RECURSIVE above (id) AS (VALUES (?) UNION SELECT parent FROM links JOIN above ON child = id)
+      SELECT cid FROM above CROSS JOIN pins ON block = id WHERE isRecursive LIMIT 1`
+    const row = this.#store.db.get<Row>(sql, this.#store.index.find(cid)?.id ?? 0)
+    return row && CID.parse(row.cid)
   }
 }

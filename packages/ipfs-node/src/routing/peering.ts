@@ -63,6 +63,10 @@ export class Peering {
     this.#targets.delete(name)
   }
 
+  has(name: string): boolean {
+    return this.#targets.has(name)
+  }
+
   list(): readonly { readonly id: PeerId; readonly addresses: readonly Multiaddr[] }[] {
     return [...this.#targets.values()]
   }

@@ -43,7 +43,7 @@ export class Reprovider {
     for (let delayMs = FIRST_MS; ; delayMs = REPEAT_MS) {
       await delay(delayMs, undefined, { signal: this.#stopped.signal, ref: false })
       // Announce one old pin at a time, so that a new pin does not wait for all of them.
-      for await (const { cid } of this.#table.list()) await this.#provide(cid)
+      for (const { cid } of this.#table.list()) await this.#provide(cid)
     }
   }
 

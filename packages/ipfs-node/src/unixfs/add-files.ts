@@ -15,7 +15,7 @@ import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
 
-import { cidOf } from '../blockstore/codecs.ts'
+import { cidOf } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 import { fileLeaves } from './file-leaves.ts'
 import { Rehash } from './rehash.ts'

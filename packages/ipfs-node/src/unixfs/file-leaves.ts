@@ -6,7 +6,7 @@ import * as dagPb from '@ipld/dag-pb'
 import { UnixFS, type UnixFSOptions } from 'ipfs-unixfs'
 import type { BufferImporter } from 'ipfs-unixfs-importer'
 
-import { cidOf } from '../blockstore/codecs.ts'
+import { cidOf } from '@pinset/dag'
 
 export function fileLeaves(cidVersion: 0 | 1): BufferImporter {
   return async function* (file, blockstore) {

@@ -7,7 +7,7 @@ import { decode as decodeDagPb } from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { DAG_PB, RAW } from '../blockstore/codecs.ts'
+import { DAG_PB, RAW } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 
 const READ_AHEAD = 16

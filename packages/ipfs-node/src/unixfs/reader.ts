@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid'
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { DAG_PB, RAW } from '../blockstore/codecs.ts'
+import { DAG_PB, RAW } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 import { decodeUnixfs, fileSize, readFile } from './read-file.ts'
 
@@ -23,7 +23,7 @@ export interface Entry {
   readonly mode?: number | undefined
 }
 
-/** Reads content and fetches missing blocks. Protects these blocks from garbage collection until the signal is aborted. */
+/** Reads content and fetches missing blocks. Protects fetched blocks from garbage collection until the signal is aborted. */
 export class Reader {
   readonly #bitswap: Bitswap
   readonly #transfer: Transfer

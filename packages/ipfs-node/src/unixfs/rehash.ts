@@ -3,7 +3,7 @@ import * as dagPb from '@ipld/dag-pb'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { cidOf, DAG_PB } from '../blockstore/codecs.ts'
+import { cidOf, DAG_PB } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 
 type Put = (cid: CID, bytes: Uint8Array) => Promise<void>

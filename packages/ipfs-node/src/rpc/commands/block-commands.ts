@@ -1,10 +1,7 @@
 /** `block/*` and `dag/*`. */
-import { CarBlockIterator, CarBufferWriter } from '@ipld/car'
-import { blockLinks, CidSet, type Codec } from '@pinset/dag'
+import { blockLinks, carHeader, carSection, checkHash, MAX_BLOCK_BYTES, readCar, CidSet, type Codec, cidOf, codecOf, isBlockOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
-import { varints } from '../../bitswap/keys.ts'
-import { cidOf, codecOf, isBlockOf } from '../../blockstore/codecs.ts'
 import { NodeError, toError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import { Reader } from '../../unixfs/reader.ts'
@@ -12,9 +9,7 @@ import type { Call, Command } from '../command.ts'
 import { uploadedParts } from '../uploaded-parts.ts'
 import { mapped, once, value, values } from './responses.ts'
 
-/** The largest block that other nodes accept in one message, without the frame. */
-const MAX_BLOCK_BYTES = 2 * 1024 * 1024
-const MAX_CAR_HEADER_BYTES = 1024
+const EXPORT_READ_AHEAD = 32
 const JSON_CODEC = 'dag-json'
 const CID_ARGUMENT = { name: 'cid', count: 'one' } as const
 
@@ -121,7 +116,8 @@ async function* putBlocks(
       const { codec, bytes } = blockOf(await readBlock(content))
       const cid = cidOf(bytes, codec, hash, 1)
       await transfer.put(cid, bytes)
-      await transfer.settle()
+      await transfer.flush()
+      await node.store.sync()
       if (options.bool('pin', false)) await node.pins.add(cid, { isRecursive: true, name: '', signal })
       yield { cid, size: bytes.byteLength }
     }
@@ -146,14 +142,18 @@ async function* exportDag(node: IpfsNode, { args: [path = ''], signal }: Call): 
   const root = await reader.resolve(path)
   // Fail now if the root is missing, because an archive that has begun cannot report this.
   await reader.getBlock(root)
-  yield CarBufferWriter.createWriter(new ArrayBuffer(MAX_CAR_HEADER_BYTES), { roots: [root] }).close({ resize: true })
+  yield carHeader([root])
   const visited = new CidSet()
-  const waiting = [root]
-  for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
+  const stack: { readonly cid: CID; bytes?: Promise<Uint8Array> }[] = [{ cid: root }]
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+    const { cid } = next
     if (!visited.add(cid)) continue
-    const bytes = await reader.getBlock(cid)
-    yield Buffer.concat([varints(cid.bytes.byteLength + bytes.byteLength), cid.bytes, bytes])
-    waiting.push(...blockLinks(cid, bytes).toReversed())
+    // Blocks that are read together need one call of the system.
+    if (next.bytes === undefined)
+      for (const ahead of stack.slice(-EXPORT_READ_AHEAD)) (ahead.bytes ??= reader.getBlock(ahead.cid)).catch(() => {})
+    const bytes = await (next.bytes ?? reader.getBlock(cid))
+    yield* carSection({ cid, bytes })
+    for (const link of blockLinks(cid, bytes).reverse()) stack.push({ cid: link })
   }
 }
 
@@ -165,17 +165,19 @@ async function* importDag(node: IpfsNode, call: Call): AsyncGenerator {
   let blockBytes = 0
   try {
     for await (const { content } of uploadedParts(call)) {
-      const car = await CarBlockIterator.fromIterable(content)
-      roots.push(...(await car.getRoots()))
-      for await (const { cid, bytes } of car) {
+      const car = await readCar(content)
+      roots.push(...car.roots)
+      for await (const { cid, bytes } of car.blocks) {
         signal.throwIfAborted()
+        checkHash(cid)
         if (!isBlockOf(cid, bytes)) throw new NodeError(`block ${cid.toString()} in the archive is damaged`)
         await transfer.put(cid, bytes)
         blocks += 1
         blockBytes += bytes.byteLength
       }
     }
-    await transfer.settle()
+    await transfer.flush()
+    await node.store.sync()
     if (options.bool('pin-roots', true)) {
       for (const root of roots) {
         let message = ''

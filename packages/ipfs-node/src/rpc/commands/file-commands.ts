@@ -3,7 +3,7 @@ import { pack } from 'it-tar'
 import type { TarEntryHeader, TarImportCandidate } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 
-import { RAW } from '../../blockstore/codecs.ts'
+import { RAW } from '@pinset/dag'
 import { NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import { addFiles } from '../../unixfs/add-files.ts'
@@ -124,9 +124,10 @@ async function* add(node: IpfsNode, call: Call): AsyncGenerator {
         emit({ Name: name, Hash: cid.toString(), Size: String(dagBytes) })
       }
       if (onlyHash) return
-      await transfer.settle()
-      signal.throwIfAborted()
-      if (isPinned) for (const root of roots) await node.pins.addWritten(root, options.string('pin-name', ''))
+      await transfer.flush()
+      await node.store.sync()
+      const name = options.string('pin-name', '')
+      if (isPinned) for (const root of roots) await node.pins.add(root, { isRecursive: true, name, signal })
     })
   } finally {
     transfer.end()

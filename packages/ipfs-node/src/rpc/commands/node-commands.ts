@@ -1,6 +1,5 @@
 /** `id`, `version`, `repo/stat` and `swarm/*`. */
 import { peerIdFromString } from '@libp2p/peer-id'
-import { statfs } from 'node:fs/promises'
 
 import { NodeError, toError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
@@ -39,12 +38,12 @@ export function nodeCommands(node: IpfsNode): Record<string, Command> {
     'repo/stat': {
       options: { 'size-only': 'bool', human: 'bool' },
       run: async ({ options }) => {
-        const [{ blocks, bytes }, disk] = await Promise.all([node.store.usage(), statfs(node.directory)])
+        await node.store.check()
+        const { blocks, bytes, freeBytes } = await node.store.usage()
         const isSizeOnly = options.bool('size-only', false)
         return value({
           RepoSize: bytes,
-          // The space of the blocks and the free space of the disk.
-          StorageMax: bytes + disk.bavail * disk.bsize,
+          StorageMax: bytes + freeBytes,
           NumObjects: isSizeOnly ? 0 : blocks,
           RepoPath: isSizeOnly ? '' : node.directory,
           Version: isSizeOnly ? '' : 'pinset@1',

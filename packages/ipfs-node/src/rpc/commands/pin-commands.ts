@@ -1,16 +1,14 @@
 /** `pin/add`, `pin/update`, `pin/rm`, `pin/ls`, `repo/gc` and `repo/verify`. */
 import { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
 
-import { RAW } from '../../blockstore/codecs.ts'
+import { RAW } from '@pinset/dag'
 import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import type { PinProgress } from '../../pins/pins.ts'
+import { Verification } from '../../pins/verify.ts'
 import { Reader } from '../../unixfs/reader.ts'
 import type { RpcResponse, Call, Command } from '../command.ts'
-import { collect, mapped, PATHS, value, values } from './responses.ts'
-
-const PROGRESS_MS = 500
+import { collect, mapped, PATHS, value, values, whileRunning } from './responses.ts'
 
 export function pinCommands(node: IpfsNode): Record<string, Command> {
   return {
@@ -27,7 +25,7 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
         if (from === undefined || to === undefined || more.length > 0)
           throw new BadCallError('pin/update needs two arguments: the path that is pinned, and the path to pin')
         await node.pins.update(from, to, signal)
-        if (options.bool('unpin', true)) await node.pins.remove(from, true)
+        if (options.bool('unpin', true)) node.pins.remove(from, true)
         return value({ Pins: [from.toString(), to.toString()] })
       },
     },
@@ -36,7 +34,7 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
       options: { recursive: 'bool' },
       run: async ({ args, options, signal }) => {
         const cids = await resolveAll(node, args, signal)
-        for (const cid of cids) await node.pins.remove(cid, options.bool('recursive', true))
+        for (const cid of cids) node.pins.remove(cid, options.bool('recursive', true))
         return value({ Pins: cids.map(String) })
       },
     },
@@ -71,26 +69,13 @@ async function addPins(node: IpfsNode, { args, options, signal }: Call): Promise
   return options.bool('progress', false) ? values(withProgress(add(), progress)) : value(await add())
 }
 
-/** Sends a line every `PROGRESS_MS`, even without progress, so that the client sees that the node is alive. */
 async function* withProgress(adding: Promise<unknown>, progress: Readonly<PinProgress>): AsyncGenerator {
-  const line = (): unknown => {
+  yield* whileRunning(adding, () => {
     const { blocks, bytes, session } = progress
     const searched = session === undefined || session.searched === '' ? {} : { Searched: session.searched }
-    return { ...(blocks === 0 ? {} : { Progress: blocks, Bytes: bytes }), ...searched }
-  }
-  const ended = new AbortController()
-  const settled = adding.then(
-    () => true,
-    () => true,
-  )
-  try {
-    while (!(await Promise.race([settled, delay(PROGRESS_MS, false, { signal: ended.signal })]))) yield line()
-    const result = await adding
-    yield line()
-    yield result
-  } finally {
-    ended.abort()
-  }
+    return [{ ...(blocks === 0 ? {} : { Progress: blocks, Bytes: bytes }), ...searched }]
+  })
+  yield await adding
 }
 
 const TYPES = new Set(['direct', 'indirect', 'recursive', 'all'])
@@ -136,7 +121,7 @@ async function* allPins(
   signal: AbortSignal,
 ): AsyncGenerator<ListedPin> {
   if (type !== 'indirect') {
-    for await (const { cid, isRecursive, name } of node.pins.list()) {
+    for (const { cid, isRecursive, name } of node.pins.table.list()) {
       signal.throwIfAborted()
       const kind = isRecursive ? 'recursive' : 'direct'
       if ((type === 'all' || type === kind) && name.includes(namePart)) yield { cid, kind, name }
@@ -155,21 +140,20 @@ async function* pinsOf(
   const reader = new Reader(node, signal)
   for (const path of paths) {
     const cid = await reader.resolve(path)
-    const pin = await node.pins.get(cid)
+    const pin = node.pins.table.get(cid)
     const kind = pin?.isRecursive === true ? 'recursive' : 'direct'
     if (pin !== undefined && (type === 'all' || type === kind)) {
       yield { cid, kind, name: pin.name }
       continue
     }
-    const above = type === 'all' || type === 'indirect' ? await node.pins.pinAbove(cid, signal) : undefined
+    const above = type === 'all' || type === 'indirect' ? node.pins.table.above(cid) : undefined
     if (above === undefined) throw new NodeError(`path '${path}' is not pinned`)
     yield { cid, kind: `indirect through ${above.toString()}`, name: '' }
   }
 }
 
 async function* collectGarbage(node: IpfsNode, isSilent: boolean, signal: AbortSignal): AsyncGenerator {
-  for await (const multihash of node.pins.collectGarbage(signal)) {
-    signal.throwIfAborted()
+  for await (const multihash of node.garbage.collect({ signal })) {
     if (!isSilent) yield { Key: { '/': CID.createV1(RAW, multihash).toString() } }
   }
 }
@@ -177,18 +161,24 @@ async function* collectGarbage(node: IpfsNode, isSilent: boolean, signal: AbortS
 /** Writes the same lines as Kubo. */
 async function* verify(node: IpfsNode, { args, options, signal }: Call): AsyncGenerator {
   const only = await resolveAll(node, args, signal)
-  const fetchMs = options.duration('heal-timeout')
+  const { table } = node.pins
   const damaged: { readonly Msg: string }[] = []
   let blocks = 0
-  const verifying = node.pins.verify(only, { signal, fetchMs }, (cid, state) => {
-    blocks += 1
-    if (state !== 'sound')
-      damaged.push({ Msg: `block ${cid.toString()} was corrupt, ${state === 'lost' ? 'failed to heal' : 'healed'}` })
+  const verification = new Verification(node, {
+    signal,
+    sinceMs: Date.now(),
+    fetchMs: options.duration('heal-timeout'),
+    onBlock: (cid, state) => {
+      blocks += 1
+      if (state !== 'sound')
+        damaged.push({ Msg: `block ${cid.toString()} was corrupt, ${state === 'lost' ? 'failed to heal' : 'healed'}` })
+    },
   })
-  for await (const _ of withProgress(verifying, { blocks: 0, bytes: 0 })) {
-    yield* damaged.splice(0)
-    yield { Progress: blocks }
+  const verifyAll = async (): Promise<void> => {
+    for (const pin of only.length === 0 ? table.list() : only.flatMap((cid) => table.get(cid) ?? []))
+      await verification.run(pin)
   }
+  yield* whileRunning(verifyAll(), () => [...damaged.splice(0), { Progress: blocks }])
   yield { Msg: 'verify complete' }
 }
 

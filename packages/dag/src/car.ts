@@ -1,0 +1,50 @@
+/** Reads and writes CAR files: https://ipld.io/specs/transport/car/. */
+import { asyncIterableReader, createDecoder } from '@ipld/car/decoder'
+import * as dagCbor from '@ipld/dag-cbor'
+import { varint } from 'multiformats'
+import type { CID } from 'multiformats/cid'
+
+/** The largest block that IPFS nodes exchange: https://specs.ipfs.tech/bitswap-protocol/#block-sizes. */
+export const MAX_BLOCK_BYTES = 2 << 20
+
+/** The bytes of a block, and their CID. */
+export interface Block {
+  readonly cid: CID
+  readonly bytes: Uint8Array
+}
+
+/**
+ * Reads a CAR file of version 1 or 2, as fast as the caller takes its blocks. Does not check hashes.
+ *
+ * @throws {Error} when the file is malformed, or has a block of more than `MAX_BLOCK_BYTES`. `blocks` throws too.
+ */
+export async function readCar(
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<{ readonly roots: readonly CID[]; readonly blocks: AsyncIterable<Block> }> {
+  const reader = asyncIterableReader(chunks)
+  const exactly = reader.exactly.bind(reader)
+  reader.exactly = (length, seek) => {
+    if (length <= MAX_BLOCK_BYTES) return exactly(length, seek)
+    throw new RangeError(`it has a block of ${length} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES} bytes`)
+  }
+  const decoder = createDecoder(reader)
+  return { roots: (await decoder.header()).roots, blocks: decoder.blocks() }
+}
+
+/** The first bytes of a CAR file of version 1. */
+export function carHeader(roots: readonly CID[]): Uint8Array {
+  const header = dagCbor.encode({ version: 1, roots })
+  return withLength(header, header.byteLength)
+}
+
+/** The bytes of one block in a CAR file: its length and CID, and the block itself, which is not copied. */
+export function carSection({ cid, bytes }: Block): readonly [head: Uint8Array, block: Uint8Array] {
+  return [withLength(cid.bytes, cid.bytes.byteLength + bytes.byteLength), bytes]
+}
+
+function withLength(bytes: Uint8Array, length: number): Uint8Array {
+  const result = Buffer.allocUnsafe(varint.encodingLength(length) + bytes.byteLength)
+  varint.encodeTo(length, result)
+  result.set(bytes, result.byteLength - bytes.byteLength)
+  return result
+}

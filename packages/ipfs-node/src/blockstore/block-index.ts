@@ -1,0 +1,290 @@
+/**
+ * Knows where each block is, what it links to, and which DAGs are complete.
+ *
+ * There is one row for each multihash and codec. A block that is linked but missing has a row too. Rows with the same
+ * multihash share their bytes.
+ *
+ * Invariant: `pending` is the number of incomplete children, plus 1 if the block itself is missing, damaged or not
+ * decoded. So a DAG is complete exactly if `pending` of its root is 0.
+ *
+ * Call the methods that change rows inside a transaction.
+ */
+import { CID } from 'multiformats/cid'
+import * as Digest from 'multiformats/hashes/digest'
+
+import type { Database } from './database.ts'
+import type { Location } from './pack-files.ts'
+
+export interface BlockRow {
+  readonly id: number
+  readonly multihash: Uint8Array
+  readonly codec: number
+  /** Null: the block is missing. */
+  readonly pack: number | null
+  readonly start: number
+  readonly length: number
+  /** The last read has failed. The bytes stay, because the next read may succeed. */
+  readonly isDamaged: 0 | 1
+  /** The table `links` has the links of this block. */
+  readonly isLinked: 0 | 1
+  readonly pending: number
+  /** The bytes of this block and of the DAGs below it, when it was last complete. */
+  readonly dagBytes: number
+  /** The oldest time at which the hash of a block of this DAG was checked, in Unix milliseconds. */
+  readonly checkedMs: number
+}
+
+export type StoredRow = BlockRow & Location
+
+export interface PackRow {
+  readonly id: number
+  readonly bytes: number
+  /** A crash may destroy the bytes after these. */
+  readonly syncedBytes: number
+  readonly deadBytes: number
+}
+
+/** The location of blocks with identity CIDs, which need no file. */
+export const INLINE: Location = { pack: 0, start: 0, length: 0 }
+/** About the size of the length and the CID in front of a block. */
+const SECTION_HEAD_BYTES = 38
+
+/** Recomputes the figures of a complete DAG from its children. */
+const SUMMARIZE = `
+  UPDATE blocks SET (dagBytes, checkedMs) = (
+    SELECT min(blocks.length + total(child.dagBytes), ${Number.MAX_SAFE_INTEGER}),
+      min(blocks.checkedMs, coalesce(min(child.checkedMs), blocks.checkedMs))
+    FROM links JOIN blocks child ON child.id = links.child WHERE parent = blocks.id
+  ) WHERE id = ?`
+
+export class BlockIndex {
+  readonly #db: Database
+
+  constructor(db: Database) {
+    this.#db = db
+  }
+
+  // ---- blocks ----
+
+  find({ multihash, code }: CID): BlockRow | undefined {
+    return this.#db.get('SELECT * FROM blocks WHERE multihash = ? AND codec = ?', multihash.bytes, code)
+  }
+
+  /** The stored bytes with this multihash, whatever their codec. */
+  locate(multihash: Uint8Array): StoredRow | undefined {
+    return this.#db.get('SELECT * FROM blocks WHERE multihash = ? AND +pack IS NOT NULL', multihash)
+  }
+
+  /** The row of a block. Creates the row if necessary. */
+  reserve(cid: CID): Pick<BlockRow, 'id' | 'pending'> {
+    const { bytes } = cid.multihash
+    return (
+      this.#db.get('SELECT id, pending FROM blocks WHERE multihash = ? AND codec = ?', bytes, cid.code) ?? {
+        id: this.#db.run('INSERT INTO blocks (multihash, codec) VALUES (?, ?)', bytes, cid.code).lastInsertRowid,
+        pending: 1,
+      }
+    )
+  }
+
+  /**
+   * Records a block whose hash was checked.
+   *
+   * @param location - undefined if the bytes are stored already.
+   * @param links - undefined if the block cannot be decoded.
+   * @returns the id of its row.
+   */
+  add(cid: CID, location: Location | undefined, links: readonly CID[] | undefined): number {
+    const { id } = this.reserve(cid)
+    const { bytes } = cid.multihash
+    const rows = this.#rows(bytes)
+    const stored = rows.find(isStored)
+    const { pack, start, length, isDamaged = 0 } = (location ?? stored) as Location & Partial<BlockRow>
+    const checkedMs = location === undefined ? (stored?.checkedMs ?? 0) : Date.now()
+    if (location !== undefined) this.#account(stored, location)
+    for (const row of rows) {
+      if (row.id !== id && (row.pack === null || location === undefined)) continue
+      const isNew = row.id === id && row.isLinked === 0 && links !== undefined
+      const isLinked = isNew ? 1 : row.isLinked
+      this.#change(row, { pack, start, length, isDamaged, isLinked, checkedMs }, isNew ? this.#link(id, links) : 0)
+    }
+    return id
+  }
+
+  /** Records the result of a read. @returns false if the block has moved since, or this result was known. */
+  setDamaged({ multihash, pack, start }: StoredRow, isDamaged: boolean): boolean {
+    const rows = this.#rows(multihash).filter(
+      (row) => row.pack === pack && row.start === start && row.isDamaged !== Number(isDamaged),
+    )
+    for (const row of rows) this.#change(row, { isDamaged: isDamaged ? 1 : 0 })
+    return rows.length > 0
+  }
+
+  /** Records that a block and all blocks below it were read. Does nothing unless the DAG is complete. */
+  setChecked(cid: CID, checkedMs: number): void {
+    const row = this.find(cid)
+    if (row?.pending !== 0) return
+    this.#db.run('UPDATE blocks SET checkedMs = ? WHERE id = ?', checkedMs, row.id)
+    this.#db.run(SUMMARIZE, row.id)
+  }
+
+  /** Deletes the links of a block. @returns the ids of its former children. */
+  unlink(row: BlockRow): number[] {
+    const children = this.#children(row.id)
+    if (children.length === 0) return []
+    this.#db.run('DELETE FROM links WHERE parent = ?', row.id)
+    this.#change(row, { isLinked: 0 }, -children.filter(({ pending }) => pending > 0).length)
+    return children.map(({ id }) => id)
+  }
+
+  /** Deletes a row that has no links and no parents. @returns true if no other row needs its bytes. */
+  delete(row: BlockRow): boolean {
+    this.#db.run('DELETE FROM blocks WHERE id = ?', row.id)
+    if (!isStored(row) || row.pack === INLINE.pack || this.locate(row.multihash) !== undefined) return false
+    this.#account(row, undefined)
+    return true
+  }
+
+  // ---- DAGs ----
+
+  /** Blocks of a DAG that are missing, damaged or not decoded. */
+  missing(root: CID, limit: number): CID[] {
+    const found: CID[] = []
+    const rows = [this.find(root)].filter((row) => row !== undefined)
+    if (rows.length === 0) return [root]
+    for (const row of this.#walk(rows, ({ pending }) => pending > 0))
+      if (!isUsable(row) && found.push(cidOfRow(row)) === limit) break
+    return found
+  }
+
+  /** The stored blocks of these DAGs, depth first. */
+  manifest(roots: readonly CID[], limit: number): BlockRow[] {
+    const found: BlockRow[] = []
+    const rows = roots.flatMap((root) => this.find(root) ?? [])
+    for (const row of this.#walk(rows, isUsable)) if (found.push(row) === limit) break
+    return found
+  }
+
+  // ---- packs ----
+
+  packs(): PackRow[] {
+    return this.#db.all('SELECT * FROM packs')
+  }
+
+  usage(): { readonly blocks: number; readonly bytes: number } {
+    return this.#db.all<never>('SELECT total(blocks) AS blocks, total(bytes) AS bytes FROM packs')[0] as never
+  }
+
+  /** Records the size of a pack. Call this before `add`. @param deadBytes - new bytes that belong to no block. */
+  resizePack(pack: number, bytes: number, deadBytes = 0): void {
+    this.#db.run(
+      `INSERT INTO packs (id, bytes, deadBytes) VALUES (:pack, :bytes, :dead) ON CONFLICT
+        DO UPDATE SET bytes = :bytes, syncedBytes = min(syncedBytes, :bytes), deadBytes = deadBytes + :dead`,
+      { pack, bytes, dead: deadBytes } as never,
+    )
+  }
+
+  setSynced(pack: number): void {
+    this.#db.run('UPDATE packs SET syncedBytes = bytes WHERE id = ?', pack)
+  }
+
+  /** One row for each block in a pack, in the order of the file. */
+  inPack(pack: number): StoredRow[] {
+    return this.#db.all('SELECT * FROM blocks WHERE pack = ? GROUP BY start ORDER BY start', pack)
+  }
+
+  move(row: StoredRow, to: Location): void {
+    const sql = 'UPDATE blocks SET pack = ?, start = ? WHERE multihash = ? AND +pack = ?'
+    if (this.#db.run(sql, to.pack, to.start, row.multihash, row.pack).changes > 0) this.#account(row, to)
+    else this.#db.run('UPDATE packs SET deadBytes = deadBytes + ? WHERE id = ?', to.length, to.pack)
+  }
+
+  /** A pack has only its first `bytes` bytes now. @returns the number of lost blocks. */
+  truncatePack(pack: number, bytes: number): number {
+    const sql = 'SELECT * FROM blocks WHERE pack = ? AND start + length > ? GROUP BY start'
+    const lost = this.#db.all<StoredRow>(sql, pack, bytes)
+    for (const stored of lost) {
+      this.#account(stored, undefined)
+      for (const row of this.#rows(stored.multihash)) this.#change(row, { pack: null, isDamaged: 0 })
+    }
+    if (bytes === 0) this.#db.run('DELETE FROM packs WHERE id = ?', pack)
+    else this.resizePack(pack, bytes)
+    return lost.length
+  }
+
+  // ---- the invariant ----
+
+  /** @returns the number of incomplete children. */
+  #link(parent: number, links: readonly CID[]): number {
+    let incomplete = 0
+    for (const link of links) {
+      const { id, pending } = this.reserve(link)
+      if (this.#db.run('INSERT OR IGNORE INTO links VALUES (?, ?)', parent, id).changes > 0 && pending > 0)
+        incomplete += 1
+    }
+    return incomplete
+  }
+
+  /** Changes a row, and tells its ancestors if its DAG becomes complete or incomplete. */
+  #change(row: BlockRow, changes: Partial<BlockRow>, newIncompleteChildren = 0): void {
+    const next = { ...row, ...changes }
+    const pending = row.pending + Number(isUsable(row)) - Number(isUsable(next)) + newIncompleteChildren
+    this.#db.run(
+      `UPDATE blocks SET pack = ?, start = ?, length = ?, isDamaged = ?, isLinked = ?, checkedMs = ?, pending = ?
+        WHERE id = ?`,
+      ...[next.pack, next.start, next.length, next.isDamaged, next.isLinked, next.checkedMs, pending, row.id],
+    )
+    if (pending === 0) this.#db.run(SUMMARIZE, row.id)
+    if ((pending === 0) === (row.pending === 0)) return
+    const step = pending === 0 ? -1 : 1
+    const changed = [row.id]
+    for (let child = changed.pop(); child !== undefined; child = changed.pop()) {
+      const sql = 'SELECT id, pending FROM links JOIN blocks ON id = parent WHERE child = ?'
+      for (const parent of this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, child)) {
+        this.#db.run('UPDATE blocks SET pending = ? WHERE id = ?', parent.pending + step, parent.id)
+        if (parent.pending + step === 0) this.#db.run(SUMMARIZE, parent.id)
+        if (parent.pending === 0 || parent.pending + step === 0) changed.push(parent.id)
+      }
+    }
+  }
+
+  /** Updates the figures of the packs when the bytes of a block come, move or go. */
+  #account(from: Location | undefined, to: Location | undefined): void {
+    const sql = 'UPDATE packs SET blocks = blocks + ?, deadBytes = deadBytes + ? WHERE id = ?'
+    if (from !== undefined) this.#db.run(sql, -1, from.length + SECTION_HEAD_BYTES, from.pack)
+    if (to !== undefined) this.#db.run(sql, 1, 0, to.pack)
+  }
+
+  #rows(multihash: Uint8Array): BlockRow[] {
+    return this.#db.all('SELECT * FROM blocks WHERE multihash = ?', multihash)
+  }
+
+  #children(parent: number): BlockRow[] {
+    return this.#db.all('SELECT blocks.* FROM links JOIN blocks ON id = child WHERE parent = ?', parent)
+  }
+
+  /** Visits each row once, depth first. Leaves out the rows that `follows` refuses, and everything below them. */
+  *#walk(roots: readonly BlockRow[], follows: (row: BlockRow) => boolean): Generator<BlockRow> {
+    const visited = new Set<number>()
+    const stack = roots.toReversed()
+    for (let row = stack.pop(); row !== undefined; row = stack.pop()) {
+      if (visited.has(row.id) || !follows(row)) continue
+      visited.add(row.id)
+      yield row
+      for (const child of this.#children(row.id).reverse()) stack.push(child)
+    }
+  }
+}
+
+/** The CID of a row, in version 1. */
+export function cidOfRow({ codec, multihash }: Pick<BlockRow, 'codec' | 'multihash'>): CID {
+  return CID.createV1(codec, Digest.decode(multihash))
+}
+
+/** Whether the block itself is stored, undamaged and decoded. */
+export function isUsable(row: BlockRow): boolean {
+  return row.pack !== null && row.isDamaged === 0 && row.isLinked === 1
+}
+
+function isStored(row: BlockRow): row is StoredRow {
+  return row.pack !== null
+}

@@ -1,0 +1,79 @@
+/**
+ * Deletes the blocks that no pin and no transfer needs. It works on the index, and reads only the blocks that it moves.
+ *
+ * A block is garbage if it has no parent, no pin and no transfer. Its deletion may make its children garbage. Each step
+ * decides and deletes in one transaction, so pins and uploads can run between the steps, and a crash loses nothing.
+ */
+import * as Digest from 'multiformats/hashes/digest'
+import type { MultihashDigest } from 'multiformats/hashes/interface'
+import { setImmediate } from 'node:timers/promises'
+
+import type { BlockRow } from './block-index.ts'
+import type { BlockStore } from './block-store.ts'
+
+export interface CollectOptions {
+  readonly signal: AbortSignal
+  /** Free every deleted byte, even if this moves many blocks. */
+  readonly isUrgent?: boolean
+  /** Called whenever the disk has got more free space. */
+  readonly onFreed?: () => void
+}
+
+const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
+  AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
+/** A step blocks the event loop for some milliseconds. */
+const SEARCH_ROWS = 8192
+const STEP_ROWS = 256
+/** A pack is compacted if this share of it is dead, or if it has only a few live bytes. */
+const MIN_DEAD_SHARE = 0.1
+const FEW_BYTES = 1 << 20
+
+/** Run one collection at a time. @returns the deleted blocks. */
+export async function* collectGarbage(store: BlockStore, options: CollectOptions): AsyncGenerator<MultihashDigest> {
+  const { db, disk, index } = store
+  const { signal, isUrgent = false, onFreed } = options
+  const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
+  for (let after = 0; after < lastId; after += SEARCH_ROWS) {
+    const sql = `SELECT id FROM blocks WHERE id > ? AND id <= ? AND ${IS_UNREFERENCED}`
+    const candidates = db.all<{ id: number }>(sql, after, after + SEARCH_ROWS).map(({ id }) => id)
+    do {
+      await setImmediate(undefined, { signal })
+      const ids = candidates.splice(-STEP_ROWS)
+      const { deleted, children } = db.transaction(() => deleteUnreferenced(store, ids))
+      for (const child of children) candidates.push(child)
+      yield* deleted
+    } while (candidates.length > 0)
+  }
+  const packs = index
+    .packs()
+    .map((pack) => ({ ...pack, liveBytes: pack.bytes - pack.deadBytes }))
+    .filter(({ bytes, deadBytes, liveBytes }) => {
+      return deadBytes > 0 && (isUrgent || liveBytes <= FEW_BYTES || deadBytes >= bytes * MIN_DEAD_SHARE)
+    })
+  const failures: unknown[] = []
+  for (const { id } of packs.sort((a, b) => a.liveBytes - b.liveBytes)) {
+    // An unreadable pack stays, and must not keep the other packs.
+    await disk.compact(id, signal).then(onFreed, (err: unknown) => void failures.push(err))
+    signal.throwIfAborted()
+  }
+  await store.createBallast()
+  if (failures.length > 0) throw failures[0]
+}
+
+function deleteUnreferenced(
+  store: BlockStore,
+  ids: readonly number[],
+): { readonly deleted: readonly MultihashDigest[]; readonly children: readonly number[] } {
+  const { db, index } = store
+  const deleted: MultihashDigest[] = []
+  const children = ids.flatMap((id) => {
+    const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
+    if (row === undefined || store.isHeld(id)) return []
+    const former = index.unlink(row)
+    // A direct pin keeps the block, but not its children.
+    const isPinned = db.get('SELECT 1 FROM pins WHERE block = ?', id) !== undefined
+    if (!isPinned && index.delete(row)) deleted.push(Digest.decode(row.multihash))
+    return former
+  })
+  return { deleted, children }
+}

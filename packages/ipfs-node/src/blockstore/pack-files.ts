@@ -1,0 +1,186 @@
+/**
+ * The files with the bytes of the blocks. Each pack is a CAR file, so other IPFS tools can read it without Pinset.
+ *
+ * Only the newest pack of this process grows. Call the methods that write one at a time.
+ */
+import { type Block, carHeader, carSection, readCar } from '@pinset/dag'
+import { CID } from 'multiformats/cid'
+import { createReadStream } from 'node:fs'
+import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises'
+import { join } from 'node:path'
+import pLimit from 'p-limit'
+
+/** Where the bytes of a block are. */
+export interface Location {
+  readonly pack: number
+  readonly start: number
+  readonly length: number
+}
+
+interface Read extends Location, PromiseWithResolvers<Uint8Array> {}
+
+interface OpenPack {
+  readonly id: number
+  readonly file: FileHandle
+  bytes: number
+  syncedBytes: number
+}
+
+const NAME = /^(\d{1,15})\.car$/
+/** Some readers need a root. The CAR specification suggests this empty one. */
+const HEADER = carHeader([CID.parse('bafkqaaa')])
+/** A read from a dying disk may never return. Node's thread pool has more threads than this. */
+const MAX_READS = 40
+const MAX_RANGE_BYTES = 2 << 20
+/** Reading this many unwanted bytes is cheaper than a second read. */
+const MAX_GAP_BYTES = 16 << 10
+
+export class PackFiles {
+  readonly #directory: string
+  readonly #limitReads = pLimit(MAX_READS)
+  #reads: Read[] = []
+  #open: OpenPack | undefined
+  #lastId = 0
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** The pack that grows. */
+  get current(): Readonly<Omit<OpenPack, 'file'>> | undefined {
+    return this.#open
+  }
+
+  async list(): Promise<number[]> {
+    const ids = (await readdir(this.#directory)).flatMap((name) => NAME.exec(name)?.slice(1).map(Number) ?? [])
+    for (const id of ids) this.#lastId = Math.max(this.#lastId, id)
+    return ids
+  }
+
+  async size(pack: number): Promise<number> {
+    return (await stat(this.#path(pack))).size
+  }
+
+  /** Reads a block. Reads in the same turn of the event loop are joined. A truncated pack gives fewer bytes. */
+  read({ pack, start, length }: Location): Promise<Uint8Array> {
+    const read = { pack, start, length, ...Promise.withResolvers<Uint8Array>() }
+    if (this.#reads.push(read) === 1) process.nextTick(() => this.#startReads())
+    return read.promise
+  }
+
+  /** All blocks up to the first malformed one. Syncs the pack first, because a crashed process may have written it. */
+  async scan(pack: number): Promise<(Block & { readonly location: Location })[]> {
+    const blocks = []
+    await syncPath(this.#path(pack))
+    const stream = createReadStream(this.#path(pack), { highWaterMark: MAX_RANGE_BYTES })
+    try {
+      let end = HEADER.byteLength
+      for await (const block of (await readCar(stream)).blocks) {
+        const [head, { byteLength: length }] = carSection(block)
+        end += head.byteLength + length
+        blocks.push({ ...block, location: { pack, start: end - length, length } })
+      }
+    } catch (err) {
+      if (stream.errored === err) throw err
+    } finally {
+      stream.destroy()
+    }
+    return blocks
+  }
+
+  /** Writes the blocks to the end of the current pack, or of a new one. */
+  async append(blocks: readonly Block[]): Promise<Location[]> {
+    const pack = (this.#open ??= await this.#create())
+    const parts: Uint8Array[] = pack.bytes === 0 ? [HEADER] : []
+    let end = pack.bytes || HEADER.byteLength
+    const locations = blocks.map((block) => {
+      const [head, bytes] = carSection(block)
+      parts.push(head, bytes)
+      end += head.byteLength + bytes.byteLength
+      return { pack: pack.id, start: end - bytes.byteLength, length: bytes.byteLength }
+    })
+    try {
+      const { bytesWritten } = await pack.file.writev(parts, pack.bytes)
+      if (pack.bytes + bytesWritten < end) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
+    } catch (err) {
+      await pack.file.truncate(pack.bytes).catch(() => {}) // otherwise the next write replaces these bytes
+      throw err
+    }
+    pack.bytes = end
+    return locations
+  }
+
+  /** Resolves when the current pack survives a power cut. */
+  async sync(): Promise<void> {
+    const pack = this.#open
+    if (pack === undefined) return
+    await pack.file.datasync()
+    if (pack.syncedBytes === 0) await syncPath(this.#directory)
+    pack.syncedBytes = pack.bytes
+  }
+
+  /** Closes the current pack without a sync. The next `append` creates a new one. */
+  async close(): Promise<void> {
+    const pack = this.#open
+    this.#open = undefined
+    await pack?.file.close()
+  }
+
+  /** Deletes the pack if `bytes` is 0. */
+  async truncate(pack: number, bytes: number): Promise<void> {
+    await (bytes === 0 ? rm(this.#path(pack), { force: true }) : truncate(this.#path(pack), bytes))
+  }
+
+  /** The id is the time, so a pack that was missing for a while does not meet a new one with its name. */
+  async #create(): Promise<OpenPack> {
+    const id = (this.#lastId = Math.max(this.#lastId + 1, Date.now()))
+    return { id, file: await open(this.#path(id), 'wx'), bytes: 0, syncedBytes: 0 }
+  }
+
+  #startReads(): void {
+    const reads = this.#reads.sort((a, b) => a.pack - b.pack || a.start - b.start)
+    this.#reads = []
+    let range: Read[] = []
+    for (const read of reads) {
+      const [first = read] = range
+      const last = range.at(-1) ?? read
+      const isNear = read.pack === last.pack && read.start - endOf(last) <= MAX_GAP_BYTES
+      if (!isNear || (first !== read && endOf(read) - first.start > MAX_RANGE_BYTES)) {
+        void this.#readRange(range)
+        range = []
+      }
+      range.push(read)
+    }
+    void this.#readRange(range)
+  }
+
+  async #readRange(reads: readonly Read[]): Promise<void> {
+    const [first, last] = [reads[0] as Read, reads.at(-1) as Read]
+    try {
+      const bytes = await this.#limitReads(async () => {
+        await using file = await open(this.#path(first.pack))
+        const buffer = Buffer.allocUnsafe(endOf(last) - first.start)
+        const { bytesRead } = await file.read(buffer, 0, buffer.byteLength, first.start)
+        return buffer.subarray(0, bytesRead)
+      })
+      for (const read of reads) read.resolve(bytes.subarray(read.start - first.start, endOf(read) - first.start))
+    } catch (err) {
+      // One bad sector must not hide the other blocks.
+      if (reads.length === 1) first.reject(err)
+      else for (const read of reads) void this.#readRange([read])
+    }
+  }
+
+  #path(pack: number): string {
+    return join(this.#directory, `${pack}.car`)
+  }
+}
+
+export function endOf({ start, length }: Location): number {
+  return start + length
+}
+
+async function syncPath(path: string): Promise<void> {
+  await using file = await open(path)
+  await file.sync()
+}

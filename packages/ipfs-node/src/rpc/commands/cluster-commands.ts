@@ -1,0 +1,126 @@
+/**
+ * `pinset/*`: commands that Kubo does not have. They read the index, so one call answers for many CIDs.
+ *
+ * The commands without arguments take a JSON array as their body, and respond with one value for each item.
+ */
+import { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+
+import { BadCallError, NodeError } from '../../errors.ts'
+import type { IpfsNode } from '../../node.ts'
+import type { Copy } from '../../pins/pins.ts'
+import { Verification } from '../../pins/verify.ts'
+import type { Call, Command } from '../command.ts'
+import { value, values, whileRunning } from './responses.ts'
+
+const MAX_BODY_BYTES = 4 << 20
+const MAX_LISTED = 1000
+
+export function clusterCommands(node: IpfsNode): Record<string, Command> {
+  const { store, pins, garbage } = node
+  /** Differs after each start of the node. */
+  const instance = randomUUID()
+  return {
+    'pinset/status': {
+      run: async () => {
+        await store.check()
+        return value({
+          Instance: instance,
+          IsReconciled: garbage.isAllowed,
+          DamagedPins: pins.table.damaged(MAX_LISTED),
+          DamagedBlocks: store.damagedBlocks,
+        })
+      },
+    },
+    // The caller has pinned everything that this instance has to keep.
+    'pinset/reconciled': {
+      argument: { name: 'instance', count: 'one' },
+      run: ({ args: [named] }) => {
+        if (named !== instance) throw new NodeError('the IPFS node has restarted; reconcile it again')
+        garbage.allow()
+        return value({})
+      },
+    },
+    // Items: CIDs. `Copy` is for the mode of the pin, or for the whole DAG if there is no pin.
+    'pinset/copies': {
+      run: async (call) => {
+        const states = (await itemsOf<string>(call)).map((text) => {
+          const cid = CID.parse(text)
+          const pin = pins.table.get(cid)
+          return {
+            Pin: pin === undefined ? null : { Recursive: pin.isRecursive, Name: pin.name },
+            Copy: copyToJson(pins.copy(pin ?? { cid, isRecursive: true })),
+          }
+        })
+        return value(states)
+      },
+    },
+    // Items: CIDs. True if the whole DAG is stored. With `blocks`, if the first block is stored.
+    'pinset/has': {
+      options: { blocks: 'bool' },
+      run: async (call) => {
+        const cids = (await itemsOf<string>(call)).map((text) => CID.parse(text))
+        const isBlock = call.options.bool('blocks', false)
+        return value(cids.map((cid) => (isBlock ? store.size(cid) !== undefined : store.isComplete(cid))))
+      },
+    },
+    // Some missing blocks of a DAG.
+    'pinset/missing': {
+      argument: { name: 'cid', count: 'one' },
+      run: ({ args: [root = ''] }) => value(store.index.missing(CID.parse(root), MAX_LISTED).map(String)),
+    },
+    // See `Pins.addPresent`.
+    'pinset/pin': {
+      run: async (call) => {
+        const items = await itemsOf<{ readonly Cid: string; readonly Recursive: boolean; readonly Name: string }>(call)
+        const wanted = items.map(({ Cid, Recursive, Name }) => ({ cid: CID.parse(Cid), isRecursive: Recursive, name: Name }))
+        return value((await pins.addPresent(wanted)).map(copyToJson))
+      },
+    },
+    // See `Verification`. `since` is in Unix milliseconds and defaults to now. `rate` is in bytes per second.
+    'pinset/verify': {
+      argument: { name: 'cid', count: 'one' },
+      options: { recursive: 'bool', since: 'int', rate: 'int', 'heal-timeout': 'string' },
+      run: (call) => values(verify(node, call)),
+    },
+  }
+}
+
+/** Sends the figures twice a second. The last line has `Copy`, which is null if blocks are lost. */
+async function* verify(node: IpfsNode, { args: [root = ''], options, signal }: Call): AsyncGenerator {
+  const pin = { cid: CID.parse(root), isRecursive: options.bool('recursive', true) }
+  const result = { Blocks: 0, Bytes: 0, Repaired: 0 }
+  const lost: string[] = []
+  await node.store.check()
+  const verification = new Verification(node, {
+    signal,
+    sinceMs: Math.min(options.int('since', Infinity), Date.now()),
+    maxBytesPerSecond: options.int('rate', 0) || undefined,
+    fetchMs: options.duration('heal-timeout'),
+    onBlock: (cid, state, bytes) => {
+      result.Blocks += 1
+      result.Bytes += bytes
+      if (state === 'repaired') result.Repaired += 1
+      if (state === 'lost' && lost.length < MAX_LISTED) lost.push(cid.toString())
+    },
+  })
+  yield* whileRunning(verification.run(pin), () => [result])
+  yield { ...result, Lost: lost, Copy: copyToJson(node.pins.copy(pin)) }
+}
+
+function copyToJson(copy: Copy | undefined): unknown {
+  return copy === undefined ? null : { Bytes: copy.bytes, CheckedMs: copy.checkedMs }
+}
+
+async function itemsOf<Item>({ body }: Call): Promise<readonly Item[]> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of body.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    bytes += chunk.byteLength
+    if (bytes > MAX_BODY_BYTES) throw new BadCallError(`the body has more than ${MAX_BODY_BYTES} bytes; send fewer items`)
+    chunks.push(chunk)
+  }
+  const items: unknown = JSON.parse(Buffer.concat(chunks).toString())
+  if (!Array.isArray(items)) throw new BadCallError('the body must be a JSON array')
+  return items as Item[]
+}
