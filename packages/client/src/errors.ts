@@ -44,6 +44,7 @@ const CODE_BY_STATUS: Readonly<Record<number, string>> = {
   504: 'ERR_COMMIT_OUTCOME_UNKNOWN',
 }
 
+/** Creates the error of a failed response. @param code - the header `X-Pinset-Error`. Null: the status decides. */
 export function errorFromResponse(
   status: number,
   code: string | null,
@@ -107,7 +108,7 @@ export function cutShort(url: string, error: unknown, write: boolean): Error {
   const advice = write
     ? 'the request may have taken effect; check the current state, or repeat it'
     : 'the log of that peer says why; repeat the request, or ask another peer'
-  return new ApiUnreachableError(`the API at ${url} did not finish its answer: ${advice}`, write, { cause: error })
+  return new ApiUnreachableError(`the API at ${url} did not finish its response: ${advice}`, write, { cause: error })
 }
 
 function isThisMachine(url: string): boolean {

@@ -4,12 +4,12 @@
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { RouteDefinition, Format, Json, Options, ParametersOf, PATH_PARAMETERS, QueryOf } from '@pinset/endpoints'
+import type { RouteDefinition, Format, Json, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import { readLines } from '@pinset/model'
 
-import type { Reply, ResponseHeaders, Fetch } from './client.ts'
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
+import type { Reply, ResponseHeaders, Fetch } from './options.ts'
 
 /** The values for one request. */
 export interface Request<Path extends string, Query extends Options, Body> {
@@ -55,7 +55,7 @@ export class Http {
   ): Promise<{ readonly value: Item; readonly headers: ResponseHeaders }> {
     const deadline = new AbortController()
     const timer = setTimeout(() => {
-      deadline.abort(new DOMException(`no answer within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
+      deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
     }, this.#init.timeoutMs)
     const signal = request.signal === undefined ? deadline.signal : AbortSignal.any([request.signal, deadline.signal])
     try {
@@ -174,7 +174,7 @@ function isWrite({ method }: RouteDefinition): boolean {
 
 function pathOf({ path }: RouteDefinition, { params = {} }: AnyRequest): string {
   const values: Readonly<Record<string, unknown>> = params
-  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: keyof typeof PATH_PARAMETERS) =>
+  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: string) =>
     part === '*' ? encodedPath(String(values['*'])) : encodeURIComponent(String(values[name])),
   )
 }
@@ -236,7 +236,7 @@ function valueOf<Item>(format: Json<Item>, json: unknown): Item {
   try {
     return format.read(json)
   } catch (error) {
-    throw new CorruptError(`the answer of the API is not as expected: ${messageOf(error)}`, { cause: error })
+    throw new CorruptError(`the response of the API is not as expected: ${messageOf(error)}`, { cause: error })
   }
 }
 
@@ -244,6 +244,8 @@ function parsed(text: string): unknown {
   try {
     return JSON.parse(text)
   } catch (error) {
-    throw new CorruptError(`the answer of the API is not JSON: ${JSON.stringify(text.slice(0, 80))}`, { cause: error })
+    throw new CorruptError(`the response of the API is not JSON: ${JSON.stringify(text.slice(0, 80))}`, {
+      cause: error,
+    })
   }
 }

@@ -28,6 +28,7 @@ import {
   PIN_STATUS,
   pinOptionsFromQuery,
   pinOptionsToQuery,
+  PROGRESS,
   STATUS_FILTER,
   statusesOf,
 } from '../src/index.ts'
@@ -181,6 +182,20 @@ describe('formats.ts', () => {
     expect(json.addresses).toBeNull()
   })
 
+  it('an unknown field is ignored, however deep it is', () => {
+    const unknown: unknown = JSON.parse('['.repeat(20_000) + ']'.repeat(20_000))
+
+    expect(PEER.read({ id: PEER_ID, unknown })).toMatchObject({ name: '' })
+  })
+
+  it('a total size that is impossible is left out, because content may claim any size', () => {
+    const pins = { byStatus: {}, arrivingBytes: 5 }
+    const peer = { ...PEER.read({ id: PEER_ID }), pins: { ...pins, arrivingTotalBytes: 2 ** 60 } }
+
+    expect(PEER.read(PEER.write(peer)).pins).toEqual(pins)
+    expect(JSON.stringify(PROGRESS.write({ blocks: 2, bytes: 5, totalBytes: 2 ** 60 }))).toBe('{"blocks":2,"bytes":5}')
+  })
+
   it('a long list of wrong values has only one issue, because each issue takes time', () => {
     const [sample] = fc.sample(pin, 1) as [Pin]
     const issuesOf = (schema: z.ZodMiniType, input: unknown): unknown => z.safeParse(schema, input).error?.issues
@@ -231,7 +246,8 @@ describe('pin-options.ts', () => {
   it('pinOptionsFromQuery() reads the output of pinOptionsToQuery(), also as text', () => {
     fc.assert(
       fc.property(options, (value) => {
-        const query = Object.entries(pinOptionsToQuery(value)).map(([name, item]) => {
+        const given = Object.entries(pinOptionsToQuery(value)).filter(([, item]) => item !== undefined)
+        const query = given.map(([name, item]) => {
           const parameter = PIN_OPTIONS[name as keyof typeof PIN_OPTIONS] as Parameter<unknown>
           return [name, name === 'meta-*' ? item : parameter.read(parameter.write(item))]
         })

@@ -2,6 +2,8 @@
 import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
 import * as z from 'zod'
 
+import { invertSchema } from './invert-schema.ts'
+
 /** Encodes and decodes one kind of message. The encoder refuses every value that the decoder refuses. */
 export interface MessageCodec<Value> {
   /**
@@ -30,6 +32,9 @@ interface CodecOptions {
   /** Runs before decoding, and throws any error to refuse the bytes. */
   readonly checkBytes?: (bytes: Uint8Array) => void
 }
+
+/** Otherwise zod makes an issue for each wrong item of a list: seconds for one frame. The option is internal to zod, so a test checks it. */
+const FIRST_ISSUE: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: true }
 
 /** The names of the fields that `Message` does not have with this type. protobufjs would drop or change them without an error. */
 type WrongFields<Input, Message, Name = 'message'> = Input extends undefined
@@ -65,10 +70,11 @@ export function createCodec<Message, Schema extends z.ZodType>(
   schema: Schema & Matching<z.input<Schema>, Message>,
   options?: CodecOptions,
 ): MessageCodec<Readonly<z.output<Schema>>> {
-  let compiled: Schema | undefined
+  let decoder: Schema | undefined
+  let encoder: z.ZodType | undefined
   const mapping = {
-    decode: (message: Message) => (compiled ??= z.compile<Schema>(schema)).parse(message),
-    encode: (value: z.output<Schema>) => schema.encode(value) as Message,
+    decode: (message: Message) => (decoder ??= z.compile<Schema>(schema)).parse(message, FIRST_ISSUE),
+    encode: (value: z.output<Schema>) => (encoder ??= z.compile(invertSchema(schema))).parse(value) as Message,
   }
   return createPlainCodec(name, type, mapping, options)
 }

@@ -5,18 +5,9 @@ import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare
 import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
 import {
-  ALERT,
-  CONNECT_GRAPH,
-  COPY_COUNTS,
-  MONITOR_METRIC,
-  type MonitorMetric,
-  PEER,
-  PINSET_AGREEMENT,
-  TRAFFIC,
-} from '../formats.ts'
-import {
   ADDED_USER,
   CLUSTER_STATUS,
+  COPY_COUNTS,
   CREATED_INVITATION,
   EVENT,
   INVITATION,
@@ -24,13 +15,16 @@ import {
   NEW_INVITATION,
   NEW_USER,
   PEER_IDENTITY,
+  PINSET_AGREEMENT,
   REBALANCE_PLAN,
   REMOVAL_PROGRESS,
   REPLICATION,
   USER,
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
+import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
 
+/** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
   id: get({ path: '/id', summary: 'This peer', scope: 'read', response: json(PEER) }),
   version: get({
@@ -85,7 +79,7 @@ export const PEERS = {
     deadline: 'none',
     query: {
       force: about('Do not wait until other peers have the pins', FLAG),
-      progress: about('Answer with lines that tell what is left', FLAG),
+      progress: about('Respond with lines that tell what is left', FLAG),
     },
     response: lines(REMOVAL_PROGRESS),
   }),
@@ -111,6 +105,7 @@ export const PEERS = {
   }),
 }
 
+/** The endpoints for the state, the settings and the events of the cluster. */
 export const CLUSTER = {
   cluster: get({
     path: '/cluster',
@@ -168,7 +163,7 @@ export const CLUSTER = {
     query: { after: about('For `GET /events`: begin with the first change after this revision', REVISION) },
     response: events(EVENT),
   }),
-  health: get({ path: '/health', summary: 'The process answers', scope: 'open', response: EMPTY }),
+  health: get({ path: '/health', summary: 'The process responds', scope: 'open', response: EMPTY }),
   ready: get({
     path: '/ready',
     summary: 'The peer is a member, has a leader and has applied what was committed',
@@ -217,11 +212,12 @@ export const HEALTH = {
   }),
 }
 
+/** The endpoints for users and their tokens. */
 export const USERS = {
   users: get({ path: '/users', summary: 'Everybody who has a token', scope: 'admin', response: lines(USER) }),
   addUser: post({
     path: '/users',
-    summary: 'Add a user. Only this answer contains the token',
+    summary: 'Add a user. Only this response contains the token',
     scope: 'admin',
     body: NEW_USER,
     response: json(ADDED_USER),
@@ -236,6 +232,7 @@ export const USERS = {
   }),
 }
 
+/** The endpoints that serve the web page. */
 export const PAGE = {
   page: get({
     path: '/',

@@ -29,16 +29,16 @@ export interface PeerInfo {
   readonly rpcProtocol: string
   readonly clusterPeers: readonly PeerId[]
   readonly clusterPeersAddresses: readonly MultiaddrText[]
-  /** Null if the IPFS node did not answer. `ipfsError` then has the reason. */
+  /** Null if the IPFS node did not respond. `ipfsError` then has the reason. */
   readonly ipfs: IpfsIdentity | null
   readonly ipfsError: string
   /** Null if it is not known. */
   readonly storage: IpfsStorage | null
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /** Null if the peer did not answer. */
+  /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
-  /** Why this peer did not answer. Empty if it did. */
+  /** Why this peer did not respond. Empty if it did. */
   readonly error: string
 }
 
@@ -62,7 +62,7 @@ export interface PeerLinks {
   readonly ipfsNodes: readonly string[]
 }
 
-/** A member has stopped answering this peer, or cannot exchange content with another member. */
+/** A member has stopped responding to this peer, or cannot exchange content with another member. */
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
@@ -116,7 +116,7 @@ export interface PinsetAgreement {
     readonly peerName: string
     /**
      * `same`: as most members. `different`: other pins at the same revision. `behind`: the peer has not applied the log up to this revision.
-     * `unreachable`: the peer does not answer.
+     * `unreachable`: the peer does not respond.
      */
     readonly pinset: 'same' | 'different' | 'behind' | 'unreachable'
   }[]
@@ -192,7 +192,7 @@ export interface Traffic {
 export interface ClusterPeers {
   /** Describes this peer and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
-  /** Asks all members in parallel. A member that does not answer is in the list, with its error. */
+  /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
   /** The connections of all members. */
   links(options?: AbortOptions): Promise<readonly PeerLinks[]>
@@ -292,18 +292,18 @@ export interface ClusterPins {
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
 
   /**
-   * Imports content into the IPFS node of this peer while the caller iterates; `await` alone imports nothing. Does not
-   * pin the content: pass the CID of the root to `pin`.
+   * Returns a stream that imports content into the IPFS node of this peer while the caller reads it. Does not pin the
+   * content: pass the CID of the root to `pin`. To import and pin in one call, use `add` of the client.
    *
    * @throws {NoSpaceError} when the disk is full.
    * @throws {IpfsError} when the IPFS node fails.
    * @example
    * ```ts
-   * for await (const { cid } of cluster.add([{ path: 'hello.txt', content: 'hello' }]))
+   * for await (const { cid } of cluster.createImportStream([{ path: 'hello.txt', content: 'hello' }]))
    *   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
    * ```
    */
-  add(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
+  createImportStream(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
   /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
   readonly content: IpfsContent
   /** Deletes unpinned content on every IPFS node. If a node fails, its error is in the list. May take hours. */

@@ -7,6 +7,7 @@ export type RpcPolicy = 'open' | 'member' | 'self'
 
 /** Converts a request or a response to the bytes on the wire, and back. */
 export interface Codec<Value> {
+  /** Returns the bytes that `decode` reads. */
   encode(value: Value): Uint8Array
   /** @throws when the bytes are invalid. The request is then refused. */
   decode(bytes: Uint8Array): Value
@@ -35,7 +36,7 @@ export interface RpcContext {
 export type RpcHandler<Request, Response> = (request: Request, context: RpcContext) => Promise<Response>
 
 /**
- * Calls methods of other peers, and answers their calls.
+ * Calls methods of other peers, and handles their calls.
  *
  * If a handler throws an error of this package, the caller gets an error of the same class, otherwise a `RemoteError`. After a
  * `PeerUnreachableError`, the handler may have run or not.
