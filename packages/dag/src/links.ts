@@ -2,11 +2,11 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
 import * as dagPb from '@ipld/dag-pb'
-import { identity } from 'multiformats/hashes/identity'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
+import { identity } from 'multiformats/hashes/identity'
 
 const SMALL_BLOCK_BYTES = 64 << 10
 
@@ -44,10 +44,10 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
 /** As `blockLinks`, but an identity CID contains its block, so the links of this block take its place. */
 export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   const stored: CID[] = []
-  const stack = blockLinks(cid, bytes, small).reverse()
+  const stack = blockLinks(cid, bytes, small).toReversed()
   for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
     if (link.multihash.code !== identity.code) stored.push(link)
-    else for (const inner of blockLinks(link, link.multihash.digest, small).reverse()) stack.push(inner)
+    else for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
   }
   return stored
 }

@@ -16,7 +16,19 @@ import {
 import { cidText } from '@pinset/model'
 import * as z from 'zod/mini'
 
-import { cid, claimedBytes, integer, peerId, peerIds, status, text, textRecord, texts, time, unixTime } from './fields.ts'
+import {
+  cid,
+  claimedBytes,
+  integer,
+  peerId,
+  peerIds,
+  status,
+  text,
+  textRecord,
+  texts,
+  time,
+  unixTime,
+} from './fields.ts'
 import { convert, fallback, format, type Json, nullIfEmpty, omitEmpty, optional, renamed } from './format.ts'
 import { peerIdFromText, timeToText } from './values.ts'
 

@@ -26,7 +26,8 @@ function receivedBy({ running }: TestNode): (protocol: RegExp) => number {
       return stream
     }
   }
-  return (protocol) => [...streams].reduce((sum, [stream, bytes]) => sum + (protocol.test(stream.protocol) ? bytes : 0), 0)
+  return (protocol) =>
+    [...streams].reduce((sum, [stream, bytes]) => sum + (protocol.test(stream.protocol) ? bytes : 0), 0)
 }
 
 const tree = (changed: number): FormFile[] =>

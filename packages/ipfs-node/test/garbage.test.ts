@@ -95,7 +95,7 @@ describe('garbage collection', () => {
       await play(blocks, plan, { directory, store, pins, collect })
       await collector.stop()
     })
-    await fc.assert(property, { numRuns: Number(process.env["PINSET_RUNS"] ?? 30) })
+    await fc.assert(property, { numRuns: Number(process.env['PINSET_RUNS'] ?? 30) })
   }, 600_000)
 
   it('reads no block of a pack that has no garbage', async () => {
@@ -192,7 +192,10 @@ describe('a full disk', () => {
   it('says what to do, also to a transfer that has read the block from memory', async () => {
     const store = await openStore({ reservedBytes: Number.MAX_SAFE_INTEGER })
     const { cid, bytes } = blockOf('no space')
-    const pins = new Pins({ store, bitswap: bitswapOf(store, [{ cid, bytes, below: [] }]) }, { onPin() {}, onUnpin() {} })
+    const pins = new Pins(
+      { store, bitswap: bitswapOf(store, [{ cid, bytes, below: [] }]) },
+      { onPin() {}, onUnpin() {} },
+    )
     const transfer = store.begin()
     await transfer.put(cid, bytes)
     await expect(pins.add(cid, { isRecursive: true, name: '', signal })).rejects.toThrow(/no space left/u)

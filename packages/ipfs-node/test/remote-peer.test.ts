@@ -1,9 +1,9 @@
 import type { Libp2p, PeerId } from '@libp2p/interface'
+import { cidOf } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
 import { expect, it } from 'vitest'
 
 import { RemotePeer, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
-import { cidOf } from '@pinset/dag'
 
 const ROUNDS = 50
 const WANTS = 1000

@@ -1,5 +1,6 @@
 import * as dagPb from '@ipld/dag-pb'
 import { multiaddr } from '@multiformats/multiaddr'
+import { cidOf } from '@pinset/dag'
 import { createNode } from '@pinset/libp2p'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
@@ -8,7 +9,6 @@ import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { stallingProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { bitswapMessage } from '../src/bitswap/messages.ts'
 import { PROTOCOL } from '../src/bitswap/remote-peer.ts'
-import { cidOf } from '@pinset/dag'
 import { type TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()

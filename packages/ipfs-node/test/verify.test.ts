@@ -93,7 +93,11 @@ describe('verification', () => {
     const { Blocks, Copy } = await verify(node, `${first}&since=${since}`)
     expect(Blocks).toBe(5)
     expect(Copy?.CheckedMs).toBeGreaterThan(since)
-    expect(Copy?.Bytes).toBe(packedBlocks(node.directory).slice(0, 5).reduce((sum, { bytes }) => sum + bytes.length, 0))
+    expect(Copy?.Bytes).toBe(
+      packedBlocks(node.directory)
+        .slice(0, 5)
+        .reduce((sum, { bytes }) => sum + bytes.length, 0),
+    )
     expect((await verify(node, `${second}&since=${since}`)).Blocks).toBe(2)
     expect((await verify(node, `${first}&since=${since}`)).Blocks).toBe(0)
   })

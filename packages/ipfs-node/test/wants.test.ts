@@ -1,11 +1,11 @@
 import type { PeerId } from '@libp2p/interface'
+import { cidOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { blockKey } from '../src/bitswap/keys.ts'
 import { RemotePeer, type RemotePeerComponents, WANT_BLOCK } from '../src/bitswap/remote-peer.ts'
 import { Session, Wants } from '../src/bitswap/wants.ts'
-import { cidOf } from '@pinset/dag'
 
 /** Records the requests instead of sending them. */
 class RecordingPeer extends RemotePeer {

@@ -4,12 +4,12 @@
  * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
+import { checkHash, multihashOf } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { checkHash, multihashOf } from '@pinset/dag'
 import { NodeError, toError } from '../errors.ts'
 import { readHashFunction } from './keys.ts'
 import { type BitswapMessage, bitswapMessage } from './messages.ts'

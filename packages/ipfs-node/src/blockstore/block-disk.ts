@@ -82,7 +82,7 @@ export class BlockDisk {
     await this.#oneAtATime(async () => {
       const written = new Map<string, Location>()
       // Garbage collection may delete a block while the others are written.
-      for (let absent = this.absent(blocks); absent.length > 0; ) {
+      for (let absent = this.absent(blocks); absent.length > 0;) {
         for (const [at, location] of (await this.#append(absent)).entries())
           written.set(multihashKey((absent[at] as Block).cid.multihash), location)
         absent = this.absent(blocks.filter(({ cid }) => !written.has(multihashKey(cid.multihash))))

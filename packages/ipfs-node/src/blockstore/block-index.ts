@@ -231,7 +231,7 @@ export class BlockIndex {
     this.#db.run(
       `UPDATE blocks SET pack = ?, start = ?, length = ?, isDamaged = ?, isLinked = ?, checkedMs = ?, pending = ?
         WHERE id = ?`,
-      ...[next.pack, next.start, next.length, next.isDamaged, next.isLinked, next.checkedMs, pending, row.id],
+      next.pack, next.start, next.length, next.isDamaged, next.isLinked, next.checkedMs, pending, row.id,
     )
     if (pending === 0) this.#db.run(SUMMARIZE, row.id)
     if ((pending === 0) === (row.pending === 0)) return
@@ -270,7 +270,7 @@ export class BlockIndex {
       if (visited.has(row.id) || !follows(row)) continue
       visited.add(row.id)
       yield row
-      for (const child of this.#children(row.id).reverse()) stack.push(child)
+      for (const child of this.#children(row.id).toReversed()) stack.push(child)
     }
   }
 }

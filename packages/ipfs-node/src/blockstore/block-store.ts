@@ -134,7 +134,7 @@ export class BlockStore {
     if (multihash.code === IDENTITY) return multihash.digest
     const waiting = this.#waiting.get(multihashKey(multihash))
     if (waiting !== undefined) return waiting
-    for (let row = this.index.locate(multihash.bytes); row !== undefined; ) {
+    for (let row = this.index.locate(multihash.bytes); row !== undefined;) {
       const bytes = await this.#read(cid, row)
       const isDamaged = bytes === undefined
       if (!isDamaged && row.isDamaged === 0) return bytes
@@ -256,7 +256,7 @@ export class BlockStore {
   /** If the batch does not fit, the largest transfer fails. Its blocks become garbage, which makes space for the rest. */
   async #write(batch: Batch): Promise<void> {
     const { freeUpSpace = async () => false } = this.#init
-    for (let isNewGarbage = false; ; ) {
+    for (let isNewGarbage = false; ;) {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
       if (await this.#writeIfItFits(batch)) return
       const hasFreed = await freeUpSpace(isNewGarbage)

@@ -92,6 +92,7 @@ export class Database {
     if (this.#db.isOpen) this.#db.close()
   }
 
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the columns of its query
   get<Row>(sql: string, ...values: SQLInputValue[]): Row | undefined {
     return this.#execute(sql, (statement) => statement.get(...values) as Row | undefined)
   }

@@ -42,7 +42,7 @@ export class PinTable {
 
   /** Reads one page at a time. A pin that changes meanwhile may be missing. */
   *list(): Generator<Pin> {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const page: Row[] = this.#store.db.all('SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?', after, PAGE_ROWS)
       for (const { cid, isRecursive, name } of page) yield { cid: CID.parse(cid), isRecursive: isRecursive === 1, name }
       after = page.at(-1)?.cid

@@ -84,7 +84,8 @@ export class Pins {
       progress.session = new Session()
       // A read or a failed sync may find new damage in the meantime.
       do {
-        if (this.copy(pin) === undefined) await this.#fetch(pin, { transfer, session: progress.session, signal, progress })
+        if (this.copy(pin) === undefined)
+          await this.#fetch(pin, { transfer, session: progress.session, signal, progress })
         await store.sync()
         signal.throwIfAborted()
       } while (this.copy(pin) === undefined)

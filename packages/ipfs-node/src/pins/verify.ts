@@ -41,7 +41,10 @@ export class Verification {
   #bytes = 0
   #fetchMs: number
 
-  constructor(components: { readonly store: BlockStore; readonly bitswap: Pick<Bitswap, 'get'> }, options: VerifyOptions) {
+  constructor(
+    components: { readonly store: BlockStore; readonly bitswap: Pick<Bitswap, 'get'> },
+    options: VerifyOptions,
+  ) {
     this.#store = components.store
     this.#bitswap = components.bitswap
     this.#options = options

@@ -6,6 +6,7 @@
  * - Refused: paths that could leave their directory when somebody unpacks them, and paths that hide another entry.
  */
 import * as dagPb from '@ipld/dag-pb'
+import { cidOf } from '@pinset/dag'
 import type { FileAttributes } from '@pinset/interface'
 import { correctProtobufNumbers } from '@pinset/libp2p'
 import { UnixFS } from 'ipfs-unixfs'
@@ -15,7 +16,6 @@ import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { trickle } from 'ipfs-unixfs-importer/layout'
 import type { CID } from 'multiformats/cid'
 
-import { cidOf } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 import { fileLeaves } from './file-leaves.ts'
 import { Rehash } from './rehash.ts'

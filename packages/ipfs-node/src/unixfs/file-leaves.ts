@@ -3,10 +3,9 @@
  * second time and use the result as the content of the file.
  */
 import * as dagPb from '@ipld/dag-pb'
+import { cidOf } from '@pinset/dag'
 import { UnixFS, type UnixFSOptions } from 'ipfs-unixfs'
 import type { BufferImporter } from 'ipfs-unixfs-importer'
-
-import { cidOf } from '@pinset/dag'
 
 export function fileLeaves(cidVersion: 0 | 1): BufferImporter {
   return async function* (file, blockstore) {

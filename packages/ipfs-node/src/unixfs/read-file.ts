@@ -4,10 +4,10 @@
  * It reads at most `READ_AHEAD` blocks ahead of the consumer. `ipfs-unixfs-exporter` has no such limit.
  */
 import { decode as decodeDagPb } from '@ipld/dag-pb'
+import { DAG_PB, RAW } from '@pinset/dag'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { DAG_PB, RAW } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 
 const READ_AHEAD = 16

@@ -1,12 +1,12 @@
 /** Reads paths, files and directories for the calls `cat`, `get`, `ls` and `resolve`. */
 import { decode as decodeDagPb } from '@ipld/dag-pb'
+import { DAG_PB, RAW } from '@pinset/dag'
 import { exporter, walkPath } from 'ipfs-unixfs-exporter'
 import { CID } from 'multiformats/cid'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { DAG_PB, RAW } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 import { decodeUnixfs, fileSize, readFile } from './read-file.ts'
 

@@ -1,9 +1,9 @@
 /** Gives added blocks another hash function. The importer can only use sha2-256, so this changes each block and the links in it. */
 import * as dagPb from '@ipld/dag-pb'
+import { cidOf, DAG_PB } from '@pinset/dag'
 import { UnixFS } from 'ipfs-unixfs'
 import type { CID } from 'multiformats/cid'
 
-import { cidOf, DAG_PB } from '@pinset/dag'
 import { NodeError } from '../errors.ts'
 
 type Put = (cid: CID, bytes: Uint8Array) => Promise<void>

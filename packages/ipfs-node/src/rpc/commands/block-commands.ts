@@ -1,5 +1,17 @@
 /** `block/*` and `dag/*`. */
-import { blockLinks, carHeader, carSection, checkHash, MAX_BLOCK_BYTES, readCar, CidSet, type Codec, cidOf, codecOf, isBlockOf } from '@pinset/dag'
+import {
+  blockLinks,
+  carHeader,
+  carSection,
+  checkHash,
+  MAX_BLOCK_BYTES,
+  readCar,
+  CidSet,
+  type Codec,
+  cidOf,
+  codecOf,
+  isBlockOf,
+} from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { NodeError, toError } from '../../errors.ts'
@@ -153,7 +165,7 @@ async function* exportDag(node: IpfsNode, { args: [path = ''], signal }: Call): 
       for (const ahead of stack.slice(-EXPORT_READ_AHEAD)) (ahead.bytes ??= reader.getBlock(ahead.cid)).catch(() => {})
     const bytes = await (next.bytes ?? reader.getBlock(cid))
     yield* carSection({ cid, bytes })
-    for (const link of blockLinks(cid, bytes).reverse()) stack.push({ cid: link })
+    for (const link of blockLinks(cid, bytes).toReversed()) stack.push({ cid: link })
   }
 }
 

@@ -73,7 +73,11 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     'pinset/pin': {
       run: async (call) => {
         const items = await itemsOf<{ readonly Cid: string; readonly Recursive: boolean; readonly Name: string }>(call)
-        const wanted = items.map(({ Cid, Recursive, Name }) => ({ cid: CID.parse(Cid), isRecursive: Recursive, name: Name }))
+        const wanted = items.map(({ Cid, Recursive, Name }) => ({
+          cid: CID.parse(Cid),
+          isRecursive: Recursive,
+          name: Name,
+        }))
         return value((await pins.addPresent(wanted)).map(copyToJson))
       },
     },
@@ -117,7 +121,8 @@ async function itemsOf<Item>({ body }: Call): Promise<readonly Item[]> {
   let bytes = 0
   for await (const chunk of body.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.byteLength
-    if (bytes > MAX_BODY_BYTES) throw new BadCallError(`the body has more than ${MAX_BODY_BYTES} bytes; send fewer items`)
+    if (bytes > MAX_BODY_BYTES)
+      throw new BadCallError(`the body has more than ${MAX_BODY_BYTES} bytes; send fewer items`)
     chunks.push(chunk)
   }
   const items: unknown = JSON.parse(Buffer.concat(chunks).toString())

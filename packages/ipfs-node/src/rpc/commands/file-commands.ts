@@ -1,9 +1,9 @@
+import { RAW } from '@pinset/dag'
 /** `add`, `cat`, `get`, `ls` and `resolve`. */
 import { pack } from 'it-tar'
 import type { TarEntryHeader, TarImportCandidate } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 
-import { RAW } from '@pinset/dag'
 import { NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import { addFiles } from '../../unixfs/add-files.ts'

@@ -1,7 +1,7 @@
+import { RAW } from '@pinset/dag'
 /** `pin/add`, `pin/update`, `pin/rm`, `pin/ls`, `repo/gc` and `repo/verify`. */
 import { CID } from 'multiformats/cid'
 
-import { RAW } from '@pinset/dag'
 import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import type { PinProgress } from '../../pins/pins.ts'
