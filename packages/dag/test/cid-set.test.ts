@@ -24,12 +24,9 @@ describe('CidSet', () => {
       fc.property(fc.array(cid, { minLength: 100, maxLength: 400 }), (cids) => {
         const set = new CidSet()
         const texts = new Set<string>()
-        const blocks = new Set<string>()
         for (const each of cids) {
-          expect(set.hasBlock(each.multihash)).toBe(blocks.has(each.multihash.bytes.join()))
           expect(set.add(each)).toBe(!texts.has(each.toString()))
           texts.add(each.toString())
-          blocks.add(each.multihash.bytes.join())
         }
       }),
       { numRuns: 30 },

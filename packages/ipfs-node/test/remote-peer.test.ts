@@ -12,7 +12,7 @@ it('stops reading blocks for a node that does not read the responses', async () 
   let lookUps = 0
   const store = {
     get: async () => undefined,
-    size: async () => void (lookUps += 1),
+    size: () => void (lookUps += 1),
   }
   const stream = { status: 'open', send: () => false, addEventListener() {}, removeEventListener() {}, abort() {} }
   const connection = { status: 'open', newStream: async () => stream }

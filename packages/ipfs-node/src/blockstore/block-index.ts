@@ -281,7 +281,7 @@ export function cidOfRow({ codec, multihash }: Pick<BlockRow, 'codec' | 'multiha
 }
 
 /** Whether the block itself is stored, undamaged and decoded. */
-export function isUsable(row: BlockRow): boolean {
+function isUsable(row: BlockRow): boolean {
   return row.pack !== null && row.isDamaged === 0 && row.isLinked === 1
 }
 
