@@ -76,6 +76,8 @@ export default defineConfig({
     rolldownOptions: {
       // `IpfsNodeProcess` expects `main.js` in its own directory.
       input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
+      // Otherwise shared code may go into `main.js`, and a command that imports this code would start an IPFS node.
+      experimental: { chunkOptimization: false },
       // Node.js keeps the text of each file in memory, so doc comments are left out.
       output: {
         comments: { legal: true, annotation: false, jsdoc: false },
@@ -101,6 +103,11 @@ export default defineConfig({
     },
     {
       name: 'pinset:page-and-licenses',
+      generateBundle(_options, files) {
+        for (const file of Object.values(files))
+          if (file.type === 'chunk' && [...file.imports, ...file.dynamicImports].includes('main.js'))
+            this.error(`${file.fileName} imports main.js, which starts an IPFS node`)
+      },
       closeBundle() {
         cpSync(page, join(bundle, 'site'), { recursive: true })
         writeLicenses()
