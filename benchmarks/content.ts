@@ -1,58 +1,61 @@
 /**
- * How fast content is added to a cluster of three peers and copied to all of them, with the IPFS node of Pinset and with Kubo.
+ * The CPU time that three peers need to add, copy and read content, as a multiple of three plain Kubo nodes.
  *
- *     npm run bench -- content                                          1 GiB and 10 000 small files, some minutes
- *     npm run bench -- content --mebibytes 128 --files 1000 --nodes embedded
+ *     npm run bench -- content
+ *     npm run bench -- content --only file --mebibytes 4096 --no-kubo      the memory for a large file
  *
- * Needs Linux, and room for four copies of the content in the temporary directory. All processes share the cores of this machine, and both
- * other peers copy at the same time. So compare the CPU time too: other work on the machine changes it less than the speed.
+ * Each figure is the sum of all processes, with the commands. Kubo runs `ipfs add`, then `ipfs pin add` on the other two
+ * nodes. Pinset syncs its blocks; Kubo has its default settings and does not. Needs Linux, and free space for seven
+ * copies of the content in the temporary directory.
  */
 import { spawn, type SpawnOptions } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { hash, randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
+import { cidOf, ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
 import { hasKubo, TestKubo } from '../test/kubo/test-kubo.ts'
 
 const PEERS = 3
-const LARGE_FILES = 4
 const SMALL_FILE_BYTES = 4096
 const FILES_PER_FOLDER = 100
 const MEBIBYTE = 2 ** 20
-const MAX_MINUTES = 15
-const POLL_MS = 50
+const MAX_MINUTES = 30
 /** The unit of CPU time in the Linux kernel. */
 const TICKS_PER_SECOND = 100
 
 const { values } = parseArgs({
+  allowNegative: true,
   options: {
-    mebibytes: { type: 'string', default: '1024' },
-    files: { type: 'string', default: '10000' },
-    nodes: { type: 'string', default: 'embedded,kubo' },
+    mebibytes: { type: 'string', default: '256' },
+    files: { type: 'string', default: '5000' },
+    only: { type: 'string', default: 'file,tree,pins' },
+    kubo: { type: 'boolean', default: true },
   },
 })
 const mebibytes = count('--mebibytes', values.mebibytes, 16_384)
 const files = count('--files', values.files, 100_000)
-const nodes = values.nodes.split(',')
+const only = values.only.split(',')
 
 const interrupt = new AbortController()
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interrupt.abort(new Error(`got ${name}`)))
 const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(MAX_MINUTES * 60_000)])
 
-interface Content {
-  readonly title: string
-  readonly directory: string
-  readonly mebibytes: number
+/** Three machines that keep content. */
+interface System {
+  readonly pids: readonly number[]
+  /** Resolves when all machines have the content. @returns its CID. */
+  add(path: string): Promise<string>
+  get(cid: string, target: string): Promise<unknown>
 }
 
-/** A process whose CPU time and memory are shown. */
-interface Measured {
-  readonly name: string
-  readonly pid: number
+interface Cost {
+  readonly seconds: number
+  readonly cpuSeconds: number
+  /** CPU seconds of the commands, then of each of `pids`. */
+  readonly parts: readonly number[]
 }
 
 /** Ends its processes when this program is interrupted. */
@@ -68,17 +71,26 @@ class InterruptibleCluster extends TestCluster {
 }
 
 const directory = mkdtempSync(join(tmpdir(), 'pinset-bench-'))
+process.env['XDG_CACHE_HOME'] = join(directory, 'cache')
 try {
-  say(`node ${process.version}, ${cpus().length} × ${cpus()[0]?.model.trim() ?? 'unknown processor'}\n`)
-  const contents = [...(mebibytes > 0 ? [largeFiles()] : []), ...(files > 0 ? [smallFiles()] : [])]
-  if (nodes.includes('embedded')) await measureCluster('IPFS node of Pinset', contents, [])
-  if (nodes.includes('kubo') && hasKubo) {
-    await using stack = new AsyncDisposableStack()
-    const kubos: TestKubo[] = []
-    for (let n = 0; n < PEERS; n += 1) kubos.push(stack.use(await TestKubo.start()))
-    await measureCluster('Kubo', contents, kubos)
+  await using stack = new AsyncDisposableStack()
+  const cluster = stack.use(await InterruptibleCluster.of(PEERS))
+  const kubo = values.kubo && hasKubo ? await startKubos(stack) : undefined
+  const peer = cluster.peer(1)
+  const pinset: System = {
+    pids: cluster.peers.flatMap((each) => [each.runFile.pid, ipfsNodeOf(each)]),
+    add: async (path) => (await peer.must('add', '--quieter', '--wait', path)).trim(),
+    get: (cid, target) => peer.must('get', cid, '--output', target),
   }
-  if (nodes.includes('kubo') && hasKubo) for (const content of contents) await measureKubo(content)
+  say(`node ${process.version}, ${cpus().length} × ${cpus()[0]?.model.trim() ?? 'unknown processor'}\n`)
+  say(
+    `${''.padEnd(28)}${columns('s', 'CPU s', 'Kubo: s', 'CPU s', '× Kubo')}   CPU s: command, then each peer and node`,
+  )
+  await compare(pinset, kubo)
+  if (only.includes('pins')) await measurePresentPins(cluster, pinset)
+  const readBefore = readBytes(pinset.pids)
+  await peer.must('ipfs', 'gc')
+  say(`\ngarbage collection read ${((readBytes(pinset.pids) - readBefore) / MEBIBYTE).toFixed(1)} MiB on all peers`)
 } catch (error) {
   if (!signal.aborted) throw error
   process.stderr.write(`bench: stopped: ${(signal.reason as Error).message}\n`)
@@ -87,137 +99,117 @@ try {
   rmSync(directory, { recursive: true, force: true })
 }
 
-function largeFiles(): Content {
-  const path = join(directory, 'large')
-  mkdirSync(path)
-  for (let n = 0; n < LARGE_FILES; n += 1) {
-    for (let done = 0; done < mebibytes / LARGE_FILES; done += 1)
-      writeFileSync(join(path, `${n}`), randomBytes(MEBIBYTE), { flag: 'a' })
+async function compare(pinset: System, kubo: System | undefined): Promise<void> {
+  const row = async (title: string, work: (system: System) => Promise<unknown>): Promise<void> => {
+    const ours = await measure(pinset, () => work(pinset))
+    const theirs = kubo && (await measure(kubo, () => work(kubo)))
+    const ratio = theirs && ours.cpuSeconds / theirs.cpuSeconds
+    const figures = [ours.seconds, ours.cpuSeconds, theirs?.seconds, theirs?.cpuSeconds, ratio]
+    const parts = ours.parts.map((part) => part.toFixed(2)).join(' ')
+    say(`${title.padEnd(28)}${columns(...figures.map((figure) => figure?.toFixed(2) ?? '-'))}   ${parts}`)
   }
-  const size = Math.ceil(mebibytes / LARGE_FILES)
-  return { title: `${LARGE_FILES} files of ${size} MiB`, directory: path, mebibytes: size * LARGE_FILES }
+  // The first calls compile code and open connections.
+  const warmUp = writeTree('warm-up', 500)
+  for (const system of [pinset, kubo]) await system?.add(warmUp)
+  if (only.includes('tree')) {
+    const tree = writeTree('tree', files)
+    const cids = new Map<System, string>()
+    const add = async (system: System): Promise<unknown> => cids.set(system, await system.add(tree))
+    await row(`${files} files of ${SMALL_FILE_BYTES / 1024} KiB`, add)
+    writeFileSync(join(tree, '0', '0'), randomBytes(SMALL_FILE_BYTES))
+    await row('the same, with one change', add)
+    await row('get them', (system) => system.get(cids.get(system) ?? '', join(directory, `copy-${system.pids[0]}`)))
+  }
+  if (only.includes('file')) {
+    const file = join(directory, 'file')
+    for (let done = 0; done < mebibytes; done += 1) writeFileSync(file, randomBytes(MEBIBYTE), { flag: 'a' })
+    await row(`a file of ${mebibytes} MiB`, (system) => system.add(file))
+  }
+  say(`\npeak MiB of each peer and node: ${pinset.pids.map(peakMebibytes).join(' ')}`)
+  if (kubo !== undefined) say(`peak MiB of each Kubo: ${kubo.pids.map(peakMebibytes).join(' ')}`)
 }
 
-function smallFiles(): Content {
-  const path = join(directory, 'small')
-  for (let n = 0; n < files; n += 1) {
-    const folder = join(path, `${Math.floor(n / FILES_PER_FOLDER)}`)
+/** Pins content that all peers have: the files of a pinned folder. */
+async function measurePresentPins(cluster: TestCluster, pinset: System): Promise<void> {
+  const peer = cluster.peer(1)
+  const texts = Array.from({ length: files }, (_, n) => hash('sha256', String(n)))
+  const folder = join(directory, 'present')
+  mkdirSync(folder)
+  for (const text of texts) writeFileSync(join(folder, text), text)
+  await peer.must('add', '--quieter', '--wait', '--cid-version', '1', '--raw-leaves', folder)
+  writeFileSync(`${folder}.list`, texts.map((text) => `${cidOf(text)}\n`).join(''))
+  const { parts } = await measure(pinset, async () => {
+    await peer.must('state', 'import', `${folder}.list`)
+    await peer.must('status', '--wait', '--filter', 'error')
+  })
+  const ms = (parts.slice(1).reduce((sum, part) => sum + part) * 1000) / files / PEERS
+  say(`\na pin of present content: ${ms.toFixed(2)} ms of CPU for a peer and its node`)
+}
+
+async function startKubos(stack: AsyncDisposableStack): Promise<System> {
+  const first = stack.use(await TestKubo.start())
+  const others = [stack.use(await TestKubo.start()), stack.use(await TestKubo.start())]
+  for (const other of others) await other.call(`swarm/connect?arg=${await first.address()}`)
+  return {
+    pids: [first, ...others].map(({ pid = 0 }) => pid),
+    async add(path) {
+      const cid = (await first.run('add', '--recursive', '--quieter', path)).trim()
+      await Promise.all(others.map((other) => other.run('pin', 'add', cid)))
+      return cid
+    },
+    get: (cid, target) => first.run('get', '--progress=false', cid, '--output', target),
+  }
+}
+
+function writeTree(name: string, length: number): string {
+  for (let n = 0; n < length; n += 1) {
+    const folder = join(directory, name, `${Math.floor(n / FILES_PER_FOLDER)}`)
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, `${n}`), randomBytes(SMALL_FILE_BYTES))
   }
-  const total = (files * SMALL_FILE_BYTES) / MEBIBYTE
-  return { title: `${files} files of ${SMALL_FILE_BYTES / 1024} KiB`, directory: path, mebibytes: total }
+  return join(directory, name)
 }
 
-/** @param kubos - one Kubo for each peer, or none. */
-async function measureCluster(title: string, contents: readonly Content[], kubos: readonly TestKubo[]): Promise<void> {
-  await using cluster = new InterruptibleCluster()
-  const processes: Measured[] = []
-  for (let n = 0; n < PEERS; n += 1) {
-    const kubo = kubos[n]
-    const peer = await cluster.add(undefined, (it) => (kubo === undefined ? undefined : useKubo(it, kubo)))
-    const { pid } = peer.runFile
-    processes.push({ name: peer.name, pid }, { name: '  its IPFS node', pid: kubo?.pid ?? childOf(pid) })
-  }
-  await cluster.allVoters(PEERS)
-  for (const content of contents) await measureContent(title, content, cluster, processes)
-}
-
-async function measureContent(
-  title: string,
-  content: Content,
-  cluster: TestCluster,
-  processes: readonly Measured[],
-): Promise<void> {
-  const before = processes.map(cpuSeconds)
-  const commandBefore = cpuSecondsOfEnded()
+async function measure({ pids }: System, work: () => Promise<unknown>): Promise<Cost> {
+  const read = (): number[] => [cpuSeconds('self', 'children'), ...pids.map((pid) => cpuSeconds(pid, 'own'))]
+  const before = read()
   const beginMs = performance.now()
-  const output = await cluster.peer(1).must('add', '--quieter', content.directory)
-  const addedMs = performance.now()
-  const commandCpu = cpuSecondsOfEnded() - commandBefore
-  const between = processes.map(cpuSeconds)
-  const copiedMs = await pinned(cluster, output.trim())
-  const after = processes.map(cpuSeconds)
-
-  say(`\n${title}, ${content.title}\n`)
-  say(`  added in ${rate(content, addedMs - beginMs)}\n`)
-  for (const [name, atMs] of copiedMs)
-    if (name !== 'peer-1') say(`  copied to ${name} in ${rate(content, atMs - addedMs)}\n`)
-  say(
-    `  ${'process'.padEnd(18)}${'CPU s: add'.padStart(12)}${'copy'.padStart(8)}${'MiB: now'.padStart(12)}${'peak'.padStart(8)}\n`,
-  )
-  say(`  ${'pinset add'.padEnd(18)}${commandCpu.toFixed(1).padStart(12)}\n`)
-  const spent = (from: readonly number[], to: readonly number[], index: number): string =>
-    ((to[index] ?? 0) - (from[index] ?? 0)).toFixed(1)
-  for (const [index, measured] of processes.entries()) {
-    say(`  ${measured.name.padEnd(18)}${spent(before, between, index).padStart(12)}`)
-    say(spent(between, after, index).padStart(8))
-    say(`${memory(measured, 'VmRSS').padStart(12)}${memory(measured, 'VmHWM').padStart(8)}\n`)
-  }
+  await work()
+  const parts = read().map((after, at) => after - (before[at] ?? 0))
+  return { seconds: (performance.now() - beginMs) / 1000, cpuSeconds: parts.reduce((sum, part) => sum + part), parts }
 }
 
-/** Resolves when all peers have pinned the content. @returns the time for each peer. */
-async function pinned(cluster: TestCluster, cid: string): Promise<Map<string, number>> {
-  const times = new Map<string, number>()
-  while (times.size < PEERS) {
-    await delay(POLL_MS, undefined, { signal })
-    const statuses = await cluster.peer(1).statuses(cid)
-    for (const { name, runFile } of cluster.peers)
-      if (statuses[runFile.peerId] === 'pinned' && !times.has(name)) times.set(name, performance.now())
-  }
-  return times
+/** utime and stime, or cutime and cstime of the children that have ended. See proc_pid_stat(5). */
+function cpuSeconds(pid: number | 'self', whose: 'own' | 'children'): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
+  const at = whose === 'own' ? 11 : 13
+  return (Number(fields[at]) + Number(fields[at + 1])) / TICKS_PER_SECOND
 }
 
-async function measureKubo(content: Content): Promise<void> {
-  await using kubo = await TestKubo.start()
-  const beginMs = performance.now()
-  await kubo.run('add', '--recursive', '--quieter', content.directory)
-  say(`\nKubo alone, ${content.title}\n  added in ${rate(content, performance.now() - beginMs)}\n`)
+/** From files and sockets. */
+function readBytes(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + procField(pid, 'io', 'rchar'), 0)
 }
 
-function useKubo(peer: TestPeer, kubo: TestKubo): void {
-  const path = join(peer.directory, 'config.json')
-  const config = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>
-  writeFileSync(path, JSON.stringify({ ...config, ipfs: { api: kubo.socket } }))
+function peakMebibytes(pid: number): string {
+  return (procField(pid, 'status', 'VmHWM') / 1024).toFixed(0)
 }
 
-function rate(content: Content, ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s, ${((content.mebibytes / ms) * 1000).toFixed(0)} MiB/s`
-}
-
-function childOf(pid: number): number {
-  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10)
-}
-
-function cpuSeconds({ pid }: Measured): number {
-  const [user, system] = statFields(String(pid))
-  return (user + system) / TICKS_PER_SECOND
-}
-
-/** The CPU time of all commands that have ended. */
-function cpuSecondsOfEnded(): number {
-  const [, , user, system] = statFields('self')
-  return (user + system) / TICKS_PER_SECOND
-}
-
-/** utime, stime, cutime and cstime, see proc_pid_stat(5). */
-function statFields(pid: string): readonly [number, number, number, number] {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ').slice(11, 15).map(Number)
-  return fields as unknown as readonly [number, number, number, number]
-}
-
-function memory({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): string {
-  const [, kibibytes] = new RegExp(`${field}:\\s+(\\d+)`, 'u').exec(readFileSync(`/proc/${pid}/status`, 'utf8')) ?? []
-  return (Number(kibibytes) / 1024).toFixed(0)
+function procField(pid: number, file: string, field: string): number {
+  return Number(new RegExp(`${field}:\\s+(\\d+)`, 'u').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1])
 }
 
 function count(flag: string, text: string, most: number): number {
   const number = Number(text)
-  if (Number.isSafeInteger(number) && number >= 0 && number <= most) return number
-  process.stderr.write(`bench: ${flag} must be a whole number from 0 to ${most}, not "${text}"\n`)
+  if (Number.isSafeInteger(number) && number > 0 && number <= most) return number
+  process.stderr.write(`bench: ${flag} must be a whole number from 1 to ${most}, not "${text}"\n`)
   process.exit(1)
 }
 
-function say(text: string): void {
-  process.stdout.write(text)
+function columns(...texts: readonly string[]): string {
+  return texts.map((text) => text.padStart(9)).join('')
+}
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`)
 }

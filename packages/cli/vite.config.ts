@@ -76,8 +76,8 @@ export default defineConfig({
     rolldownOptions: {
       // `IpfsNodeProcess` expects `main.js` in its own directory.
       input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
-      // Otherwise shared code may go into `main.js`, and a command that imports this code would start an IPFS node.
-      experimental: { chunkOptimization: false },
+      // Without this, shared code goes into `main.js`. See findings/rolldown-runs-other-entry.sh.
+      preserveEntrySignatures: 'strict',
       // Node.js keeps the text of each file in memory, so doc comments are left out.
       output: {
         comments: { legal: true, annotation: false, jsdoc: false },

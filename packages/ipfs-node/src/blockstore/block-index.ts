@@ -231,7 +231,14 @@ export class BlockIndex {
     this.#db.run(
       `UPDATE blocks SET pack = ?, start = ?, length = ?, isDamaged = ?, isLinked = ?, checkedMs = ?, pending = ?
         WHERE id = ?`,
-      next.pack, next.start, next.length, next.isDamaged, next.isLinked, next.checkedMs, pending, row.id,
+      next.pack,
+      next.start,
+      next.length,
+      next.isDamaged,
+      next.isLinked,
+      next.checkedMs,
+      pending,
+      row.id,
     )
     if (pending === 0) this.#db.run(SUMMARIZE, row.id)
     if ((pending === 0) === (row.pending === 0)) return
