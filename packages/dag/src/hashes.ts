@@ -72,8 +72,13 @@ export function codecOf(key: string | number): Codec {
 
 /** The CID of some bytes. The codec and the hash function have their names in the table of multicodecs. */
 export function cidOf(bytes: Uint8Array, codec: string, hashName: string, version: 0 | 1): CID {
-  const hasher = [...HASHES].find(([, { name }]) => name === hashName)
-  if (hasher === undefined) throw new Error(`unrecognized multihash function: ${hashName}`)
+  return CID.create(version, codecOf(codec).code, hasherOf(hashName)(bytes))
+}
+
+/** @param name - of a hash function in the table of multicodecs. @throws {Error} when this node cannot compute it. */
+export function hasherOf(name: string): (bytes: Uint8Array) => MultihashDigest {
+  const hasher = [...HASHES].find(([, each]) => each.name === name)
+  if (hasher === undefined) throw new Error(`unrecognized multihash function: ${name}`)
   const [code, { digest }] = hasher
-  return CID.create(version, codecOf(codec).code, Digest.create(code, digest(bytes)))
+  return (bytes) => Digest.create(code, digest(bytes))
 }

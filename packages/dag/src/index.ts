@@ -2,5 +2,5 @@
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar } from './car.ts'
 export { CidSet, multihashKey } from './cid-set.ts'
 export { checkCarIsComplete, checkTarIsComplete } from './complete-archive.ts'
-export { checkHash, cidOf, codecOf, DAG_PB, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
+export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
 export { blockLinks, type Codec, CODECS, storedLinks } from './links.ts'

@@ -6,7 +6,6 @@
 export * from './absence.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
-export * from './chunker.ts'
 export { cidFromBytes, cidText, parseCid } from './cid.ts'
 export * from './duration.ts'
 export * from './lines.ts'

@@ -56,7 +56,9 @@ export interface AddEntry {
 export interface FileAttributes {
   /** When the file was changed. Stored in whole seconds. */
   readonly mtimeMs: number
-  /** The permissions, such as 0o600. @default 0o644 for a file, 0o755 for a directory */
+  /** The fraction of this second, from 0 to 999 999 999. @default 0 */
+  readonly mtimeNanoseconds?: number | undefined
+  /** The permissions, such as 0o600. Stored as given, like Kubo. Without them, readers use 0o644 for a file and 0o755 for a directory. */
   readonly mode?: number | undefined
 }
 
@@ -65,20 +67,23 @@ export const HASH_NAMES = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blak
 /** The multicodec name of a hash function. @see https://github.com/multiformats/multicodec */
 export type HashName = (typeof HASH_NAMES)[number]
 
+/** The sets of defaults for new CIDs. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+export const PROFILE_NAMES = ['unixfs-v0-2015', 'unixfs-v1-2025'] as const
+/** The name of a set of defaults for new CIDs. */
+export type ProfileName = (typeof PROFILE_NAMES)[number]
+
 /**
- * How files become blocks. The same options give the same CIDs as `ipfs add`.
+ * How files become blocks. The same options give the same CIDs as `ipfs add` of a Kubo without `Import` settings.
  *
  * @see https://specs.ipfs.tech/unixfs/
  */
-export interface AddOptions extends AbortOptions {
+export interface UnixfsOptions {
   /**
-   * `car`: each file is an archive of blocks with one root, and its blocks are imported. The options below apply only to `unixfs`.
+   * Gives the CIDs of a Kubo with this profile. Other options override it. `unixfs-v1-2025` has CIDs of version 1, raw leaves of 1 MiB, and 1 024 links.
    *
-   * @default 'unixfs'
+   * @default the values of `unixfs-v0-2015`, but `hash` and `cidVersion` change the defaults of `cidVersion` and `rawLeaves`
    */
-  readonly format?: 'unixfs' | 'car' | undefined
-  /** Put everything into one new directory. @default false */
-  readonly wrapWithDirectory?: boolean | undefined
+  readonly profile?: ProfileName | undefined
   /** @default 0, like `ipfs-cluster-ctl add` */
   readonly cidVersion?: 0 | 1 | undefined
   /** @default true if `cidVersion` is 1 and no dates or permissions are stored */
@@ -89,11 +94,29 @@ export interface AddOptions extends AbortOptions {
   readonly layout?: 'balanced' | 'trickle' | undefined
   /** The hash function of the CIDs. All except `sha2-256` need `cidVersion` 1, which is then the default. @default 'sha2-256' */
   readonly hash?: HashName | undefined
+  /** The most links in one block of a file, from 2 to 65 536. @default 174 */
+  readonly maxFileLinks?: number | undefined
+  /** A directory with more entries is sharded. So is any directory of more than 256 KiB. @default 0: no limit */
+  readonly maxDirectoryLinks?: number | undefined
+  /** The most links in one block of a sharded directory: a power of 2 from 8 to 1 024. @default 256 */
+  readonly maxHamtFanout?: number | undefined
   /** Store the dates of files and directories. The same file with another date then has another CID. Excludes `rawLeaves`. @default false */
   readonly preserveMtime?: boolean | undefined
   /** Store the permissions of files and directories. Excludes `rawLeaves`. @default false */
   readonly preserveMode?: boolean | undefined
-  /** Called during the upload, with the number of bytes that the IPFS node has read of this file. */
+}
+
+/** How the entries of an upload become content. */
+export interface AddOptions extends UnixfsOptions, AbortOptions {
+  /**
+   * `car`: each file is an archive of blocks with one root, and its blocks are imported. The other options apply only to `unixfs`.
+   *
+   * @default 'unixfs'
+   */
+  readonly format?: 'unixfs' | 'car' | undefined
+  /** Put everything into one new directory. @default false */
+  readonly wrapWithDirectory?: boolean | undefined
+  /** Called during the upload, with the number of bytes that have been read of this file. */
   readonly onProgress?: (path: string, bytes: number) => void
 }
 

@@ -1,4 +1,4 @@
-import { type Chunker as ChunkerOption, parseChunker } from '@pinset/model'
+import { type Chunker as ChunkerOption, parseChunker } from '@pinset/interface'
 import type { Chunker } from 'ipfs-unixfs-importer/chunker'
 import { fixedSize } from 'ipfs-unixfs-importer/chunker'
 

@@ -4,7 +4,7 @@
  * The last 16 bytes are read as a polynomial over GF(2). A block ends where the lowest bits of its remainder are zero. Each polynomial has up to 61
  * bits, which are kept in two numbers of 32 bits: `high` and `low`.
  */
-import type { Chunker } from '@pinset/model'
+import type { Chunker } from '@pinset/interface'
 
 /** The polynomial of Kubo: `IpfsRabinPoly` in `chunker/rabin.go` of boxo. */
 const POLYNOMIAL = 17_437_180_132_763_653n

@@ -1,5 +1,5 @@
 /** How files are cut into blocks. The texts are those of `ipfs add --chunker`. */
-import { InvalidRequestError } from '@pinset/interface'
+import { InvalidRequestError } from './errors.ts'
 
 /** How a file is cut into blocks. All sizes are bytes. */
 export type Chunker =

@@ -1,0 +1,91 @@
+/** Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large. @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory */
+import { murmur364 } from '@multiformats/murmur3'
+import { InvalidRequestError } from '@pinset/interface'
+
+import type { BlockWriter, Built } from './blocks.ts'
+import { encodeNode, type Link, type UnixfsNode } from './encode.ts'
+
+/** A larger directory is sharded. */
+const MAX_DIRECTORY_BYTES = 256 * 1024
+const HASH_BITS = 64
+
+/** An entry of a directory. The name is any bytes except `/` and 0, and is not empty, `.` or `..`. */
+export interface DirectoryEntry extends Built {
+  readonly name: Uint8Array
+}
+
+interface Hashed {
+  readonly entry: DirectoryEntry
+  readonly hash: Uint8Array
+}
+
+export async function buildDirectory(
+  writer: BlockWriter,
+  entries: readonly DirectoryEntry[],
+  attributes: UnixfsNode['attributes'],
+): Promise<Built> {
+  const { maxDirectoryLinks, directorySize } = writer.settings
+  const links = entries.toSorted((one, other) => Buffer.compare(one.name, other.name))
+  links.forEach(({ name }, index) => checkName(name, links[index - 1]?.name))
+  const linkBytes = links.reduce((sum, { name, cid }) => sum + name.length + cid.bytes.length, 0)
+  if (linkBytes <= MAX_DIRECTORY_BYTES && links.length <= (maxDirectoryLinks || Infinity)) {
+    const node = { type: 'directory', links, attributes } as const
+    const bytes = encodeNode(node)
+    if (directorySize === 'links' || bytes.length <= MAX_DIRECTORY_BYTES) return await writer.node(node, bytes)
+  }
+  // This hash function is synchronous.
+  const hashed = links.map((entry) => ({ entry, hash: murmur364.encode(entry.name) as Uint8Array }))
+  return await buildShard(writer, hashed, 0, attributes)
+}
+
+/** @param usedBits - the bits of each hash that the shards above have used. */
+async function buildShard(
+  writer: BlockWriter,
+  entries: readonly Hashed[],
+  usedBits: number,
+  attributes?: UnixfsNode['attributes'],
+): Promise<Built> {
+  const fanout = writer.settings.maxHamtFanout
+  const bits = Math.log2(fanout)
+  if (usedBits + bits > HASH_BITS)
+    throw new InvalidRequestError(
+      `the names ${entries
+        .slice(0, 2)
+        .map(({ entry }) => quoted(entry.name))
+        .join(' and ')} cannot be in one large directory; rename one of them`,
+    )
+  const buckets = Map.groupBy(entries, ({ hash }) => bitsOf(hash, usedBits, bits))
+  const digits = (fanout - 1).toString(16).length
+  const bitfield = Buffer.alloc(fanout / 8)
+  const links: Link[] = []
+  for (const [index, bucket] of [...buckets].toSorted(([one], [other]) => one - other)) {
+    const at = bitfield.length - 1 - (index >> 3)
+    bitfield[at] = (bitfield[at] as number) | (1 << (index & 7))
+    const prefix = Buffer.from(index.toString(16).toUpperCase().padStart(digits, '0'))
+    const only = bucket.length === 1 ? bucket[0]?.entry : undefined
+    if (only === undefined) links.push({ name: prefix, ...(await buildShard(writer, bucket, usedBits + bits)) })
+    else links.push({ name: Buffer.concat([prefix, only.name]), cid: only.cid, dagBytes: only.dagBytes })
+  }
+  const data = bitfield.subarray(bitfield.findIndex((byte) => byte !== 0))
+  return await writer.node({ type: 'shard', links, data, fanout, attributes })
+}
+
+/** Counts from the highest bit of the first byte. */
+function bitsOf(bytes: Uint8Array, start: number, count: number): number {
+  let value = 0
+  for (let bit = start; bit < start + count; bit += 1)
+    value = (value << 1) | (((bytes[bit >> 3] as number) >> (7 - (bit & 7))) & 1)
+  return value
+}
+
+function checkName(name: Uint8Array, previous: Uint8Array | undefined): void {
+  const isDots = name.length <= 2 && name.every((byte) => byte === 0x2e)
+  if (isDots || name.includes(0x2f) || name.includes(0))
+    throw new InvalidRequestError(`${quoted(name)} cannot be a name in a directory; rename it`)
+  if (previous !== undefined && Buffer.compare(name, previous) === 0)
+    throw new InvalidRequestError(`two entries of a directory are named ${quoted(name)}; rename one`)
+}
+
+function quoted(name: Uint8Array): string {
+  return JSON.stringify(Buffer.from(name.subarray(0, 80)).toString())
+}
