@@ -45,6 +45,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
     if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name))
       await ask(name as keyof typeof REST)
   for (const name of ['recoverAll', 'rebalance', 'token', 'collectGarbage'] as const) await ask(name)
+  await ask('has', '', JSON.stringify({ cids: [cid] }))
   await ask('verifyContent', `?cids=${cid}`)
   await ask('unpin', cidOf('b'))
   await ask('pin', `${cid}?origins=${other.runFile.addresses[0]}&user-allocations=${peer.runFile.peerId}`)

@@ -34,6 +34,10 @@ export class FakeContent {
     },
     cat: (cid, options) => this.#cat(cid, options),
     get: (cid, options) => this.#cat(cid, options),
+    has: async (cids, options) => {
+      await this.enter('has', options, options?.signal)
+      return cids.map((cid) => this.files.has(cid.toString()))
+    },
     list: async function* () {},
     resolve: async (path, options) => {
       await this.enter('resolve', { path, ...options }, options?.signal)

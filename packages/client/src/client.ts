@@ -9,6 +9,7 @@ import type {
   ContentOptions,
   CreatedInvitation,
   GlobalPinInfo,
+  HasOptions,
   Invitation,
   IpfsLink,
   MultiaddrText,
@@ -291,6 +292,11 @@ export interface ContentCalls {
    * ```
    */
   add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
+  /**
+   * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to
+   * upload only what is missing. Kubo reads each DAG for this. Needs the scope `pin`.
+   */
+  has(cids: readonly CidInput[], options?: HasOptions): Promise<readonly boolean[]>
   /**
    * Reads the bytes of a file. For a file in a directory, pass its `path`.
    *

@@ -1,6 +1,6 @@
 /** Implements the client. Each method calls one endpoint. */
 import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
-import { type ClusterEvent, CorruptError, InvalidRequestError, type Pin } from '@pinset/interface'
+import { type ClusterEvent, CorruptError, InvalidRequestError, MAX_CIDS_ASKED, type Pin } from '@pinset/interface'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
@@ -166,6 +166,17 @@ function contentCalls(http: Http, token: string): ContentCalls {
           throw failure() ?? error
         }
       }),
+    async has(cids, { blocks, signal } = {}) {
+      const results: boolean[] = []
+      for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
+        // Version 1 is faster to write and to parse.
+        const body = { cids: cids.slice(at, at + MAX_CIDS_ASKED).map((cid) => toCid(cid).toV1()) }
+        const { has } = await only(http.lines(REST.has, { query: { blocks }, body, signal }))
+        if (has.length !== body.cids.length) throw new CorruptError('the response of the API lacks some CIDs')
+        results.push(...has)
+      }
+      return results
+    },
     async *cat(cid, { path, signal } = {}) {
       yield* http.bytes(REST.file, { params: contentPath(cid, path), signal })
     },
@@ -190,7 +201,10 @@ function contentCalls(http: Http, token: string): ContentCalls {
 }
 
 async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
-  for await (const value of values) return value
+  // Read to the end, so that the connection can be used again.
+  const all: Value[] = []
+  for await (const value of values) all.push(value)
+  if (all[0] !== undefined) return all[0]
   throw new CorruptError('the response of the API is empty')
 }
 

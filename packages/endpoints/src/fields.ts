@@ -1,6 +1,7 @@
 /** The schemas of fields that many formats have. */
 import { type PeerId, PIN_STATUSES } from '@pinset/interface'
 import { cidText } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
 import { convert, fallback } from './format.ts'
@@ -57,6 +58,17 @@ export const cid = convert(
   },
   cidText,
 )
+
+export function cidList(maxItems: number): z.ZodMiniType<readonly CID[]> {
+  return convert(
+    textList(CID_DOCS),
+    (given): readonly CID[] => {
+      if (given.length > maxItems) throw new RangeError(`must have at most ${maxItems} items`)
+      return given.map(cidFromText)
+    },
+    (cids) => cids.map(cidText),
+  )
+}
 
 export const peerId = convert(z.string().register(z.globalRegistry, PEER_ID_DOCS), peerIdFromText, (id) => id)
 export const peerIds = convert(

@@ -8,6 +8,7 @@ import {
   type CatOptions,
   type ContentOptions,
   type GetOptions,
+  type HasOptions,
   type IpfsResponse,
   type IpfsCall,
   type IpfsConnector,
@@ -36,6 +37,7 @@ import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
 import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
+import { hasInIndex, hasInKubo } from './stored-blocks.ts'
 
 export interface KuboConnectorInit {
   /** `http://HOST:PORT`, or the path of a Unix socket. */
@@ -200,6 +202,12 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       }
     }
     if (!isComplete) throw this.#rpc.incomplete('ls')
+  }
+
+  async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
+    if (this.#agent === '') await this.id(options)
+    const has = this.#agent.startsWith('pinset-ipfs-node/') ? hasInIndex : hasInKubo
+    return await has(this.#rpc, cids, { ...options, idleTimeoutMs: this.#responseTimeoutMs })
   }
 
   async resolve(path: string, options: AbortOptions = {}): Promise<CID> {

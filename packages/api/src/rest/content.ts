@@ -56,6 +56,13 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       : { kind: 'lines', headers, items: add(), heartbeat: true }
   },
 
+  has({ query, body, signal }, { cluster }) {
+    const ask = async function* (): AsyncGenerator<{ readonly has: readonly boolean[] }> {
+      yield { has: await cluster.content.has(body.cids, { blocks: query.blocks, signal }) }
+    }
+    return { kind: 'lines', items: ask(), heartbeat: true }
+  },
+
   file,
   signedFile,
 

@@ -106,6 +106,10 @@ export class FakeIpfs implements IpfsConnector {
     throw new Error('not part of this fake')
   }
 
+  async has(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
   async resolve(): Promise<never> {
     throw new Error('not part of this fake')
   }

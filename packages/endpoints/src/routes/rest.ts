@@ -1,8 +1,10 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
+import { MAX_CIDS_ASKED } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
 import { bytes, get, json, lines, post, remove } from '../declare.ts'
+import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
@@ -201,6 +203,15 @@ export const CONTENT = {
     query: { ...PIN_OPTIONS, ...ADD_OPTIONS },
     body: 'upload',
     response: lines(ADDED),
+  }),
+  has: post({
+    path: '/ipfs/has',
+    summary: `Which of up to ${MAX_CIDS_ASKED} DAGs the IPFS node of this peer stores completely`,
+    scope: 'pin',
+    deadline: 'none',
+    query: { blocks: about('Ask only for the first block of each DAG', FLAG) },
+    body: format(z.object({ cids: cidList(MAX_CIDS_ASKED) })),
+    response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),
   file: get({
     path: '/ipfs/*',

@@ -151,6 +151,15 @@ export interface GetOptions extends ContentOptions {
   readonly format?: 'tar' | 'car' | 'raw'
 }
 
+/** The options of `IpfsContent.has`. */
+export interface HasOptions extends AbortOptions {
+  /** Ask only for the block of each CID, and not for the blocks that it links to. @default false */
+  readonly blocks?: boolean | undefined
+}
+
+/** The limit for the CIDs in one request that asks which content is stored. */
+export const MAX_CIDS_ASKED = 500
+
 /** The kind and the size of a UnixFS file or directory. */
 export interface IpfsStat {
   readonly cid: CID
@@ -214,6 +223,11 @@ export interface IpfsContent {
   get(cid: CID, options?: GetOptions): AsyncIterable<Uint8Array>
   /** The entries of a directory. Empty for a file. */
   list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
+  /**
+   * For each CID, in order: whether the node stores its whole DAG. A block with known damage counts as missing. Fetches
+   * nothing. Garbage collection may delete unpinned blocks right afterwards.
+   */
+  has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
   /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. */
   resolve(path: string, options?: AbortOptions): Promise<CID>
 }

@@ -6,6 +6,7 @@ import {
   InvalidRequestError,
   type IpfsConnector,
   IpfsError,
+  type IpfsRpc,
   NotFoundError,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
@@ -54,6 +55,23 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       }
       return found
     }
+
+    it('tells which blocks and which whole DAGs it stores, and fetches nothing', async () => {
+      const added = await add([file('has/file', bytesOf(600_000, 77))], { cidVersion: 1 })
+      const [whole, folder] = [must(added.at(0)).cid, must(added.at(-1)).cid]
+      const small = await addFile(bytesOf(10, 78))
+      const form = new FormData()
+      form.set('file', new Blob([Buffer.concat(await collect(ipfs.get(whole, { format: 'raw' })))]))
+      const request = new Response(form)
+      const headers = { 'content-type': must(request.headers.get('content-type') ?? undefined) }
+      const put = { command: 'block/put?cid-codec=dag-pb', headers, body: streamOf([await request.bytes()]) }
+      await collect((await (other as IpfsConnector & IpfsRpc).call(put)).bytes)
+
+      expect(await ipfs.has([folder, MISSING, whole, small])).toEqual([true, false, true, true])
+      expect(await other.has([whole, folder])).toEqual([false, false])
+      expect(await other.has([whole, folder], { blocks: true })).toEqual([true, false])
+      expect(await ipfs.has([small, MISSING], { blocks: true })).toEqual([true, false])
+    })
 
     it('adds files and directories with the CIDs of `ipfs add`, and yields the content of a directory before the directory', async () => {
       const entries = (): AddEntry[] => [
