@@ -12,6 +12,7 @@ import { cidFromBytes } from '@pinset/model'
 import { createPlainCodec, pb } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
+import { varints } from '../bitswap/keys.ts'
 import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import { toError } from '../errors.ts'
@@ -25,6 +26,8 @@ const MAX_RESPONSE_BYTES = MAX_BLOCK_BYTES + (64 << 10)
 /** Requests without a response. This limits the memory of both nodes, and allows 40 MB/s at a round trip of 100 ms. */
 const WINDOW = 4
 const MAX_STREAMS = 64
+/** Field 1 of `DagBlocks`, with a length. */
+const TAG_BLOCK = 0x0a
 /** The stream fails if the other node sends nothing for this time while a response is due. */
 const IDLE_MS = 12_000
 /** The sender waits longer, because its responses may be in the queue of a slow line. */
@@ -143,7 +146,7 @@ export class DagTransfer {
         const { wantsBlocks, cids } = await channel.read(REQUEST.decode)
         const manifest = (): Listed[] =>
           store.index.manifest(cids, MAX_CIDS).map((row) => ({ cid: cidOfRow(row), size: row.length }))
-        await channel.write(wantsBlocks ? BLOCKS.encode(await this.#read(cids)) : MANIFEST.encode(manifest()))
+        await channel.write(wantsBlocks ? encodeBlocks(await this.#read(cids)) : MANIFEST.encode(manifest()))
       }
     } catch {
       // The receiver ends each transfer by closing the stream.
@@ -240,6 +243,11 @@ const BLOCKS = createPlainCodec('blocks of a DAG', pb.DagBlocks, {
   decode: ({ blocks }): Uint8Array[] => blocks,
   encode: (blocks) => ({ blocks }),
 })
+
+/** Does the same as `BLOCKS.encode`, which copies each block three times. */
+function encodeBlocks(blocks: readonly Uint8Array[]): Uint8Array {
+  return Buffer.concat(blocks.flatMap((bytes) => [varints(TAG_BLOCK, bytes.byteLength), bytes]))
+}
 
 function toCids(list: readonly Uint8Array[]): readonly CID[] {
   if (list.length > MAX_CIDS) throw new RangeError(`more than ${MAX_CIDS} CIDs`)
