@@ -31,7 +31,7 @@ export class CidSet {
 }
 
 /** The key of a block in a `Map`: its whole multihash, one character per byte. */
-export function multihashKey({ bytes }: MultihashDigest): string {
+export function multihashKey({ bytes }: { readonly bytes: Uint8Array }): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }
 

@@ -17,6 +17,7 @@ import { endOf, type Location, PackFiles } from './pack-files.ts'
 const MAX_PACK_BYTES = 32 << 20
 /** Compaction needs only this much free space, or the size of one block. */
 const MOVE_BYTES = 1 << 20
+const DATE_RESOLUTION_MS = 2_000
 
 export class BlockDisk {
   readonly index: BlockIndex
@@ -44,14 +45,24 @@ export class BlockDisk {
     return this.#files.read(location)
   }
 
+  /** Reconciles if packs have come or gone. Otherwise it does not wait for running writes. */
+  async checkPacks(): Promise<void> {
+    const { mtimeMs } = await stat(this.#directory)
+    if (mtimeMs === this.#listedAtMs) return
+    const present = new Set(await this.#files.list())
+    const { current } = this.#files
+    const known = new Set([...this.index.packs(), ...(current ? [current] : [])].map(({ id }) => id))
+    if (known.size !== present.size || [...known].some((id) => !present.has(id))) await this.reconcile(false)
+    // The directory may change again without getting a new date.
+    if (Math.abs(Date.now() - mtimeMs) > DATE_RESOLUTION_MS) this.#listedAtMs = mtimeMs
+  }
+
   /**
    * Makes the index match the files.
    *
    * @param isThorough - compare the sizes of all packs. Otherwise, look only for new and deleted packs.
    */
   async reconcile(isThorough: boolean): Promise<void> {
-    const { mtimeMs } = await stat(this.#directory)
-    if (mtimeMs === this.#listedAtMs) return
     await this.#oneAtATime(async () => {
       const known = new Map(this.index.packs().map((pack) => [pack.id, pack]))
       const present = new Set(await this.#files.list())
@@ -70,7 +81,6 @@ export class BlockDisk {
           this.#logger.error('A file with blocks cannot be read; check the disk', { file: `${id}.car`, err })
         })
     })
-    this.#listedAtMs = mtimeMs
   }
 
   /**
@@ -105,7 +115,7 @@ export class BlockDisk {
   /** The blocks that `write` would write, each once. */
   absent(blocks: readonly Block[]): Block[] {
     const absent = blocks.filter(
-      ({ cid: { multihash } }) => multihash.code !== IDENTITY && this.index.locate(multihash.bytes)?.isDamaged !== 0,
+      ({ cid: { multihash } }) => multihash.code !== IDENTITY && this.index.size(multihash.bytes) === undefined,
     )
     return [...new Map(absent.map((block) => [multihashKey(block.cid.multihash), block])).values()]
   }

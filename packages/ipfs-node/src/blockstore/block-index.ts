@@ -75,6 +75,17 @@ export class BlockIndex {
     return this.#db.get('SELECT * FROM blocks WHERE multihash = ? AND +pack IS NOT NULL', multihash)
   }
 
+  /** As `locate`, and faster. */
+  location(multihash: Uint8Array): Location | undefined {
+    return this.#db.get('SELECT pack, start, length FROM blocks WHERE multihash = ? AND +pack IS NOT NULL', multihash)
+  }
+
+  /** In bytes. Undefined if the block is missing or damaged. */
+  size(multihash: Uint8Array): number | undefined {
+    const sql = 'SELECT length FROM blocks WHERE multihash = ? AND +pack IS NOT NULL AND NOT isDamaged'
+    return this.#db.get<Location>(sql, multihash)?.length
+  }
+
   /** The row of a block. Creates the row if necessary. */
   reserve(cid: CID): Pick<BlockRow, 'id' | 'pending'> {
     const { bytes } = cid.multihash
@@ -94,8 +105,10 @@ export class BlockIndex {
    * @returns the id of its row.
    */
   add(cid: CID, location: Location | undefined, links: readonly CID[] | undefined): number {
-    const { id } = this.reserve(cid)
     const { bytes } = cid.multihash
+    const leaf = location !== undefined && links?.length === 0 ? this.#addNewLeaf(cid, location) : undefined
+    if (leaf !== undefined) return leaf
+    const { id } = this.reserve(cid)
     const rows = this.#rows(bytes)
     const stored = rows.find(isStored)
     const { pack, start, length, isDamaged = 0 } = (location ?? stored) as Location & Partial<BlockRow>
@@ -156,12 +169,15 @@ export class BlockIndex {
     return found
   }
 
-  /** The stored blocks of these DAGs, depth first. */
+  /** The stored blocks of these DAGs: first the roots, then the others, depth first. */
   manifest(roots: readonly CID[], limit: number): BlockRow[] {
-    const found: BlockRow[] = []
-    const rows = roots.flatMap((root) => this.find(root) ?? [])
-    for (const row of this.#walk(rows, isUsable)) if (found.push(row) === limit) break
-    return found
+    const rows = roots.flatMap((root) => this.find(root) ?? []).filter(isUsable)
+    const found = new Map(rows.map((row) => [row.id, row]))
+    for (const row of this.#walk(rows, isUsable)) {
+      if (found.size >= limit) break
+      found.set(row.id, row)
+    }
+    return [...found.values()]
   }
 
   // ---- packs ----
@@ -213,6 +229,22 @@ export class BlockIndex {
 
   // ---- the invariant ----
 
+  /** Does the same as `add` for the most common block, with half the queries. Undefined if the bytes have another row. */
+  #addNewLeaf({ multihash, code }: CID, location: Location): number | undefined {
+    const sql = 'SELECT id, (codec = ? AND pack IS NULL AND pending = 1) AS isReserved FROM blocks WHERE multihash = ?'
+    const rows = this.#db.all<{ readonly id: number; readonly isReserved: number }>(sql, code, multihash.bytes)
+    if (rows.some(({ isReserved }) => isReserved === 0)) return undefined
+    const { pack, start, length } = location
+    const { lastInsertRowid: id } = this.#db.run(
+      `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, isLinked, pending)
+        VALUES (?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
+      ...[rows[0]?.id ?? null, multihash.bytes, code, pack, start, length, length, Date.now()],
+    )
+    this.#account(undefined, location)
+    if (rows.length > 0) this.#propagate(id, -1)
+    return id
+  }
+
   /** @returns the number of incomplete children. */
   #link(parent: number, links: readonly CID[]): number {
     let incomplete = 0
@@ -241,9 +273,12 @@ export class BlockIndex {
       row.id,
     )
     if (pending === 0) this.#db.run(SUMMARIZE, row.id)
-    if ((pending === 0) === (row.pending === 0)) return
-    const step = pending === 0 ? -1 : 1
-    const changed = [row.id]
+    if ((pending === 0) !== (row.pending === 0)) this.#propagate(row.id, pending === 0 ? -1 : 1)
+  }
+
+  /** @param step - -1 if the DAG of this row has become complete, 1 if it has become incomplete. */
+  #propagate(id: number, step: -1 | 1): void {
+    const changed = [id]
     for (let child = changed.pop(); child !== undefined; child = changed.pop()) {
       const sql = 'SELECT id, pending FROM links JOIN blocks ON id = parent WHERE child = ?'
       for (const parent of this.#db.all<Pick<BlockRow, 'id' | 'pending'>>(sql, child)) {

@@ -14,7 +14,7 @@ import { statfs } from 'node:fs/promises'
 
 import { NodeError } from '../errors.ts'
 import { BlockDisk } from './block-disk.ts'
-import type { BlockIndex, StoredRow } from './block-index.ts'
+import type { BlockIndex, BlockRow, StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 
 const RESERVED_BYTES = 64 << 20
@@ -66,8 +66,8 @@ export interface Transfer {
 }
 
 interface TransferState {
-  /** The ids of rows that garbage collection keeps, with everything below them. */
-  readonly held: Set<number>
+  /** Garbage collection keeps these blocks and everything below them: ids of rows, or the multihash of the root. */
+  readonly held: Set<number | string>
   readonly hasRoot: boolean
   bytes: number
   written: Promise<void>
@@ -125,7 +125,7 @@ export class BlockStore {
   /** Notices deleted files. Cheap enough for every health check. @throws {NodeError} when the directory is gone. */
   async check(): Promise<void> {
     this.db.checkPath()
-    await this.disk.reconcile(false)
+    await this.disk.checkPacks()
   }
 
   /** Undefined if the block is missing or damaged. */
@@ -148,9 +148,7 @@ export class BlockStore {
 
   /** In bytes. Undefined if the block is missing or known to be damaged. */
   size({ multihash }: CID): number | undefined {
-    if (multihash.code === IDENTITY) return multihash.digest.byteLength
-    const row = this.index.locate(multihash.bytes)
-    return row?.isDamaged === 0 ? row.length : undefined
+    return multihash.code === IDENTITY ? multihash.digest.byteLength : this.index.size(multihash.bytes)
   }
 
   /** Whether all blocks of the DAG are stored, and none is known to be damaged. Reads no block. */
@@ -164,7 +162,7 @@ export class BlockStore {
    * @param root - keep the DAG of this CID. Otherwise, keep each block of `put`.
    */
   begin(root?: CID): Transfer {
-    const held = new Set(root === undefined ? [] : [this.db.transaction(() => this.index.reserve(root).id)])
+    const held = new Set(root === undefined ? [] : [multihashKey(root.multihash)])
     const transfer: TransferState = { held, hasRoot: root !== undefined, bytes: 0, written: Promise.resolve() }
     this.#transfers.add(transfer)
     return {
@@ -175,8 +173,9 @@ export class BlockStore {
   }
 
   /** Whether a running transfer needs this row. */
-  isHeld(id: number): boolean {
-    for (const { held } of this.#transfers) if (held.has(id)) return true
+  isHeld({ id, multihash }: BlockRow): boolean {
+    const key = multihashKey({ bytes: multihash })
+    for (const { held } of this.#transfers) if (held.has(id) || held.has(key)) return true
     return false
   }
 

@@ -68,7 +68,7 @@ function deleteUnreferenced(
   const deleted: MultihashDigest[] = []
   const children = ids.flatMap((id) => {
     const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
-    if (row === undefined || store.isHeld(id)) return []
+    if (row === undefined || store.isHeld(row)) return []
     const former = index.unlink(row)
     // A direct pin keeps the block, but not its children.
     const isPinned = db.get('SELECT 1 FROM pins WHERE block = ?', id) !== undefined

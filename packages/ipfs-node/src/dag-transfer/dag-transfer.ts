@@ -19,6 +19,9 @@ import { toError } from '../errors.ts'
 
 const PROTOCOL = '/pinset/dag/1.0.0'
 const MAX_CIDS = 4096
+/** The length of the first manifest. The next ones are longer if most of their blocks are new. */
+const MIN_CIDS = 256
+const GROWTH = 16
 const MAX_LIST_BYTES = 1 << 20
 /** A response has at most this many bytes of blocks, or one block. */
 const BATCH_BYTES = 1 << 20
@@ -101,7 +104,8 @@ export class DagTransfer {
         .newStream(PROTOCOL, { signal: AbortSignal.any([signal, AbortSignal.timeout(IDLE_MS)]) })
         .catch((cause: unknown) => Promise.reject(new StreamError('no stream; Kubo lacks this protocol', { cause })))
       using channel = new Channel(stream, IDLE_MS, signal)
-      while (await this.#round(root, channel, options));
+      for (let fetched = await this.#round(root, MIN_CIDS, channel, options); fetched > 0;)
+        fetched = await this.#round(root, Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH)), channel, options)
     } catch (err) {
       options.signal.throwIfAborted()
       if (!(err instanceof StreamError)) throw err
@@ -113,18 +117,18 @@ export class DagTransfer {
     return replaced.signal.aborted ? 'interrupted' : 'ended'
   }
 
-  /** @returns true if a missing block of the DAG has come. */
-  async #round(root: CID, channel: Channel, { transfer, onBlock }: PullOptions): Promise<boolean> {
+  /** @returns the number of requested blocks, or 0 if no missing block of the DAG has come. */
+  async #round(root: CID, limit: number, channel: Channel, { transfer, onBlock }: PullOptions): Promise<number> {
     const { store } = this.#components
-    const missing = store.index.missing(root, MAX_CIDS)
-    if (missing.length === 0) return false
-    const absent = missing.filter((cid) => store.size(cid) === undefined)
-    await channel.write(REQUEST.encode({ wantsBlocks: false, cids: absent }))
-    const batches = batchesOf((await channel.read(MANIFEST.decode)).filter(({ cid }) => store.size(cid) === undefined))
+    const absent = store.index.missing(root, limit / 2).filter((cid) => store.size(cid) === undefined)
+    if (absent.length === 0) return 0
+    await channel.write(REQUEST.encode({ wantsBlocks: false, cids: absent, limit }))
+    const wanted = (await channel.read(MANIFEST.decode)).filter(({ cid }) => store.size(cid) === undefined)
+    const batches = batchesOf(wanted)
     let requested = 0
     for (const [at, cids] of batches.entries()) {
       for (; requested < Math.min(at + WINDOW, batches.length); requested += 1)
-        await channel.write(REQUEST.encode({ wantsBlocks: true, cids: batches[requested] ?? [] }))
+        await channel.write(REQUEST.encode({ wantsBlocks: true, cids: batches[requested] ?? [], limit }))
       const blocks = await channel.read(BLOCKS.decode)
       for (const [place, cid] of cids.entries()) {
         const bytes = blocks[place]
@@ -135,7 +139,7 @@ export class DagTransfer {
       }
     }
     await transfer.flush()
-    return absent.some((cid) => store.size(cid) !== undefined)
+    return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
   }
 
   async #serve(stream: Stream, { remotePeer }: Connection): Promise<void> {
@@ -143,9 +147,9 @@ export class DagTransfer {
     try {
       using channel = new Channel(stream, SERVER_IDLE_MS)
       while (isMember(remotePeer.toString())) {
-        const { wantsBlocks, cids } = await channel.read(REQUEST.decode)
+        const { wantsBlocks, cids, limit } = await channel.read(REQUEST.decode)
         const manifest = (): Listed[] =>
-          store.index.manifest(cids, MAX_CIDS).map((row) => ({ cid: cidOfRow(row), size: row.length }))
+          store.index.manifest(cids, Math.min(limit, MAX_CIDS)).map((row) => ({ cid: cidOfRow(row), size: row.length }))
         await channel.write(wantsBlocks ? encodeBlocks(await this.#read(cids)) : MANIFEST.encode(manifest()))
       }
     } catch {
@@ -156,7 +160,7 @@ export class DagTransfer {
   /** Does not check the hashes, because the receiver does. */
   async #read(cids: readonly CID[]): Promise<Uint8Array[]> {
     const { index, disk } = this.#components.store
-    const rows = cids.map((cid) => index.locate(cid.multihash.bytes))
+    const rows = cids.map((cid) => index.location(cid.multihash.bytes))
     if (rows.reduce((sum, row) => sum + (row?.length ?? 0), 0) > MAX_BLOCK_BYTES)
       throw new RangeError('the request is too large')
     const none = new Uint8Array()
@@ -223,8 +227,8 @@ const REQUEST = createPlainCodec(
   'a request for a DAG',
   pb.DagRequest,
   {
-    decode: ({ wantsBlocks, cids }) => ({ wantsBlocks, cids: toCids(cids) }),
-    encode: ({ wantsBlocks, cids }) => ({ wantsBlocks, cids: cids.map(({ bytes }) => bytes) }),
+    decode: ({ wantsBlocks, cids, limit }) => ({ wantsBlocks, limit, cids: toCids(cids) }),
+    encode: ({ wantsBlocks, cids, limit }) => ({ wantsBlocks, limit, cids: cids.map(({ bytes }) => bytes) }),
   },
   { maxBytes: MAX_LIST_BYTES },
 )
