@@ -9,7 +9,7 @@ updates:
     groups:
       # Read packages/libp2p/README.md before you merge this group: it has the patched libraries.
       libp2p:
-        patterns: [libp2p, '@libp2p/*', '@chainsafe/libp2p-*', protons-runtime]
+        patterns: [libp2p, '@libp2p/*', '@chainsafe/libp2p-*']
       others:
         update-types: [minor, patch]
     ignore:

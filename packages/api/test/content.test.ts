@@ -188,7 +188,8 @@ describe('endpoints/content.ts', () => {
       { path: 'a', content: 'B' },
     ])
 
-    expect((await send(add, multipart([{ path: 'l', content: '/etc', type: 'application/symlink' }]))).status).toBe(400)
+    const longLink = { path: 'l', content: 'a'.repeat(40_000), type: 'application/symlink' }
+    expect((await send(add, multipart([longLink]))).status).toBe(400)
     expect((await send(add, multipart([]))).status).toBe(400)
     expect((await send(add, { method: 'POST', body: 'x' })).status).toBe(400)
     expect((await send(`${add}?no-pin=1`, twice)).trailers['x-stream-error']).toMatch(/two files/)

@@ -293,6 +293,22 @@ export interface ContentCalls {
    */
   add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
   /**
+   * Stores the blocks of one CAR file, and pins its roots. This costs the peer less than `add` with `format: 'car'`. Needs the scope `pin`.
+   *
+   * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may delete them.
+   *
+   * @returns one entry for each root, with an empty `path`.
+   * @throws {IncompleteDagError} when a root lacks blocks. The message names one of them. Otherwise like `add`.
+   * @example
+   * ```ts
+   * const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })
+   * ```
+   */
+  addCar(
+    car: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    options?: Pick<ClientAddOptions, 'pin' | 'noPin' | 'keepName' | 'signal'>,
+  ): Operation<AddedRoot>
+  /**
    * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to
    * upload only what is missing. Kubo reads each DAG for this. Needs the scope `pin`.
    */

@@ -1,13 +1,20 @@
 /** Implements the client. Each method calls one endpoint. */
-import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
+import {
+  type AddedRoot,
+  type RouteDefinition,
+  type Options,
+  pinOptionsToQuery,
+  REST,
+  signedPath,
+} from '@pinset/endpoints'
 import { type ClusterEvent, CorruptError, InvalidRequestError, MAX_CIDS_ASKED, type Pin } from '@pinset/interface'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit } from './http.ts'
-import { multipartBody } from './multipart.ts'
-import { createOperation } from './operation.ts'
-import type { CidInput, ClientInit, ResponseHeaders } from './options.ts'
+import { carBody, multipartBody, type UploadBody } from './multipart.ts'
+import { createOperation, type Operation } from './operation.ts'
+import type { CidInput, ClientAddOptions, ClientInit, ResponseHeaders } from './options.ts'
 import { encodedList } from './pin-list.ts'
 import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
 import type { WriteRequest } from './queries.ts'
@@ -155,17 +162,19 @@ function pinCalls(http: Http): PinCalls {
 
 /** @param token - for links. Empty: none. */
 function contentCalls(http: Http, token: string): ContentCalls {
+  const upload = (bodyOf: () => UploadBody, options: ClientAddOptions): Operation<AddedRoot> =>
+    createOperation(async function* () {
+      const { contentType, body, failure } = bodyOf()
+      const headers = { 'content-type': contentType }
+      try {
+        yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
+      } catch (error) {
+        throw failure() ?? error
+      }
+    })
   return {
-    add: (entries, options = {}) =>
-      createOperation(async function* () {
-        const { contentType, body, failure } = multipartBody(entries)
-        const headers = { 'content-type': contentType }
-        try {
-          yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
-        } catch (error) {
-          throw failure() ?? error
-        }
-      }),
+    add: (entries, options = {}) => upload(() => multipartBody(entries), options),
+    addCar: (car, options = {}) => upload(() => carBody(car), options),
     async has(cids, { blocks, signal } = {}) {
       const results: boolean[] = []
       for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {

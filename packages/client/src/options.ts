@@ -106,7 +106,7 @@ export interface PinResult {
 export type UnpinResult = Omit<PinResult, 'modifiedIndex'>
 
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
-export interface ClientAddOptions extends AddOptions {
+export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
   /** Options of the new pins. */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>
   /** Import the files without pinning them. @default false */

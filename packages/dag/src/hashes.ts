@@ -80,5 +80,5 @@ export function hasherOf(name: string): (bytes: Uint8Array) => MultihashDigest {
   const hasher = [...HASHES].find(([, each]) => each.name === name)
   if (hasher === undefined) throw new Error(`unrecognized multihash function: ${name}`)
   const [code, { digest }] = hasher
-  return (bytes) => Digest.create(code, digest(bytes))
+  return (bytes) => Digest.create(code, new Uint8Array(digest(bytes)))
 }

@@ -1,19 +1,51 @@
-/** Options of `POST /add`. IPFS Cluster has the same options, except `keep-name`, `preserve-mtime` and `preserve-mode`. */
-import { about, CHUNKER, CID_VERSION, FLAG, HASH, word } from './parameter.ts'
+/** Options of `POST /add`. IPFS Cluster has the same options, except `keep-name`, `profile`, and those that only newer versions of Kubo have. */
+import { type AddOptions, PROFILE_NAMES } from '@pinset/interface'
 
-/** Clients of IPFS Cluster send these options, but they change nothing. */
-const IGNORED = about('Has no effect; for clients of IPFS Cluster', FLAG)
+import type { QueryOf } from './declare.ts'
+import { about, CHUNKER, CID_VERSION, FLAG, HASH, number, word } from './parameter.ts'
 
-export const ADD_OPTIONS = {
+/** The options that decide about the CIDs of added files. The IPFS proxy has them too. */
+export const UNIXFS_OPTIONS = {
+  profile: about('A set of defaults for the next options, from IPIP-499', word(PROFILE_NAMES)),
   layout: about('The structure of large files', word(['balanced', 'trickle'])),
   chunker: about('How files are cut into blocks', CHUNKER),
   hash: about('The hash function of the CIDs', HASH),
-  format: about('`car`: the files are CAR archives', word(['unixfs', 'car'])),
   'cid-version': about('0: CIDs that begin with `Qm`. 1: CIDs that begin with `bafy`', CID_VERSION),
   'raw-leaves': about('Store the content of files without a format around it', FLAG),
   'preserve-mtime': about('Store the dates that the client sends as Kubo does: `name="file?mtime=SECONDS"`', FLAG),
   'preserve-mode': about('Store the permissions that come with the dates: `name="file?mtime=SECONDS&mode=0600"`', FLAG),
   'wrap-with-directory': about('Put everything into one new directory, and pin only this', FLAG),
+  'max-file-links': about('The most links in one block of a file', number(0, 65_536)),
+  'max-directory-links': about('Shard a directory with more entries', number(0, 1_000_000)),
+  'max-hamt-fanout': about('The most links in one block of a sharded directory', number(0, 1024)),
+  'empty-dirs': about('`false`: leave out empty directories', FLAG),
+}
+
+/** As in Kubo, a limit of 0 means the default. */
+export function unixfsOptionsFromQuery(query: QueryOf<typeof UNIXFS_OPTIONS>): AddOptions {
+  return {
+    profile: query.profile,
+    layout: query.layout,
+    chunker: query.chunker,
+    hash: query.hash,
+    cidVersion: query['cid-version'],
+    rawLeaves: query['raw-leaves'],
+    preserveMtime: query['preserve-mtime'],
+    preserveMode: query['preserve-mode'],
+    wrapWithDirectory: query['wrap-with-directory'] ?? false,
+    maxFileLinks: query['max-file-links'] || undefined,
+    maxDirectoryLinks: query['max-directory-links'],
+    maxHamtFanout: query['max-hamt-fanout'] || undefined,
+    emptyDirectories: query['empty-dirs'],
+  }
+}
+
+/** Clients of IPFS Cluster send these options, but they change nothing. */
+const IGNORED = about('Has no effect; for clients of IPFS Cluster', FLAG)
+
+export const ADD_OPTIONS = {
+  ...UNIXFS_OPTIONS,
+  format: about('`car`: the files are CAR archives', word(['unixfs', 'car'])),
   'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
   'no-pin': about('Add the files without a pin', FLAG),
   'keep-name': about('If the content is pinned already, its pin keeps its name', FLAG),

@@ -7,6 +7,8 @@ export interface AddSourceEntry {
   readonly path: string
   /** Missing for a directory. A string is stored as UTF-8. In a browser, each file is a `Blob`. */
   readonly content?: string | Uint8Array | Blob | Iterable<Uint8Array> | AsyncIterable<Uint8Array>
+  /** Makes the entry a symbolic link. It has no content. */
+  readonly linkTarget?: string
   readonly attributes?: FileAttributes | undefined
 }
 

@@ -115,6 +115,12 @@ export class NoSpaceError extends PinsetError {
   readonly code = 'ERR_NO_SPACE'
 }
 
+/** An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage collection. Nothing was pinned. */
+export class IncompleteDagError extends PinsetError {
+  override readonly name = 'IncompleteDagError'
+  readonly code = 'ERR_INCOMPLETE_DAG'
+}
+
 /** The IPFS node failed or could not be reached. */
 export class IpfsError extends PinsetError {
   override readonly name = 'IpfsError'
@@ -149,6 +155,7 @@ const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => Pi
     ERR_DATA_LOSS: (message: string) => new DataLossError(message),
     ERR_LOCKED: (message: string) => new LockedError(message),
     ERR_NO_SPACE: (message: string) => new NoSpaceError(message),
+    ERR_INCOMPLETE_DAG: (message: string) => new IncompleteDagError(message),
     ERR_IPFS: (message: string) => new IpfsError(message),
   }),
 )

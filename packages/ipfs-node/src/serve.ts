@@ -9,6 +9,7 @@ import type { NodeComponents } from './node.ts'
 import { blockCommands } from './rpc/commands/block-commands.ts'
 import { clusterCommands } from './rpc/commands/cluster-commands.ts'
 import { fileCommands } from './rpc/commands/file-commands.ts'
+import { importCommands } from './rpc/commands/import-commands.ts'
 import { nodeCommands } from './rpc/commands/node-commands.ts'
 import { pinCommands } from './rpc/commands/pin-commands.ts'
 import { createRpcServer } from './rpc/server.ts'
@@ -36,6 +37,7 @@ export async function serve(components: NodeComponents, settings: NodeSettings):
       ...pinCommands(node),
       ...fileCommands(node),
       ...blockCommands(node),
+      ...importCommands(node),
       ...nodeCommands(node),
       ...clusterCommands(node),
     }),

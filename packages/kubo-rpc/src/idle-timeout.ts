@@ -1,13 +1,13 @@
 /** Ends a call if the IPFS node does nothing for too long. Time in which the node waits for this process does not count. */
 export class IdleTimeout {
-  readonly #limitMs: number
+  limitMs: number
   readonly #onIdle: () => void
   #holds = 0
   #timer: NodeJS.Timeout | undefined
   #hasEnded = false
 
   constructor(limitMs: number, onIdle: () => void) {
-    this.#limitMs = limitMs
+    this.limitMs = limitMs
     this.#onIdle = onIdle
     this.#listen()
   }
@@ -30,7 +30,7 @@ export class IdleTimeout {
   }
 
   /** Wraps items for the node. Until there is an item, the node waits. */
-  async *sent<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
+  async *sent<Item>(items: AsyncIterable<Item>, limitAfterMs = this.limitMs): AsyncGenerator<Item> {
     this.#hold()
     try {
       for await (const item of items) {
@@ -41,6 +41,7 @@ export class IdleTimeout {
           this.#hold()
         }
       }
+      this.limitMs = limitAfterMs
     } finally {
       this.#release()
     }
@@ -58,6 +59,6 @@ export class IdleTimeout {
 
   #listen(): void {
     clearTimeout(this.#timer)
-    if (this.#holds === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.#limitMs)
+    if (this.#holds === 0 && !this.#hasEnded) this.#timer = setTimeout(this.#onIdle, this.limitMs)
   }
 }

@@ -2,5 +2,5 @@
 export { KuboConnector } from './kubo-connector.ts'
 export type { KuboConnectorInit } from './kubo-connector.ts'
 export { boundaryOf, type Part, multipartParts } from './multipart.ts'
-export { parsePartHead } from './part-head.ts'
+export { entryOfPart, parsePartHead, type PartHead } from './part-head.ts'
 export { ResponseStream } from './response-stream.ts'

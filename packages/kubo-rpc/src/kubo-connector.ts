@@ -86,7 +86,10 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#logger = logger
     this.#rpc = new RpcClient(api)
     this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
-    this.#uploads = new KuboUploads({ rpc: this.#rpc, pins: this.#pins }, { responseTimeoutMs, stallMs })
+    this.#uploads = new KuboUploads(
+      { rpc: this.#rpc, pins: this.#pins, isBuiltIn: (options) => this.#isBuiltIn(options) },
+      { responseTimeoutMs, stallMs },
+    )
     this.#responseTimeoutMs = responseTimeoutMs
     this.#stallMs = stallMs
   }
@@ -103,6 +106,11 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     }>('id', {}, options)
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
     return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)) }
+  }
+
+  async #isBuiltIn(options: AbortOptions): Promise<boolean> {
+    if (this.#agent === '') await this.id(options)
+    return this.#agent.startsWith('pinset-ipfs-node/')
   }
 
   #greet(agent: string): void {
@@ -205,8 +213,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   }
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
-    if (this.#agent === '') await this.id(options)
-    const has = this.#agent.startsWith('pinset-ipfs-node/') ? hasInIndex : hasInKubo
+    const has = (await this.#isBuiltIn(options)) ? hasInIndex : hasInKubo
     return await has(this.#rpc, cids, { ...options, idleTimeoutMs: this.#responseTimeoutMs })
   }
 

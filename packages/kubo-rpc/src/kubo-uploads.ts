@@ -1,8 +1,10 @@
 /**
  * Adds content to the IPFS node, and protects it from garbage collection until it is pinned.
  *
- * Each upload has its own temporary pin. So the end of one upload never removes the pin of another upload with the same content.
+ * - The node gets only finished blocks, so its own import settings never change a CID.
+ * - Each upload has its own temporary pin. So the end of one upload never removes the pin of another upload with the same content.
  */
+import { type Block, carSection, splitCar } from '@pinset/dag'
 import {
   type AbortOptions,
   type AddedEntry,
@@ -10,102 +12,79 @@ import {
   type AddOptions,
   InvalidRequestError,
 } from '@pinset/interface'
-import { encodeUpload } from '@pinset/model'
-import { CID } from 'multiformats/cid'
-import { randomUUID } from 'node:crypto'
+import { buildTree } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { PassThrough, Readable } from 'node:stream'
 
-import { openCar } from './car-archive.ts'
+import { type Import, type Imported, importToBuiltIn, importToKubo } from './import-blocks.ts'
 import { ADDED, type KuboPins } from './kubo-pins.ts'
-import type { RpcCall, RpcClient } from './rpc-client.ts'
+import type { RpcClient } from './rpc-client.ts'
 
 /** An upload that is protected by a temporary pin. */
 interface Upload {
-  /** The directory or block with the temporary pin. */
-  directory?: CID
+  /** The block with the temporary pin. */
+  readonly wrapper: CID
   /** Roots of the upload that have no other pin yet. */
   readonly unpinned: Set<string>
 }
 
-/** After reading an archive, the node reads all its blocks again to pin them, and sends nothing during this time. */
-const IMPORT_MS = 3_600_000
+export interface KuboUploadsComponents {
+  readonly rpc: RpcClient
+  readonly pins: KuboPins
+  readonly isBuiltIn: (options: AbortOptions) => Promise<boolean>
+}
+
+/** Sends the blocks of an upload, and pins its roots. */
+type Store = (blocks: Pick<Import, 'sections' | 'roots' | 'isComplete'>) => Promise<Imported>
+
 /** If there are more uploads, the oldest keep their temporary pin until the next comparison with the pinset. */
 const MAX_UPLOADS = 10_000
+const MAX_CAR_ROOTS = 100_000
+const BUFFER_BYTES = 1 << 20
 
 export class KuboUploads {
-  readonly #rpc: RpcClient
-  readonly #pins: KuboPins
+  readonly #components: KuboUploadsComponents
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
   /** The upload whose temporary pin protects an added CID. */
   readonly #uploads = new Map<string, Upload>()
 
   constructor(
-    { rpc, pins }: { readonly rpc: RpcClient; readonly pins: KuboPins },
+    components: KuboUploadsComponents,
     { responseTimeoutMs, stallMs }: { readonly responseTimeoutMs: number; readonly stallMs: number },
   ) {
-    this.#rpc = rpc
-    this.#pins = pins
+    this.#components = components
     this.#responseTimeoutMs = responseTimeoutMs
     this.#stallMs = stallMs
   }
 
-  /**
-   * Puts the content into a new directory, which nobody else has pinned. The node pins this directory before it allows garbage collection, so the
-   * content is safe. If a user has pinned the same content, that pin keeps its name. The temporary pin is removed when the content is pinned, or by
-   * the next comparison with the pinset.
-   */
+  /** See `IpfsConnector.add`. The temporary pin is removed when the content is pinned, or by the next comparison with the pinset. */
   async *add(entries: AsyncIterable<AddEntry>, options: AddOptions = {}): AsyncGenerator<AddedEntry> {
-    if (options.format === 'car') return yield* this.#addCars(entries, options)
-    const { chunker, layout, hash, wrapWithDirectory = false, preserveMtime = false, preserveMode = false } = options
-    // The same defaults as in Kubo.
-    const { cidVersion = hash === undefined || hash === 'sha2-256' ? 0 : 1 } = options
-    const { rawLeaves = cidVersion === 1 && !preserveMtime && !preserveMode, signal } = options
-    const sizes = new Map<string, number>()
-    const directory = randomUUID()
-    const lines = this.#rpc.values<{
-      readonly Name: string
-      readonly Hash?: string
-      readonly Size?: string
-      readonly Bytes?: number
-    }>('add', {
-      query: {
-        'cid-version': cidVersion,
-        'raw-leaves': rawLeaves,
-        ...(chunker === undefined ? {} : { chunker }),
-        ...(layout === 'trickle' ? { trickle: true } : {}),
-        ...(hash === undefined ? {} : { hash }),
-        'preserve-mtime': preserveMtime,
-        'preserve-mode': preserveMode,
-        'wrap-with-directory': true,
-        'pin-name': this.#pins.ownName(ADDED),
-        progress: true,
-      },
-      body: bodyOf(inDirectory(directory, entries)),
-      idleTimeoutMs: this.#stallMs,
-      signal,
-    })
-    const upload: Upload = { unpinned: new Set() }
-    for await (const { Name, Hash, Size, Bytes = 0 } of lines) {
-      const path = Name.slice(directory.length + 1)
-      if (Hash === undefined) {
-        sizes.set(path, Bytes)
-        options.onProgress?.(path, Bytes)
-        continue
-      }
-      if (Name === '') upload.directory = CID.parse(Hash)
-      if (Name === '' || (path === '' && !wrapWithDirectory)) continue
-      if (wrapWithDirectory ? path === '' : !path.includes('/')) upload.unpinned.add(Hash)
-      yield { path, cid: CID.parse(Hash), contentBytes: sizes.get(path) ?? 0, dagBytes: Number(Size) }
-      sizes.delete(path)
+    const { rpc, pins, isBuiltIn } = this.#components
+    const pinName = pins.ownName(ADDED)
+    const send = (await isBuiltIn(options)) ? importToBuiltIn : importToKubo
+    const ended = new AbortController()
+    const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])])
+    const store: Store = async (blocks) => {
+      const imported = await send(rpc, { ...blocks, pinName, idleTimeoutMs: this.#stallMs, signal })
+      if (imported.wrapper !== undefined) await this.#uploaded(imported.wrapper, blocks.roots(), { signal })
+      options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
+      return imported
     }
-    if (upload.directory === undefined) throw this.#rpc.incomplete('add')
-    await this.#uploaded(upload, options)
+    try {
+      yield* options.format === 'car' ? addCars(entries, store) : addFiles(entries, { ...options, signal }, store)
+    } finally {
+      ended.abort()
+    }
   }
 
   /** Called when the node has pinned the upload. Some of its content may already have other pins. */
-  async #uploaded(upload: Upload, options: AbortOptions): Promise<void> {
-    const roots = [...upload.unpinned]
-    const ended = roots.map((root) => {
+  async #uploaded(wrapper: CID, cids: readonly CID[], options: AbortOptions): Promise<void> {
+    const { pins } = this.#components
+    const roots = cids.map(String)
+    const upload: Upload = { wrapper, unpinned: new Set(roots) }
+    const ended = [...upload.unpinned].map((root) => {
       const end = this.end(root) // this upload also protects the content of the older upload
       this.#uploads.set(root, upload)
       return end
@@ -114,69 +93,66 @@ export class KuboUploads {
       if (this.#uploads.size <= MAX_UPLOADS) break
       this.#uploads.delete(oldest)
     }
-    await Promise.all([...ended, ...roots.map((root) => this.#pins.removed(root))])
-    const pins = await this.#pins.lookUp(
-      roots.map((root) => CID.parse(root)),
-      options,
-    )
-    await Promise.all(roots.filter((_, index) => pins[index] !== undefined).map((root) => this.end(root)))
+    await Promise.all([...ended, ...roots.map((root) => pins.removed(root))])
+    const present = await pins.lookUp(cids, options)
+    await Promise.all(roots.filter((_, index) => present[index]?.mode === 'recursive').map((root) => this.end(root)))
   }
 
   /** Removes the temporary pin of an upload if all its content has other pins. */
   async end(root: string): Promise<void> {
     const upload = this.#uploads.get(root)
     this.#uploads.delete(root)
-    if (upload?.directory === undefined || !upload.unpinned.delete(root) || upload.unpinned.size > 0) return
+    if (upload === undefined || !upload.unpinned.delete(root) || upload.unpinned.size > 0) return
+    const call = { query: { arg: upload.wrapper.toString() }, idleTimeoutMs: this.#responseTimeoutMs }
     // If this fails, the next comparison with the pinset removes the pin.
-    await this.#pins.unpin(upload.directory).catch(() => {})
+    await this.#components.rpc.value('pin/rm', call).catch(() => {})
   }
+}
 
-  /**
-   * Imports CAR files. The node pins the root of an archive before it allows garbage collection. But this pin has no name, and an existing pin would
-   * lose its name. So the archive gets a new root, which nobody has pinned, and then the new pin gets a name.
-   */
-  async *#addCars(entries: AsyncIterable<AddEntry>, options: AddOptions): AsyncGenerator<AddedEntry> {
-    const name = this.#pins.ownName(ADDED)
+/** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
+async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGenerator<AddedEntry> {
+  const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
+  async function* sections(): AsyncGenerator<Uint8Array> {
     for await (const { path, content } of entries) {
-      if (content === undefined) throw new InvalidRequestError(`${path} is a directory; give the CAR files in it`)
-      const { root, wrapper, bytes } = await openCar(path, content)
-      let dagBytes: number | undefined
-      const lines = this.#rpc.values<{
-        readonly Root?: { readonly PinErrorMsg: string }
-        readonly Stats?: { readonly BlockBytesCount: number }
-      }>('dag/import', {
-        query: { 'pin-roots': true, stats: true },
-        body: bodyOf(oneFile(bytes)),
-        idleTimeoutMs: IMPORT_MS,
-        idleHint: 'Maybe the archive lacks blocks that no other node has.',
-        signal: options.signal,
-      })
-      for await (const { Root, Stats } of lines) {
-        if (Root !== undefined && Root.PinErrorMsg !== '')
-          throw new InvalidRequestError(`the content of ${path} cannot be pinned: ${Root.PinErrorMsg}`)
-        dagBytes ??= Stats?.BlockBytesCount
-      }
-      if (dagBytes === undefined) throw this.#rpc.incomplete('dag/import')
-      await this.#rpc.value('pin/add', {
-        query: { arg: wrapper.toString(), name },
-        idleTimeoutMs: this.#responseTimeoutMs,
-        signal: options.signal,
-      })
-      await this.#uploaded({ directory: wrapper, unpinned: new Set([root.toString()]) }, options)
-      yield { path, cid: root, contentBytes: 0, dagBytes }
+      if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
+      const car = await splitCar(
+        content,
+        (problem) => new InvalidRequestError(`${path || 'the upload'} is not a CAR file, or is damaged: ${problem}`),
+      )
+      for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
+      if (roots.size > MAX_CAR_ROOTS)
+        throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
+      yield* car.sections
     }
   }
+  const cids = (): CID[] => Array.from(roots.values(), ({ cid }) => cid)
+  const { blockBytes } = await store({ sections: sections(), roots: cids, isComplete: false })
+  for (const root of roots.values()) yield { ...root, contentBytes: 0, dagBytes: blockBytes }
 }
 
-function bodyOf(entries: AsyncIterable<AddEntry>): NonNullable<RpcCall['body']> {
-  const boundary = randomUUID()
-  return { contentType: `multipart/form-data; boundary=${boundary}`, bytes: encodeUpload(entries, boundary) }
-}
-
-async function* oneFile(content: AsyncIterable<Uint8Array>): AsyncGenerator<AddEntry> {
-  yield { path: 'archive.car', content }
-}
-
-async function* inDirectory(directory: string, entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
-  for await (const entry of entries) yield { ...entry, path: `${directory}/${entry.path}` }
+/** Builds while it sends. The roots come when their temporary pin exists. */
+function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: Store): AsyncIterable<AddedEntry> {
+  const sections = new PassThrough({ highWaterMark: BUFFER_BYTES }).on('error', () => {})
+  // This queue has no limit of its own, because a browser reads the response only after it has sent the whole request.
+  const added = new Readable({ objectMode: true, read() {} })
+  const roots: AddedEntry[] = []
+  const put = async (block: Block): Promise<void> => {
+    const [head, bytes] = carSection(block)
+    sections.write(head)
+    if (!sections.write(bytes)) await once(sections, 'drain', { signal: options.signal })
+  }
+  const build = async (): Promise<void> => {
+    for await (const { isRoot, ...entry } of buildTree(entries, options, put)) {
+      if (isRoot) roots.push(entry)
+      else added.push(entry)
+    }
+    sections.end()
+  }
+  build().catch((err: unknown) => sections.destroy(err as Error))
+  const bytes = { [Symbol.asyncIterator]: () => sections.iterator({ destroyOnReturn: false }) }
+  store({ sections: bytes, roots: () => roots.map(({ cid }) => cid), isComplete: true }).then(
+    () => [...roots, null].forEach((entry) => added.push(entry)),
+    (err: unknown) => added.destroy(err as Error),
+  )
+  return added
 }

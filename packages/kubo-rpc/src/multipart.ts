@@ -10,7 +10,7 @@
  * This module needs the `Buffer` of Node.js.
  */
 import { Dicer } from '@fastify/busboy'
-import { InvalidRequestError } from '@pinset/interface'
+import { InvalidRequestError, pathFromBytes } from '@pinset/interface'
 import type { Readable } from 'node:stream'
 
 /** A file or a directory of an upload. */
@@ -128,7 +128,7 @@ function decodeHeaders(raw: RawHeaders): Map<string, string> {
   const lines = Object.entries(raw).flatMap(([name, values]) => values.map((value) => [name, value] as const))
   if (lines.length === 0 || lines.length > MAX_HEADERS) throw malformed('bad part headers')
   if (lines.flat().join('').length > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
-  return new Map(lines.map(([name, value]) => [name.trim(), Buffer.from(value, 'latin1').toString().trim()]))
+  return new Map(lines.map(([name, value]) => [name.trim(), pathFromBytes(Buffer.from(value, 'latin1')).trim()]))
 }
 
 function malformed(reason: string): InvalidRequestError {

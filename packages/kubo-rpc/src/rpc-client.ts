@@ -36,6 +36,8 @@ export interface RpcCall {
   readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
   /** The call fails after this time if the node neither sends nor receives anything. */
   readonly idleTimeoutMs: number
+  /** The idle timeout after the whole body is sent. @default idleTimeoutMs */
+  readonly idleAfterBodyMs?: number
   /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
   /** True if the header `X-Content-Length` is the exact length of the response. */
@@ -128,7 +130,15 @@ export class RpcClient {
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
-    { query = {}, body, idleTimeoutMs, idleHint = 'Does the node still work?', hasExactLength, signal }: RpcCall,
+    {
+      query = {},
+      body,
+      idleTimeoutMs,
+      idleAfterBodyMs,
+      idleHint = 'Does the node still work?',
+      hasExactLength,
+      signal,
+    }: RpcCall,
   ): AsyncGenerator<Buffer> {
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()
@@ -143,15 +153,15 @@ export class RpcClient {
     const abort = (): void => end(signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#running.add(end)
-    const idleTimeout = new IdleTimeout(idleTimeoutMs, () =>
-      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeoutMs / 1000} s. ${idleHint}`)),
+    const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
+      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeout.limitMs / 1000} s. ${idleHint}`)),
     )
     try {
       const responded = once(request, 'response') as Promise<[IncomingMessage]>
       if (body === undefined) request.end()
       else
         // The response explains the error better.
-        void pipeline(upload(idleTimeout.sent(body.bytes), end), request).catch(() => {})
+        void pipeline(upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), end), request).catch(() => {})
       ;[response] = await responded
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
       let missingBytes = hasExactLength === true ? Number(response.headers['x-content-length'] ?? 0) : 0

@@ -76,7 +76,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     ['cat', () => collect(ipfs.cat(folder, { path: 'a' })), everyStep(512)],
     ['cat', () => collect(ipfs.cat(folder, { path: 'a', offset: 1000, length: 9000 })), everyStep(256)],
     ['ls', () => collect(ipfs.list(folder)), lineStarts],
-    ['add', () => collect(ipfs.add(files())), (body) => lineStarts(body).slice(-3)],
+    [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
     ['repo/verify', () => ipfs.verify([]), (body) => [0, ...lineStarts(body).slice(-2)]],
   ]
 

@@ -17,6 +17,7 @@ import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
+import { describeCars } from './conformance/cars.ts'
 import { describeContent } from './conformance/content.ts'
 import { describePins } from './conformance/pins.ts'
 import { bytesOf, collect, file, must, streamOf } from './samples.ts'
@@ -63,6 +64,19 @@ function describeNode(name: string, start: () => Promise<Node>): void {
       async pinAsUser(cid, mode) {
         await node.call(`pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`)
       },
+      async close() {
+        await connector.stop()
+        await node.close()
+      },
+    }
+  })
+
+  describeCars(name, async () => {
+    const node = await start()
+    const connector = connect(node.api)
+    return {
+      connector,
+      call: (call) => node.call(call),
       async close() {
         await connector.stop()
         await node.close()
@@ -210,7 +224,7 @@ describe('KuboConnector with a node that misbehaves', () => {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
       const cid = searchParams.get('arg') ?? ''
       const command = pathname.slice('/api/v0/'.length)
-      const body = await text(request)
+      await text(request)
       if (command === 'pin/rm') {
         removing.resolve()
         const removal = delay(100).then(() => pins.delete(cid))
@@ -218,13 +232,8 @@ describe('KuboConnector with a node that misbehaves', () => {
         await removal
       }
       if (command === 'pin/add') pins.add(cid)
-      if (command === 'add') {
-        const [, name = ''] = /filename="([^"]+)%2Ffile"/iu.exec(body) ?? []
-        const directory = rawCid(name).toString()
-        pins.add(directory)
-        res.write(`{"Name":"${name}/file","Hash":"${MISSING.toString()}","Size":"1"}\n`)
-        return void res.end(`{"Name":"","Hash":"${directory}","Size":"1"}\n`)
-      }
+      if (command === 'id') return void res.end('{"AgentVersion":"kubo/0.43.0/"}')
+      if (command === 'dag/import') return void res.end('{"Stats":{"BlockCount":2,"BlockBytesCount":200}}')
       if (command === 'pin/ls' && !pins.has(cid)) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
@@ -248,10 +257,10 @@ describe('KuboConnector with a node that misbehaves', () => {
   })
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
-    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
-    const unpinning = ipfs.unpin(MISSING)
+    const { ipfs, pins, removing, removed } = await slowNode(rawCid('x'))
+    const unpinning = ipfs.unpin(rawCid('x'))
     await removing
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
     await unpinning
     await removed()
     expect(pins.size).toBe(1)
@@ -259,10 +268,10 @@ describe('KuboConnector with a node that misbehaves', () => {
 
   it('add() while an older upload of the content ends: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode()
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
-    const pinning = ipfs.pin(MISSING, { mode: 'recursive' })
+    const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')])))) as [AddedEntry]
+    const pinning = ipfs.pin(cid, { mode: 'recursive' })
     await removing
-    pins.delete(MISSING.toString())
+    pins.delete(cid.toString())
     await collect(ipfs.add(streamOf([file('file', 'x')])))
     await pinning
     await removed()
@@ -291,6 +300,10 @@ describe('KuboConnector with a node that misbehaves', () => {
   it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {
     const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
     const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
+    const notReading = await nodeThat(
+      ({ url }, res) => void (url?.includes('/id') === true && res.end('{"AgentVersion":"kubo/0.43.0/"}')),
+      { stallMs: 50 },
+    )
     let given = 0
     const endless = async function* (): AsyncGenerator<Uint8Array> {
       for (; ; given += 1) yield new Uint8Array(1 << 20)
@@ -299,7 +312,9 @@ describe('KuboConnector with a node that misbehaves', () => {
     await expect(silent.statuses([MISSING])).rejects.toThrow(/got no answer/)
     await expect(silent.resolve('/ipns/example')).rejects.toThrow(/got no answer/)
     await expect(collect(halfway.pins())).rejects.toThrow(/got no answer/)
-    await expect(collect(silent.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(/got no answer/)
+    await expect(collect(notReading.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(
+      /got no answer/,
+    )
     expect(given).toBeLessThan(64)
   })
 

@@ -1,3 +1,2 @@
 /** The one way to create a libp2p node, and all patches of libraries. */
 export { createNode, type Node, type NodeInit } from './create-node.ts'
-export { correctProtobufNumbers } from './patches/protobuf-numbers.ts'

@@ -5,6 +5,7 @@ import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
 import { encodeNode, type UnixfsNode } from './encode.ts'
+import { Pacer } from './pacer.ts'
 import type { Settings } from './settings.ts'
 
 /** A finished file, symbolic link or directory. */
@@ -19,6 +20,7 @@ export type PutBlock = (block: Block) => void | Promise<void>
 
 export class BlockWriter {
   readonly settings: Settings
+  readonly pacer = new Pacer()
   readonly #put: PutBlock
   readonly #hash: (bytes: Uint8Array) => MultihashDigest
 
@@ -36,6 +38,7 @@ export class BlockWriter {
       )
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
     await this.#put({ cid, bytes })
+    await this.pacer.pause()
     return { cid, dagBytes: (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length) }
   }
 
@@ -43,6 +46,7 @@ export class BlockWriter {
     const bytes = Buffer.from(data)
     const cid = CID.createV1(RAW, this.#hash(bytes))
     await this.#put({ cid, bytes })
+    await this.pacer.pause()
     return { cid, dagBytes: bytes.length }
   }
 }

@@ -25,16 +25,21 @@ export async function buildDirectory(
   attributes: UnixfsNode['attributes'],
 ): Promise<Built> {
   const { maxDirectoryLinks, directorySize } = writer.settings
-  const links = entries.toSorted((one, other) => Buffer.compare(one.name, other.name))
-  links.forEach(({ name }, index) => checkName(name, links[index - 1]?.name))
-  const linkBytes = links.reduce((sum, { name, cid }) => sum + name.length + cid.bytes.length, 0)
-  if (linkBytes <= MAX_DIRECTORY_BYTES && links.length <= (maxDirectoryLinks || Infinity)) {
+  const linkBytes = entries.reduce((sum, { name, cid }) => sum + name.length + cid.bytes.length, 0)
+  if (linkBytes <= MAX_DIRECTORY_BYTES && entries.length <= (maxDirectoryLinks || Infinity)) {
+    const links = entries.toSorted((one, other) => Buffer.compare(one.name, other.name))
+    for (const [at, { name }] of links.entries()) checkName(name, links[at - 1]?.name)
     const node = { type: 'directory', links, attributes } as const
     const bytes = encodeNode(node)
     if (directorySize === 'links' || bytes.length <= MAX_DIRECTORY_BYTES) return await writer.node(node, bytes)
   }
-  // This hash function is synchronous.
-  const hashed = links.map((entry) => ({ entry, hash: murmur364.encode(entry.name) as Uint8Array }))
+  const hashed: Hashed[] = []
+  for (const entry of entries) {
+    checkName(entry.name, undefined)
+    // This hash function is synchronous.
+    hashed.push({ entry, hash: murmur364.encode(entry.name) as Uint8Array })
+    await writer.pacer.pause()
+  }
   return await buildShard(writer, hashed, 0, attributes)
 }
 
@@ -47,13 +52,13 @@ async function buildShard(
 ): Promise<Built> {
   const fanout = writer.settings.maxHamtFanout
   const bits = Math.log2(fanout)
-  if (usedBits + bits > HASH_BITS)
+  if (usedBits + bits > HASH_BITS) {
+    const [one, other] = entries.map(({ entry }) => entry.name) as [Uint8Array, Uint8Array]
+    checkName(one, other)
     throw new InvalidRequestError(
-      `the names ${entries
-        .slice(0, 2)
-        .map(({ entry }) => quoted(entry.name))
-        .join(' and ')} cannot be in one large directory; rename one of them`,
+      `the names ${quoted(one)} and ${quoted(other)} cannot be in one large directory; rename one`,
     )
+  }
   const buckets = Map.groupBy(entries, ({ hash }) => bitsOf(hash, usedBits, bits))
   const digits = (fanout - 1).toString(16).length
   const bitfield = Buffer.alloc(fanout / 8)

@@ -4,16 +4,14 @@
  */
 import {
   bytes,
-  CHUNKER,
-  CID_VERSION,
   type RouteDefinition,
   FLAG,
-  HASH,
   json,
   KUBO_JSON,
   lines,
   post,
   TEXT,
+  UNIXFS_OPTIONS,
   word,
 } from '@pinset/endpoints'
 import type { Scope } from '@pinset/interface'
@@ -69,9 +67,8 @@ export const REFUSED_ADD_OPTIONS: Readonly<Record<string, string>> = {
   inline: 'content inside of a CID has no block that the peers could pin',
   mode: 'use --preserve-mode to keep the permissions of the files',
   mtime: 'use --preserve-mtime to keep the dates of the files',
-  'max-file-links': 'the same content would get other CIDs than with the defaults of Kubo',
-  'max-directory-links': 'the same content would get other CIDs than with the defaults of Kubo',
-  'max-hamt-fanout': 'the same content would get other CIDs than with the defaults of Kubo',
+  'mtime-nsecs': 'use --preserve-mtime to keep the dates of the files',
+  fscache: 'the peers keep copies of the content, not references to files on your disk',
 }
 
 export const UPLOAD_COMMANDS = {
@@ -80,14 +77,8 @@ export const UPLOAD_COMMANDS = {
     path: '/api/v0/add',
     summary: 'Add files and directories, and pin them in the cluster',
     query: {
-      'cid-version': CID_VERSION,
-      'raw-leaves': FLAG,
-      chunker: CHUNKER,
-      hash: HASH,
+      ...UNIXFS_OPTIONS,
       trickle: FLAG,
-      'preserve-mtime': FLAG,
-      'preserve-mode': FLAG,
-      'wrap-with-directory': FLAG,
       progress: FLAG,
       pin: FLAG,
       'pin-name': TEXT,
@@ -110,7 +101,7 @@ export const UPLOAD_COMMANDS = {
     ...UPLOAD,
     path: '/api/v0/dag/import',
     summary: 'Import CAR files, and pin their roots in the cluster unless `pin-roots=false`',
-    query: { 'pin-roots': FLAG },
+    query: { 'pin-roots': FLAG, 'local-only': FLAG, 'allow-big-block': FLAG, stats: FLAG, silent: FLAG },
   }),
 }
 

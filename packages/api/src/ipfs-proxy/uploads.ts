@@ -1,4 +1,5 @@
 /** The commands `add`, `block/put`, `dag/put` and `dag/import`. What they add is pinned in the cluster. */
+import { unixfsOptionsFromQuery } from '@pinset/endpoints'
 import {
   type AddEntry,
   type AddOptions,
@@ -28,15 +29,13 @@ const STREAM = { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatu
 
 export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> {
   return {
-    async add(call, context) {
+    add(call, context) {
       const search = searchOf(call)
       for (const [name, reason] of Object.entries(REFUSED_ADD_OPTIONS)) {
         if (!['', 'false', '0'].includes(search.get(name) ?? ''))
           throw new InvalidRequestError(`option ${name} is not supported in a cluster: ${reason}`)
       }
-      if (call.query['only-hash'] === true)
-        return toResponse(await askNode(ipfs, call, context, commandWith(call, { 'only-hash': 'true' })))
-      if (call.query.pin !== false) checkCanPinFiles(context.cluster)
+      if (call.query.pin !== false && call.query['only-hash'] !== true) checkCanPinFiles(context.cluster)
       const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
       return { ...STREAM, items: call.query.progress === true ? withProgress(add) : add() }
     },
@@ -44,14 +43,30 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
     blockPut: (call, context) => put(ipfs, call, context),
     dagPut: (call, context) => put(ipfs, call, context),
 
-    async dagImport(call, context) {
-      if (call.query['pin-roots'] === false) return toResponse(await askNode(ipfs, call, context))
+    dagImport(call, context) {
+      const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats, silent } = call.query
+      if (call.query['allow-big-block'] === true)
+        throw new InvalidRequestError(
+          'option allow-big-block is not supported in a cluster: other peers cannot fetch blocks of more than 2 MiB',
+        )
+      if (isLocal && isPinned)
+        throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
+      if (!isPinned) return askNode(ipfs, call, context).then(toResponse)
       checkCanPinFiles(context.cluster)
       const roots = async function* (): AsyncGenerator {
-        for await (const { cid } of addedFrom(call, context, { format: 'car', signal: call.signal }, nameUnnamed)) {
+        let Stats: unknown
+        const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
+          (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
+        for await (const { cid } of addedFrom(
+          call,
+          context,
+          { format: 'car', onImported, signal: call.signal },
+          nameUnnamed,
+        )) {
           await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
-          yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
+          if (silent !== true) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
         }
+        if (stats === true) yield { Stats }
       }
       return { ...STREAM, items: roots() }
     },
@@ -75,16 +90,23 @@ const nameUnnamed = (parts: Parameters<typeof entriesFromParts>[0]): AsyncIterab
 
 async function* added(call: AddCall, context: EndpointContext, onProgress: AddOptions['onProgress']): AsyncGenerator {
   const { query, signal } = call
-  const { pin = true, 'pin-name': name, 'wrap-with-directory': wrapWithDirectory = false } = query
-  const { 'cid-version': cidVersion, 'raw-leaves': rawLeaves, chunker, hash, trickle } = query
-  const { 'preserve-mtime': preserveMtime, 'preserve-mode': preserveMode } = query
-  const layout = trickle === true ? 'trickle' : 'balanced'
-  const cidOptions = { cidVersion, rawLeaves, chunker, layout, hash, preserveMtime, preserveMode } as const
-  const options = { wrapWithDirectory, ...cidOptions, signal, ...(onProgress && { onProgress }) }
+  const {
+    pin = true,
+    'pin-name': name,
+    'wrap-with-directory': wrapWithDirectory = false,
+    'only-hash': onlyHash = false,
+  } = query
+  const layout = query.trickle === true ? 'trickle' : query.layout
+  const options = {
+    ...unixfsOptionsFromQuery({ ...query, layout }),
+    onlyHash,
+    signal,
+    ...(onProgress && { onProgress }),
+  }
   const entries = addedFrom(call, context, options, wrapWithDirectory ? entriesFromParts : nameUnnamed)
   for await (const { path, cid, dagBytes, isRoot } of entries) {
-    if (pin && isRoot) {
-      const newName = path === UNNAMED ? '' : path
+    if (pin && isRoot && !onlyHash) {
+      const newName = path === UNNAMED ? '' : path.toWellFormed()
       await keepPin(context.cluster, cid, { mode: 'recursive', name, newName }, { ...call, isUpload: true })
     }
     yield { Name: path === UNNAMED ? cid.toString() : path, Hash: cid.toString(), Size: String(dagBytes) }

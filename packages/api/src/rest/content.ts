@@ -1,9 +1,16 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
-import { type AddedRoot, type CONTENT, pinOptionsFromQuery, type QueryOf } from '@pinset/endpoints'
+import {
+  type AddedRoot,
+  type CONTENT,
+  pinOptionsFromQuery,
+  type QueryOf,
+  unixfsOptionsFromQuery,
+} from '@pinset/endpoints'
 import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
+  CAR_TYPE,
   type Cluster,
   InvalidRequestError,
   type IpfsContent,
@@ -14,6 +21,7 @@ import {
 } from '@pinset/interface'
 import { boundaryOf, multipartParts, type Part } from '@pinset/kubo-rpc'
 import { expiryWithoutRequests } from '@pinset/model'
+import { buildTree, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
 import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
@@ -29,8 +37,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   add(call, context) {
     const { cluster } = context
     const { query } = call
-    boundaryOf(call.headers['content-type'])
-    const addOptions = addOptionsFromQuery(query)
+    const isCar = isBareCar(call)
+    if (!isCar) boundaryOf(call.headers['content-type'])
+    const addOptions = addOptionsFromQuery(isCar ? { ...query, format: 'car' } : query)
     const pinOptions = pinOptionsFromQuery(query, Date.now())
     if (pinOptions.mode === 'direct')
       throw new InvalidRequestError(
@@ -90,40 +99,42 @@ interface Uploaded extends AddedEntry {
   readonly isRoot: boolean
 }
 
-/** Adds the files of an upload. @param entriesOf - may give names to parts without a name. */
+/**
+ * Adds the files of an upload.
+ *
+ * @param options.onlyHash - compute the CIDs, but store nothing.
+ * @param entriesOf - may give names to parts without a name.
+ */
 export async function* addedFrom(
   { headers, raw, signal: whole }: Pick<Call, 'headers' | 'raw' | 'signal'>,
   { cluster, limits }: EndpointContext,
-  options: AddOptions,
+  { onlyHash = false, ...options }: AddOptions & { readonly onlyHash?: boolean },
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
 ): AsyncGenerator<Uploaded> {
   const reading = new AbortController()
   const signal = AbortSignal.any([whole, reading.signal])
   const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
-  const parts = multipartParts(body, boundaryOf(headers['content-type']), { maxParts: limits.maxUploadParts })
+  async function* entries(): AsyncGenerator<AddEntry> {
+    if (options.format === 'car' && isBareCar({ headers })) return yield { path: '', content: body }
+    let isEmpty = true
+    const parts = multipartParts(body, boundaryOf(headers['content-type']), { maxParts: limits.maxUploadParts })
+    for await (const entry of entriesOf(parts)) {
+      isEmpty = false
+      yield entry
+    }
+    if (isEmpty) throw new InvalidRequestError('the upload contains no file; send each file as a part with a filename')
+  }
   try {
-    for await (const entry of addEntries(cluster, entriesOf(parts), options))
-      yield { ...entry, isRoot: isRoot(entry, options) }
+    const added = onlyHash ? buildTree(entries(), options, () => {}) : cluster.createImportStream(entries(), options)
+    for await (const entry of added) yield { ...entry, isRoot: isRoot(entry, options) }
   } finally {
     reading.abort()
   }
 }
 
-/** Adds the files. @throws {InvalidRequestError} when the upload contains no file. */
-async function* addEntries(
-  cluster: Cluster,
-  entries: AsyncIterable<AddEntry>,
-  options: AddOptions,
-): AsyncGenerator<AddedEntry> {
-  let any = false
-  const seen = async function* (): AsyncGenerator<AddEntry> {
-    for await (const entry of entries) {
-      any = true
-      yield entry
-    }
-    if (!any) throw new InvalidRequestError('the upload contains no file; send each file as a part with a filename')
-  }
-  yield* cluster.createImportStream(seen(), options)
+/** The body is one CAR file, without multipart around it. */
+function isBareCar({ headers }: Pick<Call, 'headers'>): boolean {
+  return headers['content-type']?.split(';')[0]?.trim().toLowerCase() === CAR_TYPE
 }
 
 async function* entriesAt(
@@ -165,23 +176,15 @@ function laterExpiry(a: number | null, b: number): number | null {
   return a === null ? null : Math.max(a, b)
 }
 
-/** Refuses options that this peer does not support. The IPFS node has the defaults of missing options. */
+/** Refuses options that this peer does not support, or that exclude each other. */
 function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): AddOptions {
   for (const name of ['shard', 'nocopy'] as const) {
     if (query[name] === true) throw new InvalidRequestError(`option ${name} is not supported`)
   }
-  const { 'cid-version': cidVersion, 'raw-leaves': rawLeaves, 'wrap-with-directory': wrapWithDirectory = false } = query
-  const { chunker, layout, hash, 'preserve-mtime': preserveMtime, 'preserve-mode': preserveMode } = query
-  if (hash !== undefined && hash !== 'sha2-256' && cidVersion === 0)
-    throw new InvalidRequestError(`CIDs of version 0 have the hash function sha2-256; use cid-version=1 for ${hash}`)
-  if (query.format === 'car') {
-    if (wrapWithDirectory)
-      throw new InvalidRequestError('a CAR file cannot be put into a directory; leave out wrap-with-directory')
-    return { format: 'car' }
-  }
-  if (rawLeaves === true && (preserveMtime === true || preserveMode === true))
-    throw new InvalidRequestError(
-      'raw leaves have no place for dates and permissions; leave out raw-leaves, or preserve-mtime and preserve-mode',
-    )
-  return { wrapWithDirectory, cidVersion, rawLeaves, chunker, layout, hash, preserveMtime, preserveMode }
+  const options = unixfsOptionsFromQuery(query)
+  resolveOptions(options)
+  if (query.format !== 'car') return options
+  if (options.wrapWithDirectory === true)
+    throw new InvalidRequestError('a CAR file cannot be put into a directory; leave out wrap-with-directory')
+  return { format: 'car' }
 }

@@ -5,7 +5,7 @@
  * - Each directory comes once and before its files, even if the client does not send the directory.
  */
 import { type AddEntry, InvalidRequestError } from '@pinset/interface'
-import { type Part, parsePartHead } from '@pinset/kubo-rpc'
+import { entryOfPart, type Part, parsePartHead } from '@pinset/kubo-rpc'
 
 const MAX_PATH_BYTES = 4096
 const MAX_DIRECTORIES = 1_000_000
@@ -15,13 +15,9 @@ export async function* entriesFromParts(parts: AsyncIterable<Part>, unnamed?: st
   const directories = new Set<string>()
   const files = new Set<string>()
   for await (const { headers, body: content } of parts) {
-    const { fileName, type, attributes } = parsePartHead(headers)
+    const head = parsePartHead(headers)
+    const { fileName, type, attributes } = head
     const path = pathOf(fileName, unnamed)
-    if (type === 'application/symlink') {
-      throw new InvalidRequestError(
-        `symbolic links cannot be added: ${path}; \`ipfs add --dereference-symlinks\` adds what they point to`,
-      )
-    }
     const isDirectory = type === 'application/x-directory'
     for (const directory of directoriesOf(path, isDirectory)) {
       if (directories.has(directory)) continue
@@ -36,7 +32,7 @@ export async function* entriesFromParts(parts: AsyncIterable<Part>, unnamed?: st
       if (files.has(path)) throw new InvalidRequestError(`two files of this upload are named ${path}; rename one`)
       files.add(path)
     }
-    yield { path, content, attributes }
+    yield await entryOfPart(path, head, content)
   }
 }
 

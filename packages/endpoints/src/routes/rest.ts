@@ -196,7 +196,8 @@ const FILE_QUERY = {
 export const CONTENT = {
   add: post({
     path: '/add',
-    summary: 'Add files and directories (multipart), then pin what was added',
+    summary:
+      'Add files and directories (multipart) or one CAR file (`application/vnd.ipld.car`), then pin what was added',
     scope: 'pin',
     deadline: 'none',
     stream: 'upload',

@@ -44,12 +44,24 @@ export interface IpfsPin {
   readonly isUpload: boolean
 }
 
-/** A file or directory to add. Directories come before their content. Paths are relative, with `/` between names. */
+/** A file, symbolic link or directory to add. Directories come before their content. */
 export interface AddEntry {
+  /** Relative, with `/` between names. See `pathFromBytes` for names that are not UTF-8. */
   readonly path: string
-  /** Missing for a directory. */
+  /** Only a file has content. */
   readonly content?: AsyncIterable<Uint8Array>
+  /** Only a symbolic link has a target. */
+  readonly linkTarget?: string
   readonly attributes?: FileAttributes | undefined
+}
+
+/** The content type of a CAR file. @see https://ipld.io/specs/transport/car/ */
+export const CAR_TYPE = 'application/vnd.ipld.car'
+
+/** The blocks that an upload has sent to the IPFS node. */
+export interface ImportStats {
+  readonly blocks: number
+  readonly blockBytes: number
 }
 
 /** Stored only with the options `preserveMtime` and `preserveMode`. */
@@ -109,13 +121,18 @@ export interface UnixfsOptions {
 /** How the entries of an upload become content. */
 export interface AddOptions extends UnixfsOptions, AbortOptions {
   /**
-   * `car`: each file is an archive of blocks with one root, and its blocks are imported. The other options apply only to `unixfs`.
+   * `car`: each file is an archive of blocks with any number of roots. All blocks are stored first, and then each root must be complete, with blocks
+   * of this upload or of earlier ones. The options about CIDs and directories apply only to `unixfs`.
    *
    * @default 'unixfs'
    */
   readonly format?: 'unixfs' | 'car' | undefined
   /** Put everything into one new directory. @default false */
   readonly wrapWithDirectory?: boolean | undefined
+  /** False: leave out directories without entries, except roots. @default true */
+  readonly emptyDirectories?: boolean | undefined
+  /** Called once, when the IPFS node has stored all blocks. */
+  readonly onImported?: (stats: ImportStats) => void
   /** Called during the upload, with the number of bytes that have been read of this file. */
   readonly onProgress?: (path: string, bytes: number) => void
 }
@@ -126,7 +143,7 @@ export interface AddedEntry {
   readonly cid: CID
   /** The size of the file. 0 for a directory and for an archive. */
   readonly contentBytes: number
-  /** Bytes of all blocks of the entry. */
+  /** Bytes of all blocks of the entry. For the root of an archive: of all blocks of the upload. */
   readonly dagBytes: number
 }
 
@@ -284,10 +301,12 @@ export interface IpfsConnector extends IpfsContent {
   pins(options?: AbortOptions): AsyncIterable<IpfsPin>
 
   /**
-   * Imports content. A directory comes after its content, and the root comes last.
+   * Imports content. A directory comes after its content, and the roots come last.
    *
    * A temporary pin protects the content from garbage collection. It is removed when all added roots are pinned. Until then it is in `pins()` with
    * `isOwn`, but not in the pinset.
+   *
+   * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */
   add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncIterable<AddedEntry>
   /** How many bytes the node stores, and how many more fit. */

@@ -55,6 +55,10 @@ export class Options {
     this.#values = values
   }
 
+  has(name: string): boolean {
+    return this.#values.has(name)
+  }
+
   bool(name: string, otherwise: boolean): boolean {
     return (this.#values.get(name) as boolean | undefined) ?? otherwise
   }

@@ -1,9 +1,9 @@
 /** Reads files from the body of a request one by one. */
-import { boundaryOf, multipartParts, type Part, parsePartHead } from '@pinset/kubo-rpc'
+import { boundaryOf, multipartParts, type Part, parsePartHead, type PartHead } from '@pinset/kubo-rpc'
 
 import type { Call } from './command.ts'
 
-type UploadedPart = ReturnType<typeof parsePartHead> & { readonly content: Part['body'] }
+type UploadedPart = PartHead & { readonly content: Part['body'] }
 
 export async function* uploadedParts({ body, contentType }: Call): AsyncGenerator<UploadedPart> {
   const boundary = boundaryOf(contentType)

@@ -87,13 +87,20 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
         ['site/a b%20+.txt', 1],
         ['site/deep/ü.txt', 600_000],
         ['top.txt', 0],
-        ['site/deep', 0],
         ['site/empty', 0],
+        ['site/deep', 0],
         ['site', 0],
         ['', 0],
       ])
       expect(added.at(-1)?.cid.toString()).toBe('bafybeielkql3n2qc7bcwnmwbypx6gkrz2hwqdtqtwtoxfkeoeb6pokvfse')
-      expect((await add(entries())).map(({ path }) => path)).toEqual(added.map(({ path }) => path).slice(0, -1))
+      expect((await add(entries())).map(({ path }) => path)).toEqual([
+        'site/a b%20+.txt',
+        'site/deep/ü.txt',
+        'site/empty',
+        'site/deep',
+        'site',
+        'top.txt',
+      ])
       const [hello] = await add([file('hello', 'hello\n')])
       expect(hello?.cid.toString()).toBe('QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN')
     })

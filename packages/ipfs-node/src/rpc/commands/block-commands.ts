@@ -1,17 +1,5 @@
 /** `block/*` and `dag/*`. */
-import {
-  blockLinks,
-  carHeader,
-  carSection,
-  checkHash,
-  MAX_BLOCK_BYTES,
-  readCar,
-  CidSet,
-  type Codec,
-  cidOf,
-  codecOf,
-  isBlockOf,
-} from '@pinset/dag'
+import { blockLinks, carHeader, carSection, MAX_BLOCK_BYTES, CidSet, type Codec, cidOf, codecOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { NodeError, toError } from '../../errors.ts'
@@ -79,11 +67,6 @@ export function blockCommands(node: IpfsNode): Record<string, Command> {
       argument: { name: 'root', count: 'one' },
       options: { progress: 'bool' },
       run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportDag(node, call) }),
-    },
-    'dag/import': {
-      options: { 'pin-roots': 'bool', stats: 'bool', silent: 'bool' },
-      fixed: { 'allow-big-block': 'false' },
-      run: (call) => values(importDag(node, call)),
     },
   }
 }
@@ -166,43 +149,5 @@ async function* exportDag(node: IpfsNode, { args: [path = ''], signal }: Call): 
     const bytes = await (next.bytes ?? reader.getBlock(cid))
     yield* carSection({ cid, bytes })
     for (const link of blockLinks(cid, bytes).toReversed()) stack.push({ cid: link })
-  }
-}
-
-async function* importDag(node: IpfsNode, call: Call): AsyncGenerator {
-  const { options, signal } = call
-  const transfer = node.store.begin()
-  const roots: CID[] = []
-  let blocks = 0
-  let blockBytes = 0
-  try {
-    for await (const { content } of uploadedParts(call)) {
-      const car = await readCar(content)
-      roots.push(...car.roots)
-      for await (const { cid, bytes } of car.blocks) {
-        signal.throwIfAborted()
-        checkHash(cid)
-        if (!isBlockOf(cid, bytes)) throw new NodeError(`block ${cid.toString()} in the archive is damaged`)
-        await transfer.put(cid, bytes)
-        blocks += 1
-        blockBytes += bytes.byteLength
-      }
-    }
-    await transfer.flush()
-    await node.store.sync()
-    if (options.bool('pin-roots', true)) {
-      for (const root of roots) {
-        let message = ''
-        try {
-          await node.pins.add(root, { isRecursive: true, name: '', signal })
-        } catch (err) {
-          message = toError(err).message
-        }
-        if (!options.bool('silent', false)) yield { Root: { Cid: { '/': root.toString() }, PinErrorMsg: message } }
-      }
-    }
-    if (options.bool('stats', false)) yield { Stats: { BlockCount: blocks, BlockBytesCount: blockBytes } }
-  } finally {
-    transfer.end()
   }
 }

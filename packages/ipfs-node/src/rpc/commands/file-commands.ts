@@ -1,19 +1,15 @@
 import { RAW } from '@pinset/dag'
-/** `add`, `cat`, `get`, `ls` and `resolve`. */
+/** `cat`, `get`, `ls` and `resolve`. */
 import { pack } from 'it-tar'
 import type { TarEntryHeader, TarImportCandidate } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 
 import { NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
-import { addFiles } from '../../unixfs/add-files.ts'
-import type { FileToAdd } from '../../unixfs/add-files.ts'
-import { chunkerOf } from '../../unixfs/chunkers.ts'
 import { parsePath, Reader } from '../../unixfs/reader.ts'
 import type { Entry } from '../../unixfs/reader.ts'
 import type { RpcResponse, Call, Command } from '../command.ts'
-import { uploadedParts } from '../uploaded-parts.ts'
-import { collect, emitted, PATH, PATHS, value, values } from './responses.ts'
+import { collect, PATH, PATHS, value, values } from './responses.ts'
 
 const MAX_TAR_LINK_BYTES = 100
 const LINK_TYPES = { unknown: 0, directory: 1, file: 2, symlink: 4 } as const
@@ -28,31 +24,6 @@ const MAX_TAR_PATH = 4096
 
 export function fileCommands(node: IpfsNode): Record<string, Command> {
   return {
-    add: {
-      options: {
-        'cid-version': 'int',
-        'raw-leaves': 'bool',
-        chunker: 'string',
-        trickle: 'bool',
-        hash: 'string',
-        'preserve-mtime': 'bool',
-        'preserve-mode': 'bool',
-        'wrap-with-directory': 'bool',
-        pin: 'bool',
-        'pin-name': 'string',
-        progress: 'bool',
-        'only-hash': 'bool',
-        // These options only control the command line of Kubo, so this node ignores them.
-        recursive: 'bool',
-        hidden: 'bool',
-        'empty-dirs': 'bool',
-        quiet: 'bool',
-        quieter: 'bool',
-        silent: 'bool',
-      },
-      fixed: { 'inline-limit': '32' },
-      run: (call) => values(add(node, call)),
-    },
     cat: {
       argument: PATHS,
       options: { offset: 'int', length: 'int', progress: 'bool' },
@@ -79,74 +50,6 @@ export function fileCommands(node: IpfsNode): Record<string, Command> {
         value({ Path: `/ipfs/${(await new Reader(node, signal).resolve(path)).toString()}` }),
     },
   }
-}
-
-async function* add(node: IpfsNode, call: Call): AsyncGenerator {
-  const { options, signal } = call
-  const chunker = chunkerOf(options.string('chunker', 'default'))
-  const hash = options.string('hash', 'sha2-256')
-  const cidVersion = options.int('cid-version', hash === 'sha2-256' ? 0 : 1)
-  if (cidVersion !== 0 && cidVersion !== 1) throw new NodeError(`unknown CID version: ${cidVersion}`)
-  if (cidVersion === 0 && hash !== 'sha2-256') throw new NodeError('CIDv0 only supports sha2-256')
-  const preserveMtime = options.bool('preserve-mtime', false)
-  const preserveMode = options.bool('preserve-mode', false)
-  const rawLeaves = options.bool('raw-leaves', cidVersion === 1 && !preserveMtime && !preserveMode)
-  if (rawLeaves && (preserveMtime || preserveMode))
-    throw new NodeError("raw-leaves can't be used with UnixFS metadata like mode or modification time")
-  const wrapWithDirectory = options.bool('wrap-with-directory', false)
-  const onlyHash = options.bool('only-hash', false)
-  const isPinned = options.bool('pin', true) && !onlyHash
-  const transfer = node.store.begin()
-  try {
-    yield* emitted<unknown>(async (emit) => {
-      const added = addFiles(
-        async (cid, bytes) => {
-          signal.throwIfAborted()
-          if (!onlyHash) await transfer.put(cid, bytes)
-        },
-        filesOf(call),
-        {
-          cidVersion,
-          rawLeaves,
-          preserveMtime,
-          preserveMode,
-          chunker,
-          hash,
-          layout: options.bool('trickle', false) ? 'trickle' : 'balanced',
-          wrapWithDirectory,
-          onProgress: options.bool('progress', false) ? (path, bytes) => emit({ Name: path, Bytes: bytes }) : () => {},
-        },
-      )
-      const roots: CID[] = []
-      for await (const { path, cid, dagBytes } of added) {
-        if (wrapWithDirectory ? path === '' : !path.includes('/')) roots.push(cid)
-        const name = path === '' && !wrapWithDirectory ? cid.toString() : path
-        emit({ Name: name, Hash: cid.toString(), Size: String(dagBytes) })
-      }
-      if (onlyHash) return
-      await transfer.flush()
-      await node.store.sync()
-      const name = options.string('pin-name', '')
-      if (isPinned) for (const root of roots) await node.pins.add(root, { isRecursive: true, name, signal })
-    })
-  } finally {
-    transfer.end()
-  }
-}
-
-async function* filesOf(call: Call): AsyncGenerator<FileToAdd> {
-  let count = 0
-  for await (const { fileName: path = '', type, attributes, content } of uploadedParts(call)) {
-    count += 1
-    if (type === 'application/x-directory') {
-      yield { path, attributes }
-      continue
-    }
-    if (type === 'application/symlink')
-      throw new NodeError(`cannot add ${JSON.stringify(path)}: symbolic links are not supported; add the file itself`)
-    yield { path, content, attributes }
-  }
-  if (count === 0) throw new NodeError("file argument 'path' is required")
 }
 
 async function cat(node: IpfsNode, { args, options, signal }: Call): Promise<RpcResponse> {

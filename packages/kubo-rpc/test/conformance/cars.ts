@@ -1,0 +1,146 @@
+/** How every `IpfsConnector` with a real IPFS node must import CAR files. The files are written with `@ipld/car`. */
+import { CarBufferWriter } from '@ipld/car'
+import type { Block } from '@pinset/dag'
+import { type AddedEntry, type AddOptions, IncompleteDagError, type IpfsConnector } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { createHash, randomBytes } from 'node:crypto'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+
+import { collect, file, must, streamOf } from '../samples.ts'
+
+export interface CarFixture {
+  readonly connector: IpfsConnector
+  /** Calls the API as the owner of the node. */
+  call(call: string): Promise<unknown>
+  close(): Promise<void>
+}
+
+export function carOf(roots: readonly Pick<Block, 'cid'>[], blocks: readonly Block[]): Buffer {
+  const cids = roots.map(({ cid }) => cid)
+  const bytes = blocks.reduce(
+    (sum, block) => sum + CarBufferWriter.blockLength(block),
+    CarBufferWriter.headerLength({ roots: cids }),
+  )
+  const writer = CarBufferWriter.createWriter(new ArrayBuffer(bytes), { roots: cids })
+  for (const block of blocks) writer.write(block)
+  return Buffer.from(writer.close())
+}
+
+function blockOf(codec: number, bytes: Uint8Array): Block {
+  return { cid: CID.createV1(codec, createDigest(0x12, createHash('sha256').update(bytes).digest())), bytes }
+}
+
+const leaf = (bytes = 100): Block => blockOf(0x55, randomBytes(bytes))
+const parent = (...children: readonly Block[]): Block =>
+  blockOf(0x0129, Buffer.from(JSON.stringify(children.map(({ cid }) => ({ '/': cid.toString() })))))
+
+/** Version 2 has padding around a file of version 1, and an index after it. */
+function version2(car: Buffer): Buffer {
+  const header = Buffer.alloc(40)
+  header.writeBigUInt64LE(60n, 16)
+  header.writeBigUInt64LE(BigInt(car.length), 24)
+  return Buffer.concat([
+    Buffer.from('0aa16776657273696f6e02', 'hex'),
+    header,
+    Buffer.alloc(9),
+    car,
+    Buffer.alloc(30, 1),
+  ])
+}
+
+export function describeCars(name: string, open: () => Promise<CarFixture>): void {
+  describe(`${name}: CAR files`, () => {
+    let fixture: CarFixture
+    let ipfs: IpfsConnector
+    beforeAll(async () => {
+      fixture = await open()
+      ipfs = fixture.connector
+    })
+    afterAll(() => fixture.close())
+
+    const add = (cars: readonly Buffer[], options?: AddOptions): Promise<AddedEntry[]> =>
+      collect(ipfs.add(streamOf(cars.map((car, at) => file(`${at}.car`, car))), { ...options, format: 'car' }))
+    const rootsOf = async (...cars: readonly Buffer[]): Promise<string[]> =>
+      (await add(cars)).map(({ cid }) => cid.toString())
+    const cids = (...blocks: readonly Block[]): string[] => blocks.map(({ cid }) => cid.toString())
+    const pinCount = async (): Promise<number> => (await collect(ipfs.pins())).length
+    const expectKept = async (...blocks: readonly Block[]): Promise<void> => {
+      await ipfs.collectGarbage()
+      for (const { cid } of blocks) await fixture.call(`block/stat?arg=${cid.toString()}&offline=true`)
+    }
+
+    it('imports a file with several roots, and protects all of them with one pin', async () => {
+      const [one, two] = [leaf(), leaf(2 << 20)]
+      const top = parent(two)
+      const [before, onImported] = [await pinCount(), vi.fn<() => void>()]
+      const added = await add([carOf([one, top, one], [top, one, two])], { onImported })
+      expect(added.map(({ cid }) => cid.toString())).toEqual(cids(one, top))
+      expect(onImported).toHaveBeenCalledWith({ blocks: 3, blockBytes: 100 + (2 << 20) + top.bytes.length })
+      expect(await pinCount()).toBe(before + 1)
+      await expectKept(one, two, top)
+    })
+
+    it('imports one DAG from several files of both versions', async () => {
+      const [one, two] = [leaf(), leaf()]
+      const top = parent(one, two)
+      expect(await rootsOf(version2(carOf([top], [top])), carOf([], [one]), carOf([top], [two]))).toEqual(cids(top))
+      await expectKept(one, two, top)
+    })
+
+    it('stores a file without roots, and pins its blocks when a later file names their root', async () => {
+      const child = leaf()
+      const top = parent(child)
+      const before = await pinCount()
+      expect(await rootsOf(carOf([], [child, top]))).toEqual([])
+      expect(await pinCount()).toBe(before)
+      expect(await rootsOf(carOf([top], []))).toEqual(cids(top))
+      await expectKept(child, top)
+    })
+
+    it('names a missing block at once, pins nothing, and keeps the other blocks', async () => {
+      const [present, missing] = [leaf(), leaf()]
+      const top = parent(present, missing)
+      const before = await pinCount()
+      for (const [car, lacking] of [
+        [carOf([top], []), top],
+        [carOf([top], [top, present]), missing],
+      ] as const) {
+        const adding = add([car])
+        await expect(adding).rejects.toThrow(IncompleteDagError)
+        await expect(adding).rejects.toThrow(lacking.cid.toString())
+      }
+      expect(await pinCount()).toBe(before)
+      expect(await rootsOf(carOf([top], [missing]))).toEqual(cids(top))
+    })
+
+    it('finds a block that was stored with another codec', async () => {
+      const child = leaf()
+      const top = parent(child)
+      expect(await rootsOf(carOf([top], [blockOf(0x55, top.bytes), child]))).toEqual(cids(top))
+    })
+
+    it('refuses a damaged block, a block of more than 2 MiB, and a file that is cut off before another one', async () => {
+      const [block, large] = [leaf(), leaf(5 << 20)]
+      const refusal = { code: 'ERR_INVALID_REQUEST' }
+      const car = carOf([block], [block])
+      await expect(add([carOf([block], [{ ...block, bytes: randomBytes(100) }])])).rejects.toMatchObject(refusal)
+      await expect(add([carOf([large], [large])])).rejects.toMatchObject(refusal)
+      await expect(add([car.subarray(0, -1), car])).rejects.toThrow(/0\.car is not a CAR file.*ends too early/)
+    })
+
+    it('protects the blocks of files from a collection during their upload', async () => {
+      let collecting: Promise<unknown> | undefined
+      async function* content(): AsyncGenerator<Uint8Array> {
+        // More than all buffers between the connector and the store.
+        for (let count = 0; count < 48; count += 1) yield randomBytes(1 << 20)
+        collecting = fixture.call('repo/gc')
+        await ipfs.id()
+        yield randomBytes(1 << 20)
+      }
+      const { cid } = must((await collect(ipfs.add(streamOf([{ path: 'f', content: content() }])))).at(0))
+      await collecting
+      expect(await ipfs.has([cid])).toEqual([true])
+    })
+  })
+}
