@@ -67,6 +67,8 @@ async function run(
   stopping: AbortSignal,
 ): Promise<Buffer | ResponseStream> {
   request.raw.on('error', () => {}) // the reader of the body gets the error, and `close` follows
+  // After an error, the client can use this connection again only if the rest of its body is read.
+  reply.raw.once('finish', () => request.raw.resume())
   const { args, options } = parseQuery(command, new URLSearchParams((request.query as { text?: string }).text))
   const signal = signalOf(reply, stopping, options.duration('timeout'))
   const call = { args, options, body: request.raw, contentType: request.headers['content-type'] ?? '', signal }
