@@ -93,6 +93,8 @@ export class BlockStore {
   #lastBatch = Promise.resolve()
   /** Bytes that may be written before the next check of the free space. */
   #freeBytes = 0
+  /** A transfer has failed for lack of space, and no collection has seen its blocks yet. */
+  #isNewGarbage = false
 
   /** Opens the store. After a crash, or without an index, this reads the packs that the index does not know. */
   static async open(init: BlockStoreInit): Promise<BlockStore> {
@@ -255,11 +257,11 @@ export class BlockStore {
   /** If the batch does not fit, the largest transfer fails. Its blocks become garbage, which makes space for the rest. */
   async #write(batch: Batch): Promise<void> {
     const { freeUpSpace = async () => false } = this.#init
-    for (let isNewGarbage = false; ;) {
+    for (;;) {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
       if (await this.#writeIfItFits(batch)) return
-      const hasFreed = await freeUpSpace(isNewGarbage)
-      isNewGarbage = !hasFreed
+      const hasFreed = await freeUpSpace(this.#isNewGarbage)
+      this.#isNewGarbage = !hasFreed
       if (hasFreed) continue
       const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
         .filter(({ failure }) => failure === undefined)
