@@ -3,6 +3,7 @@ import {
   type AddedEntry,
   type AddOptions,
   type AddSource,
+  type BlocksOptions,
   type CatOptions,
   type IpfsContent,
   NotFoundError,
@@ -12,6 +13,7 @@ import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 
+import { writeBlockStream } from '../../dag/src/index.ts'
 import { cidOf } from './fake-peers.ts'
 
 export class FakeContent {
@@ -38,6 +40,7 @@ export class FakeContent {
       await this.enter('has', options, options?.signal)
       return cids.map((cid) => this.files.has(cid.toString()))
     },
+    blocks: (cids, options) => this.#blocks(cids, options),
     list: async function* () {},
     resolve: async (path, options) => {
       await this.enter('resolve', { path, ...options }, options?.signal)
@@ -87,6 +90,11 @@ export class FakeContent {
       if (chunks >= this.failAfterItems) throw new Error('the block is not to be found')
       yield content.subarray(at, at + 65_536)
     }
+  }
+
+  async *#blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
+    await this.enter('blocks', options, options.signal)
+    yield* writeBlockStream(cids, async (cid) => this.files.get(cid.toString()), { waitMs: 1000 })
   }
 
   #file(cid: CID): Uint8Array {

@@ -1,7 +1,7 @@
 /** An API with a real IPFS node and a fake cluster. */
 import { type IpfsConnector, silentLogger } from '@pinset/interface'
 
-import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { KuboConnector } from '../../kubo-rpc/src/index.ts'
 import { collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
 import type { ApiInit } from '../src/index.ts'
@@ -10,19 +10,21 @@ import { startApi } from './api-fixture.ts'
 
 export interface GatewayFixture extends ApiFixture {
   readonly ipfs: IpfsConnector
+  readonly node: TestNode
   /** @returns the CID of a directory with these files. */
   add(files: Readonly<Record<string, string | Uint8Array>>): Promise<string>
 }
 
 export async function startGateway(init: ApiInit = {}): Promise<GatewayFixture> {
   const nodes = new TestNodes()
-  const { url: api } = await nodes.start()
-  const ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+  const node = await nodes.start()
+  const ipfs = new KuboConnector({ api: node.url, clusterId: () => '0123456789abcdef', logger: silentLogger })
   const fixture = await startApi(init)
   fixture.cluster.content = ipfs
   return {
     ...fixture,
     ipfs,
+    node,
     async add(files) {
       const entries = Object.entries(files).map(([path, content]) => file(path, content))
       const added = await collect(ipfs.add(streamOf(entries), { wrapWithDirectory: true, cidVersion: 1 }))

@@ -64,6 +64,8 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
       createInvitation: unexpected,
       recoverCluster: unexpected,
       storedPins: unexpected as never,
+      salvageBlocks: unexpected,
+      salvagePins: unexpected,
       ...options.peer,
     }),
   }

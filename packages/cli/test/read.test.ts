@@ -1,9 +1,6 @@
-import { checkTarIsComplete } from '@pinset/dag'
 /** `pinset get` and `pinset ls` with an API and a real IPFS node. */
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
-import { pack } from 'it-tar'
-import type { TarImportCandidate } from 'it-tar'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
@@ -14,10 +11,10 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 
 import { isRoot } from '../../../test/tools.ts'
+import { FakeContent } from '../../api/test/fake-content.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
 import type { GatewayFixture } from '../../api/test/gateway-fixture.ts'
-import { bytesOf, collect } from '../../kubo-rpc/test/samples.ts'
-import { unpack } from '../src/files/unpack.ts'
+import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { against } from './cli-fixture.ts'
 import type { Ran, RunOptions } from './cli-fixture.ts'
 import { hasTerminal, TestTerminal } from './terminal.ts'
@@ -102,24 +99,19 @@ describe('pinset get', () => {
     expect((await pinset(['pin', 'add', 'a b/c/d/e.txt', '--name', 'e'])).code).toBe(0)
   })
 
-  it('replaces no existing file or folder, except a file with --force', async () => {
-    const [folder, file] = [join(directory, 'folder'), join(directory, 'file')]
-    await mkdir(folder)
+  it('replaces no existing file, except with --force', async () => {
+    const file = join(directory, 'file')
     await writeFile(file, 'mine')
 
-    for (const argv of [
-      ['photos', '-o', folder],
-      ['photos', '-o', folder, '--force'],
-      ['photos/one.jpg', '-o', file],
-    ])
-      expect(await pinset(['get', ...argv])).toMatchObject({
+    for (const argv of [['photos'], ['photos/one.jpg'], ['photos', '--format', 'car']])
+      expect(await pinset(['get', ...argv, '-o', file])).toMatchObject({
         code: 1,
-        stderr: expect.stringContaining('exists already; use -o'),
+        stderr: expect.stringMatching(/exists already.*--force/u),
       })
     expect(await readFile(file, 'utf8')).toBe('mine')
     expect((await pinset(['get', 'photos/one.jpg', '-o', file, '--force'])).code).toBe(0)
     expect(await readFile(file)).toHaveLength(600_000)
-    expect((await readdir(directory)).sort()).toEqual(['file', 'folder'])
+    expect(await readdir(directory)).toEqual(['file'])
   })
 
   it('explains errors, and leaves no files behind', async () => {
@@ -201,89 +193,39 @@ describe('pinset get', () => {
     expect((await against(other)(['cat', 'photos/a b/ünï 100%+&#?.txt'])).stdout).toBe('odd')
   })
 
-  it.skipIf(!hasTerminal)(
-    'shows its progress, and leaves no files behind after Ctrl-C',
-    { timeout: 60_000 },
-    async () => {
-      const large = await fixture.add({ 'film.mp4': bytesOf(3_000_000, 5) })
-      const { content } = fixture.cluster
-      const hanging = Promise.withResolvers<void>()
-      fixture.cluster.content = {
-        stat: (cid, options) => content.stat(cid, options),
-        cat: (cid, options) => content.cat(cid, options),
-        list: (cid, options) => content.list(cid, options),
-        resolve: (path, options) => content.resolve(path, options),
-        async *get(cid, options) {
-          for await (const chunk of content.get(cid, options)) {
-            yield chunk
-            await hanging.promise
-          }
-        },
-      }
-      const env = { NODE_OPTIONS: '--conditions=pinset-source', PINSET_API: fixture.url }
-      await using terminal = await TestTerminal.open({ cwd: directory, env })
-      terminal.type(`pinset get ${large} -o film\r`)
-      await terminal.until((screen) => /\ngetting \d+% \[[= ]+\] .* of 3\.0 MB$/u.test(screen))
-      terminal.type('\u0003')
-      expect(await terminal.until((screen) => screen.endsWith('\n$'))).toMatch(
-        /\nstopped; nothing was written to film\n\$$/u,
-      )
-      hanging.resolve()
-      fixture.cluster.content = content
-      expect(await readdir(directory)).toEqual([])
-    },
-  )
-})
-
-describe('unpack.ts', () => {
-  const tar = (...entries: readonly TarImportCandidate[]): AsyncIterable<Uint8Array> => pack()(entries)
-  const options = { replace: false, onBytes() {}, onSkip() {} }
-
-  it.each(['../outside', 'y/../../outside', '..'])('writes nothing if the archive has the path %j', async (name) => {
-    const target = join(directory, 'target')
-    const archive = tar({ header: { name: 'x', type: 'directory' } }, { header: { name: `x/${name}` }, body: 'evil' })
-    await expect(unpack(archive, target, options)).rejects.toThrow(/unsafe path/)
-    expect(await readdir(directory)).toEqual([])
-  })
-
-  it('leaves out links, so that nobody can write through them', async () => {
-    const skipped: string[] = []
-    const archive = tar(
-      { header: { name: 'x', type: 'directory' } },
-      { header: { name: 'x/link', type: 'symlink', linkname: directory } },
-      { header: { name: 'x/link/evil' }, body: 'evil' },
+  it.skipIf(!hasTerminal)('shows its progress, and how to continue after Ctrl-C', { timeout: 60_000 }, async () => {
+    const large = await fixture.add({ 'film.mp4': bytesOf(3_000_000, 5) })
+    const { content } = fixture.cluster
+    const hanging = Promise.withResolvers<void>()
+    fixture.cluster.content = {
+      ...new FakeContent().content,
+      async *blocks(cids: readonly CID[]) {
+        for await (const chunk of content.blocks(cids)) {
+          yield chunk
+          if (cids.length > 1 && chunk.length > 100_000) await hanging.promise
+        }
+      },
+    }
+    const env = { NODE_OPTIONS: '--conditions=pinset-source', PINSET_API: fixture.url }
+    await using terminal = await TestTerminal.open({ cwd: directory, env })
+    terminal.type(`pinset get ${large} -o film\r`)
+    await terminal.until((screen) => /\ngetting \d+% \[[= ]+\] .* of 3\.0 MB$/u.test(screen))
+    terminal.type('\u0003')
+    expect(await terminal.until((screen) => screen.endsWith('\n$'))).toMatch(
+      /\nstopped; run the same command to continue\n\$$/u,
     )
-    await expect(
-      unpack(archive, join(directory, 'target'), { ...options, onSkip: (path) => skipped.push(path) }),
-    ).rejects.toThrow(/neither a file nor a folder/)
-    expect(skipped).toEqual(['link'])
-    expect(await readdir(directory)).toEqual([])
-  })
-
-  it('writes nothing when the archive ends early', async () => {
-    const whole = Buffer.concat(await collect(tar({ header: { name: 'x' }, body: 'a'.repeat(2000) })))
-    const short = (async function* () {
-      yield whole.subarray(0, 1500)
-    })()
-    await expect(
-      unpack(
-        checkTarIsComplete(short, () => new Error('ended early')),
-        join(directory, 'x'),
-        options,
-      ),
-    ).rejects.toThrow(/ended early/)
-    expect(await readdir(directory)).toEqual([])
+    hanging.resolve()
+    fixture.cluster.content = content
+    expect((await pinset(['get', large, '-o', join(directory, 'film')])).code).toBe(0)
+    expect(await readdir(join(directory, 'film'))).toEqual(['film.mp4'])
   })
 })
 
 describe('pinset get behind a proxy that ends a broken response without an error', () => {
-  it.each([
-    ['car', (body: Buffer) => body.length - 1],
-    ['unixfs', (body: Buffer) => body.length - 1024],
-  ])('fails and writes nothing (%s)', async (format, lengthOf) => {
+  it.each(['car', 'unixfs'])('fails and writes nothing (%s)', async (format) => {
     const forward = async (url: string): Promise<Buffer> => {
       const body = Buffer.from(await (await fetch(`${fixture.url}${url}`)).arrayBuffer())
-      return url.includes('format=') ? body.subarray(0, lengthOf(body)) : body
+      return body.subarray(0, -1)
     }
     await using proxy = createServer(({ url = '' }, response) => void forward(url).then((body) => response.end(body)))
     await once(proxy.listen(0, '127.0.0.1'), 'listening')

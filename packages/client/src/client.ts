@@ -9,6 +9,7 @@ import type {
   ContentOptions,
   CreatedInvitation,
   GlobalPinInfo,
+  BlocksOptions,
   HasOptions,
   Invitation,
   IpfsLink,
@@ -324,6 +325,11 @@ export interface ContentCalls {
    * ```
    */
   cat(cid: CidInput, options?: ContentOptions): AsyncIterable<Uint8Array>
+  /**
+   * Reads up to 128 blocks. The bytes have one frame for each CID, in order: a length of four bytes (big-endian), and the
+   * block. The frame of a missing or damaged block is empty.
+   */
+  blocks(cids: readonly CidInput[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** Lists a directory. For a file, the file is the only entry. Throws the same errors as `cat`. */
   list(cid: CidInput, options?: ContentOptions): AsyncIterable<IpfsLink>
   /** Reads a file or a whole directory as one archive. Throws the same errors as `cat`. */

@@ -189,6 +189,10 @@ function contentCalls(http: Http, token: string): ContentCalls {
     async *cat(cid, { path, signal } = {}) {
       yield* http.bytes(REST.file, { params: contentPath(cid, path), signal })
     },
+    async *blocks(cids, { pin, waitMs, signal } = {}) {
+      const query = { cids: cids.map(toCid), pin, 'wait-ms': waitMs }
+      yield* http.bytes(REST.blocks, { query, signal })
+    },
     async *list(cid, { path, signal } = {}) {
       yield* http.lines(REST.list, { params: contentPath(cid, path), signal })
     },

@@ -1,10 +1,10 @@
 /** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, `kubo-uploads.ts` adds content. */
-import { checkCarIsComplete, checkTarIsComplete } from '@pinset/dag'
 import {
   type AbortOptions,
   type AddedEntry,
   type AddEntry,
   type AddOptions,
+  type BlocksOptions,
   type CatOptions,
   type ContentOptions,
   type GetOptions,
@@ -31,8 +31,8 @@ import {
   NotFoundError,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
-import { buffer } from 'node:stream/consumers'
 
+import { KuboContent } from './kubo-content.ts'
 import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
 import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
@@ -45,6 +45,8 @@ export interface KuboConnectorInit {
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   readonly logger: Logger
+  /** Called when Kubo has sent a damaged block of this pin. The built-in node notices damage itself. */
+  readonly onDamage?: (pin: CID) => void
   /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
   readonly responseTimeoutMs?: number
   /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */
@@ -58,23 +60,15 @@ const CONNECT_MS = 15_000
 const GARBAGE_MS = 24 * 3_600_000
 /** The oldest Kubo that returns the names of single pins. */
 const OLDEST_KUBO_MINOR = 38
-/** An identity CID: a directory with one empty file. It is listed after the wanted directory, so its entry marks the end of the response. */
-const END_OF_LIST = 'bafyaaeysbufaiakvaaabea3fnzsbqaakaieac'
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
-const LINK_KINDS: Readonly<Record<number, IpfsLink['kind']>> = {
-  0: 'file',
-  1: 'directory',
-  2: 'file',
-  4: 'symlink',
-  5: 'directory',
-}
 
 export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly #rpc: RpcClient
   readonly #logger: Logger
   readonly #pins: KuboPins
   readonly #uploads: KuboUploads
+  readonly #content: KuboContent
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
   #siblings: ReadonlySet<string> = new Set()
@@ -82,7 +76,14 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   #agent = ''
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
-  constructor({ api, logger, clusterId, responseTimeoutMs = ANSWER_MS, stallMs = STALL_MS }: KuboConnectorInit) {
+  constructor({
+    api,
+    logger,
+    clusterId,
+    onDamage,
+    responseTimeoutMs = ANSWER_MS,
+    stallMs = STALL_MS,
+  }: KuboConnectorInit) {
     this.#logger = logger
     this.#rpc = new RpcClient(api)
     this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
@@ -90,6 +91,15 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       { rpc: this.#rpc, pins: this.#pins, isBuiltIn: (options) => this.#isBuiltIn(options) },
       { responseTimeoutMs, stallMs },
     )
+    this.#content = new KuboContent(this.#rpc, {
+      isBuiltIn: (options) => this.#isBuiltIn(options),
+      onDamage(block, pin) {
+        logger.error('Kubo has sent a damaged block; check its disk', { cid: block.toString() })
+        if (pin !== undefined) onDamage?.(pin)
+      },
+      responseTimeoutMs,
+      stallMs,
+    })
     this.#responseTimeoutMs = responseTimeoutMs
     this.#stallMs = stallMs
   }
@@ -148,73 +158,29 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     return this.#uploads.add(entries, options)
   }
 
-  async stat(cid: CID, options: ContentOptions = {}): Promise<IpfsStat> {
-    const { Hash, Size, CumulativeSize, Type } = await this.#rpc.value<{
-      readonly Hash: string
-      readonly Size: number
-      readonly CumulativeSize: number
-      readonly Type: string
-    }>('files/stat', { query: { arg: pathOf(cid, options) }, ...this.#patience(options) })
-    const kind = Type === 'directory' ? 'directory' : 'file'
-    return { cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0, dagBytes: CumulativeSize }
-  }
-
-  cat(cid: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    const { offset, length } = options
-    return this.#rpc.bytes('cat', {
-      query: {
-        arg: pathOf(cid, options),
-        ...(offset === undefined ? {} : { offset }),
-        ...(length === undefined ? {} : { length }),
-      },
-      hasExactLength: true,
-      ...this.#patience(options),
-    })
-  }
-
-  async *get(cid: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
-    const call = { query: { arg: pathOf(cid, options) }, ...this.#patience(options) }
-    const { format = 'tar' } = options
-    if (format === 'raw') return yield await this.#block(call)
-    const [command, check] = format === 'car' ? ['dag/export', checkCarIsComplete] : ['get', checkTarIsComplete]
-    yield* check(this.#rpc.bytes(command, call), (cause) => this.#rpc.incomplete(command, cause))
-  }
-
-  async #block(call: RpcCall): Promise<Uint8Array> {
-    const { Size } = await this.#rpc.value<{ readonly Size: number }>('block/stat', call)
-    const block = await buffer(this.#rpc.bytes('block/get', call))
-    if (block.byteLength !== Size) throw this.#rpc.incomplete('block/get')
-    return block
-  }
-
-  async *list(cid: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
-    const objects = this.#rpc.values<{
-      readonly Objects: readonly {
-        readonly Hash: string
-        readonly Links: readonly {
-          readonly Name: string
-          readonly Hash: string
-          readonly Size: number
-          readonly Type: number
-        }[]
-      }[]
-    }>('ls', { query: { arg: [pathOf(cid, options), END_OF_LIST], stream: true }, ...this.#patience(options) })
-    let isComplete = false
-    for await (const { Objects } of objects) {
-      isComplete ||= Objects.some(({ Hash }) => Hash === END_OF_LIST)
-      if (isComplete) continue
-      for (const { Name, Hash, Size, Type } of Objects.flatMap(({ Links }) => Links)) {
-        if (Name === '') continue // this is a part of a file
-        const kind = LINK_KINDS[Type] ?? 'unknown'
-        yield { name: Name, cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0 }
-      }
-    }
-    if (!isComplete) throw this.#rpc.incomplete('ls')
-  }
-
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
     const has = (await this.#isBuiltIn(options)) ? hasInIndex : hasInKubo
     return await has(this.#rpc, cids, { ...options, idleTimeoutMs: this.#responseTimeoutMs })
+  }
+
+  async stat(cid: CID, options?: ContentOptions): Promise<IpfsStat> {
+    return await this.#content.stat(cid, options)
+  }
+
+  cat(cid: CID, options?: CatOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.cat(cid, options)
+  }
+
+  get(cid: CID, options?: GetOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.get(cid, options)
+  }
+
+  blocks(cids: readonly CID[], options?: BlocksOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.blocks(cids, options)
+  }
+
+  list(cid: CID, options?: ContentOptions): AsyncGenerator<IpfsLink> {
+    return this.#content.list(cid, options)
   }
 
   async resolve(path: string, options: AbortOptions = {}): Promise<CID> {
@@ -340,8 +306,4 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   ): Promise<Value> {
     return await this.#rpc.value<Value>(command, { query, idleTimeoutMs: this.#responseTimeoutMs, signal })
   }
-}
-
-function pathOf(cid: CID, { path = '' }: ContentOptions): string {
-  return path === '' ? `/ipfs/${cid.toString()}` : `/ipfs/${cid.toString()}/${path}`
 }

@@ -40,8 +40,6 @@ export interface RpcCall {
   readonly idleAfterBodyMs?: number
   /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
-  /** True if the header `X-Content-Length` is the exact length of the response. */
-  readonly hasExactLength?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
@@ -136,7 +134,6 @@ export class RpcClient {
       idleTimeoutMs,
       idleAfterBodyMs,
       idleHint = 'Does the node still work?',
-      hasExactLength,
       signal,
     }: RpcCall,
   ): AsyncGenerator<Buffer> {
@@ -164,14 +161,9 @@ export class RpcClient {
         void pipeline(upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), end), request).catch(() => {})
       ;[response] = await responded
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
-      let missingBytes = hasExactLength === true ? Number(response.headers['x-content-length'] ?? 0) : 0
-      for await (const chunk of idleTimeout.received(response as AsyncIterable<Buffer>)) {
-        missingBytes -= chunk.byteLength
-        yield chunk
-      }
+      yield* idleTimeout.received(response as AsyncIterable<Buffer>)
       const error = response.trailers['x-stream-error']
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
-      if (missingBytes > 0) throw this.incomplete(command)
     } catch (err) {
       if (ending !== undefined) throw ending.reason
       throw isConnectionError(err) ? this.#unreachable(err) : err

@@ -21,7 +21,6 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
   let ipfs: KuboConnector
   let folder: CID
 
-  // Runs of zeros look like the end of a tar archive.
   const files = () =>
     streamOf([
       { path: 'd' },
@@ -69,13 +68,11 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     }
     return starts
   }
+  const blocks = kind === 'Kubo' ? 'block/get' : 'pinset/blocks'
   const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
     ['dag/export', () => collect(ipfs.get(folder, { format: 'car' })), sectionStarts],
-    ['get', () => collect(ipfs.get(folder)), everyStep(256)],
-    ['block/get', () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
-    ['cat', () => collect(ipfs.cat(folder, { path: 'a' })), everyStep(512)],
-    ['cat', () => collect(ipfs.cat(folder, { path: 'a', offset: 1000, length: 9000 })), everyStep(256)],
-    ['ls', () => collect(ipfs.list(folder)), lineStarts],
+    [blocks, () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
+    [blocks, () => collect(ipfs.cat(folder, { path: 'z' })), everyStep(4)],
     [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
     ['repo/verify', () => ipfs.verify([]), (body) => [0, ...lineStarts(body).slice(-2)]],
   ]
@@ -85,7 +82,9 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     await call()
     for (const bytes of positions(whole)) {
       cut = { command, bytes }
-      await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(/broke off|not JSON/u)
+      await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(
+        /broke off|not JSON|is damaged/u,
+      )
     }
   })
 

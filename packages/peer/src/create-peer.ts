@@ -200,7 +200,12 @@ async function startAboveConsensus(
   owned: (() => Promise<unknown>)[],
 ): Promise<{ readonly cluster: Cluster; readonly ipfs: IpfsRpc; readonly tracker: PinTracker }> {
   const { peerId } = identity
-  const ipfs = new KuboConnector({ api: ipfsApi, clusterId: () => consensus.status().clusterId, logger })
+  const ipfs = new KuboConnector({
+    api: ipfsApi,
+    clusterId: () => consensus.status().clusterId,
+    logger,
+    onDamage: (cid): void => tracker.recover(cid),
+  })
   owned.push(() => ipfs.stop())
   const watch = new IpfsWatch({ ipfs, logger })
   const ipfsConnections = new IpfsConnections({ ipfs, logger }, { peerId, name: config.name })

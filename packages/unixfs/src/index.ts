@@ -4,3 +4,22 @@ export { type Builder, createBuilder } from './builder.ts'
 export type { DirectoryEntry } from './directory.ts'
 export { resolveOptions, type Settings } from './settings.ts'
 export { buildTree, type BuiltEntry } from './tree.ts'
+export {
+  decodeNode,
+  type DirectoryNode,
+  type FileNode,
+  type Link,
+  UnixfsError,
+  type UnixfsNode,
+} from './read/decode-node.ts'
+export {
+  dangerOf,
+  decodeShard,
+  describeLink,
+  ExpansionLimit,
+  readEntries,
+  readNode,
+  resolvePath,
+} from './read/read-directory.ts'
+export { asFile, decodePart, isContentOf, partsOf, type PlacedPart, readFile } from './read/read-file.ts'
+export { writeTar } from './read/write-tar.ts'

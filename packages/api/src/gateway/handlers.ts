@@ -6,7 +6,7 @@
  * - Browsers must not guess types, so a picture or a text never runs as a page.
  */
 import type { CONTENT } from '@pinset/endpoints'
-import { type IpfsContent, type IpfsStat, NotFoundError } from '@pinset/interface'
+import { type ContentOptions, type IpfsContent, type IpfsStat, NotFoundError } from '@pinset/interface'
 import { create as contentDisposition } from 'content-disposition'
 import type { IncomingHttpHeaders } from 'node:http'
 import { parse as parseRange, type Range } from 'range-parser'
@@ -70,7 +70,7 @@ async function contentAt(call: GatewayCall, content: IpfsContent, target: Conten
       'content-type': 'text/html; charset=utf-8',
       'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'",
     },
-    chunks: directoryPage(target, content.list(found.cid, { signal }), folderName),
+    chunks: directoryPage(target, content.list(found.cid, { pin: cid, signal }), folderName),
   }
 }
 
@@ -82,9 +82,10 @@ async function fileAt(
 ): Promise<ApiResponse<never>> {
   const { query, headers, raw, signal } = call
   const { cid, contentBytes: size } = found
+  const { cid: pin, url } = contentPathFrom(raw.url ?? '')
   const etag = `"${cid.toString()}"`
   const fileName = query.filename ?? name
-  const type = typeOfName(fileName) ?? (await sniffed(content, found, signal))
+  const type = typeOfName(fileName) ?? (await sniffed(content, found, { pin, signal }))
   const allHeaders = {
     ...VARY,
     etag,
@@ -93,7 +94,7 @@ async function fileAt(
     'content-type': type,
     ...(isSite(headers.host) ? {} : { 'content-security-policy': SANDBOX }), // for all types, because PDF files can send forms too
     ...dispositionOf(call, fileName),
-    'x-ipfs-path': contentPathFrom(raw.url ?? '').url,
+    'x-ipfs-path': url,
   }
   if (isKnown(call.headers, etag)) return { kind: 'empty', status: 304, headers: allHeaders }
   const isWhole = raw.method !== 'GET' || (headers['if-range'] ?? etag) !== etag
@@ -106,7 +107,7 @@ async function fileAt(
     return {
       kind: 'bytes',
       headers: { ...allHeaders, 'content-length': String(size) },
-      chunks: content.cat(cid, { signal }),
+      chunks: content.cat(cid, { pin, signal }),
     }
   const { start, end } = range
   return {
@@ -117,7 +118,7 @@ async function fileAt(
       'content-length': String(end + 1 - start),
       'content-range': `bytes ${start}-${end}/${size}`,
     },
-    chunks: content.cat(cid, { offset: start, length: end + 1 - start, signal }),
+    chunks: content.cat(cid, { offset: start, length: end + 1 - start, pin, signal }),
   }
 }
 
@@ -187,9 +188,14 @@ function isKnown(headers: IncomingHttpHeaders, etag: string): boolean {
   return tags.some((tag) => tag === '*' || tag === etag.replace(/^W\//u, ''))
 }
 
-async function sniffed(content: IpfsContent, { cid, contentBytes }: IpfsStat, signal: AbortSignal): Promise<string> {
+async function sniffed(
+  content: IpfsContent,
+  { cid, contentBytes }: IpfsStat,
+  options: ContentOptions,
+): Promise<string> {
   const chunks: Uint8Array[] = []
-  if (contentBytes > 0) for await (const chunk of content.cat(cid, { length: SAMPLE_BYTES, signal })) chunks.push(chunk)
+  if (contentBytes > 0)
+    for await (const chunk of content.cat(cid, { ...options, length: SAMPLE_BYTES })) chunks.push(chunk)
   return await typeOfContent(Buffer.concat(chunks))
 }
 

@@ -79,6 +79,11 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     return { kind: 'lines', items: entriesAt(cluster.content, contentPathFrom(call.raw.url ?? ''), call.signal) }
   },
 
+  blocks({ query: { cids = [], pin, 'wait-ms': waitMs = 10_000 }, signal }, { cluster }) {
+    const headers = { 'content-type': 'application/octet-stream' }
+    return { kind: 'bytes', headers, chunks: cluster.content.blocks(cids, { pin, waitMs, signal }) }
+  },
+
   collectGarbage({ query, signal }, { cluster }) {
     const collect = async function* (): AsyncGenerator<readonly PeerGarbage[]> {
       yield await cluster.collectGarbage({ local: query.local === true, signal })
@@ -143,7 +148,7 @@ async function* entriesAt(
   signal: AbortSignal,
 ): AsyncGenerator<IpfsLink> {
   const { kind, cid, contentBytes } = await content.stat(root, { path, signal })
-  if (kind === 'directory') yield* content.list(cid, { signal })
+  if (kind === 'directory') yield* content.list(cid, { pin: root, signal })
   else yield { name: path.split('/').at(-1) || cid.toString(), cid, kind, contentBytes }
 }
 

@@ -8,8 +8,8 @@ import type { CID } from 'multiformats/cid'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, expireInOption } from '../options/arguments.ts'
+import { findRead } from '../options/names.ts'
 import { dateText } from '../output/format.ts'
-import { findRead } from './read.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
 
@@ -27,7 +27,11 @@ export function linkCommand(context: Context): Command {
 
 async function link(context: Context, what: string, expireAtMs: number): Promise<void> {
   const client = await context.client()
-  const { cid: root, path, name } = await findRead(context, client, what)
+  const {
+    cid: root,
+    path,
+    name,
+  } = await findRead(client, what, { signal: context.signal, note: (text) => context.note(text) })
   const { cid, kind } = await entryAt(client, root, path, context)
   const base = (await context.publicUrl()) ?? client.url
   const isFolder = kind === 'directory'

@@ -8,7 +8,7 @@ import { stat } from 'node:fs/promises'
 import { CommandError } from '../command-error.ts'
 import { stoppedPeer } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { writeFileOnce } from '../files/unpack.ts'
+import { writeFileOnce } from '../files/write-file.ts'
 import { example } from '../options/arguments.ts'
 import { importCommand } from './import.ts'
 

@@ -10,7 +10,12 @@ const CONNECT_TIMEOUT_MS = 10_000
 
 export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal }) => {
   const start = url.startsWith('https:') ? (await import('node:https')).request : httpRequest
-  const request = start(url, { method, headers, signal, timeout: CONNECT_TIMEOUT_MS })
+  signal?.throwIfAborted()
+  const request = start(url, { method, headers, timeout: CONNECT_TIMEOUT_MS })
+  // With the option `signal`, an abort at the very end of a response is an uncaught error of the socket.
+  const abort = (): void => void request.destroy()
+  signal?.addEventListener('abort', abort)
+  request.once('close', () => signal?.removeEventListener('abort', abort))
   request.on('timeout', () => {
     if (request.socket?.connecting === true)
       request.destroy(Object.assign(new Error('no connection'), { code: 'ERR_CONNECT_TIMEOUT' }))

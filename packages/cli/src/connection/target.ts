@@ -9,7 +9,7 @@ import type { ClientInit, PinsetClient } from '@pinset/client'
 import { tryReadFile } from '@pinset/config'
 import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
-import { readFile, stat } from 'node:fs/promises'
+import { readdir, readFile, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
@@ -65,6 +65,24 @@ export async function stoppedPeer(options: TargetOptions, env: Env): Promise<str
   const run = await tryReadRunFile(join(directory, 'run.json'))
   const isRunning = run !== null && isAlive(run.pid)
   return !isRunning && (await exists(join(directory, 'config.json'))) ? directory : null
+}
+
+export interface StoppedStore {
+  readonly directory: string
+  /** The folder with the packs. */
+  readonly blocks: string
+}
+
+/** The blocks in the data directory of a peer that does not run. The options may also name its folder `ipfs` or `ipfs/blocks`. */
+export async function stoppedStore(options: TargetOptions, env: Env): Promise<StoppedStore | null> {
+  if (options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)) return null
+  const directory = dataDirectoryOf(options, env)
+  if ((await findRunningPeer(directory)) !== null) return null
+  for (const blocks of [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]) {
+    const names: string[] = await readdir(blocks).catch(() => [])
+    if (names.some((name) => /^\d+\.car$/u.test(name))) return { directory, blocks }
+  }
+  return null
 }
 
 export const NOT_JOINED = 'this peer is not in a cluster yet; the output of `pinset start` shows why'

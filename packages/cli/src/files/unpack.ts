@@ -1,140 +1,316 @@
 /**
- * Writes downloaded files and folders to disk.
+ * Writes a file or folder to disk, from its blocks. `docs/decisions/get.md` gives the reasons.
  *
- * - The new file or folder appears only when it is complete. Until then, the data is in a hidden folder next to it. The command deletes that folder
- *   when it ends, even after an error or Ctrl-C.
- * - Existing files and folders are not changed. Only `replace` allows to replace one file.
- * - Files and folders get their dates and permissions, as far as the umask allows. Their owner can always read files and change folders.
- * - Nothing is written outside of the target. Only files and folders are unpacked, and names that lead out of the folder are refused.
+ * - An entry that cannot be read or written is reported, and the others are saved.
+ * - Content that is on the disk already is compared with its hashes, and not fetched. Only `replace` changes it.
+ * - A file of several blocks gets its name when it is complete. Until then it is hidden, and the next run continues it.
+ * - Nothing is written outside of the target: every folder on a path was created or checked here, no folder is ever
+ *   replaced, and no file is opened through a link.
+ * - Permissions follow the umask. The owner can always read files and change folders.
  */
-import { extract } from 'it-tar'
-import type { Stats } from 'node:fs'
-import { lstat, mkdir, mkdtemp, rename, rm, utimes, writeFile } from 'node:fs/promises'
-import { basename, dirname, join } from 'node:path'
+import type { GetBlock } from '@pinset/dag'
+import {
+  dangerOf,
+  decodeNode,
+  decodePart,
+  decodeShard,
+  type DirectoryNode,
+  ExpansionLimit,
+  type FileNode,
+  isContentOf,
+  type Link,
+  partsOf,
+  type PlacedPart,
+  UnixfsError,
+  type UnixfsNode,
+} from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { lstatSync, lutimesSync, mkdirSync, readlinkSync, type Stats, symlinkSync, unlinkSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 
-import { CommandError, DISK_FULL } from '../command-error.ts'
-import { quoted } from '../output/format.ts'
+import { CommandError } from '../command-error.ts'
+import { nameIsTaken, TargetFile, timeOf, writeSmallFile } from './target-file.ts'
+import { checkParent, explained } from './write-file.ts'
 
-export interface Written {
-  readonly files: number
-  readonly bytes: number
+const BATCH_BLOCKS = 128
+const BATCH_BYTES = 8 << 20
+const MAX_BATCHES = 3
+/** The first block of an entry is rarely larger. */
+const USUAL_BLOCK_BYTES = 256 << 10
+const SLASH = Buffer.from('/')
+/** On Windows, these characters lead to other folders, or to hidden streams of a file. */
+const SEPARATORS = process.platform === 'win32' ? /[\\:]/u : undefined
+const DIFFERS = 'it exists already, with other content; use --force to replace it'
+/** These errors concern one entry. Others, such as a full disk, end the command. */
+const ENTRY_ERRORS: Readonly<Record<string, string>> = {
+  EEXIST: 'another entry has the same name on this disk',
+  ENAMETOOLONG: 'its name is too long for this disk',
+  EILSEQ: 'this disk does not allow its name',
+  EINVAL: 'this disk does not allow its name',
+  EACCES: 'no permission',
+  EPERM: 'this disk or its permissions do not allow it',
+  ENOTSUP: 'this disk does not allow it',
+  EFBIG: 'it is too large for this disk',
+  ELOOP: 'a link is in its place',
+  EISDIR: 'a folder is in its place',
 }
 
-export interface WriteOptions {
-  /** Replace the target if it is a file. */
+/** A block is missing or damaged. */
+export class UnreadableError extends CommandError {}
+
+/** One entry cannot be saved. */
+class EntryError extends Error {}
+
+export interface UnpackOptions {
+  /** Replace files and links that differ. */
   readonly replace: boolean
-  /** Called after each write, with the number of bytes. */
-  readonly onBytes: (bytes: number) => void
+  /** Apply the `ExpansionLimit`. */
+  readonly isLimited: boolean
+  readonly signal: AbortSignal
+  /** Called with the bytes that are done, and the approximate total. */
+  readonly onProgress: (bytes: number, totalBytes: number) => void
+  /** Called for each entry that is not saved, or for a folder whose entries are not all known. */
+  readonly onFailure: (path: string, error: Error) => void
 }
 
-/** Unpacks a tar archive of one file or folder. The caller checks that the archive is complete. @param onSkip - called for links, which are left out. */
-export async function unpack(
-  archive: AsyncIterable<Uint8Array>,
-  target: string,
-  options: WriteOptions & { readonly onSkip: (path: string) => void },
-): Promise<Written> {
-  return await complete(target, options.replace, async (root) => {
-    let files = 0
-    let bytes = 0
-    const folders: { readonly path: string; readonly mtime: Date }[] = []
-    for await (const { header, body } of extract()(archive)) {
-      const [, ...names] = header.name.split('/').filter((name) => name !== '')
-      if (!names.every(isSafe)) throw new CommandError(`the content has an unsafe path: ${JSON.stringify(header.name)}`)
-      const path = join(root, ...names)
-      const { mode } = header
-      const mtime = header.pax?.['mtime'] === undefined ? header.mtime : new Date(Number(header.pax['mtime']) * 1000)
-      if (header.type === 'directory') {
-        await mkdir(path, { mode: (mode & 0o777) | 0o700 })
-        folders.push({ path, mtime })
-      } else if (header.type === 'file') {
-        const written = await writeNew(path, body, { ...options, mode: (mode & 0o777) | 0o400 })
-        await utimes(path, mtime, mtime)
-        files += 1
-        bytes += written
-      } else options.onSkip(names.join('/'))
-    }
-    // Each new file has changed the date of its folder.
-    for (const { path, mtime } of folders) await utimes(path, mtime, mtime)
-    return { files, bytes }
-  })
+/** Files and links that are correct now. `present` of them were there before. */
+export interface Unpacked {
+  files: number
+  bytes: number
+  present: number
 }
 
-export async function writeFileOnce(
-  chunks: AsyncIterable<Uint8Array>,
-  target: string,
-  options: WriteOptions,
-): Promise<Written> {
-  return await complete(target, options.replace, async (path) => ({
-    files: 1,
-    bytes: await writeNew(path, chunks, options),
-  }))
+interface Place {
+  readonly path: Buffer
+  /** This run has created the folder around the path, so the path is free. */
+  readonly isNew: boolean
 }
 
-/** @throws {CommandError} when the target exists and must not be replaced. */
-export async function checkTarget(target: string, replace: boolean): Promise<void> {
-  const found = await tryLstat(target)
-  if (found === undefined || (replace && !found.isDirectory())) return
-  const way = found.isDirectory()
-    ? `use -o to write to another place, or \`-o ${quoted(`${target}/`)}\` to write into it`
-    : 'use -o to write to another place, or --force to replace it'
-  throw new CommandError(`${target} exists already; ${way}`)
+/** A block, and what to do with it. */
+interface Task {
+  readonly path: Buffer
+  readonly cid: CID
+  readonly bytes: number
+  /** @returns true if the block is not needed any more. */
+  readonly trySkip?: () => boolean
+  readonly run: (block: Uint8Array) => void
+  /** @returns false if the entry has failed before. */
+  readonly giveUp?: () => boolean
 }
 
-async function tryLstat(path: string): Promise<Stats | undefined> {
-  return await lstat(path).catch(() => undefined)
-}
-
-async function complete(target: string, replace: boolean, write: (path: string) => Promise<Written>): Promise<Written> {
-  const parent = dirname(target)
+/** @throws {CommandError} when the disk is full, or at the `ExpansionLimit`. Errors of the source are thrown unchanged. */
+export async function unpack(getBlock: GetBlock, root: CID, target: string, options: UnpackOptions): Promise<Unpacked> {
   try {
-    if ((await tryLstat(parent)) === undefined) throw new CommandError(`there is no folder ${parent}; create it first`)
-    const directory = await mkdtemp(join(parent, '.pinset-'))
-    try {
-      const path = join(directory, 'new')
-      const written = await write(path)
-      await checkTarget(target, replace)
-      await rename(path, target)
-      return written
-    } finally {
-      await rm(directory, { recursive: true, force: true })
-    }
+    checkParent(target)
+    return await new Unpacker(getBlock, options).run(root, target)
   } catch (error) {
     throw explained(error, target)
   }
 }
 
-async function writeNew(
-  path: string,
-  chunks: AsyncIterable<Uint8Array>,
-  { onBytes, mode }: Pick<WriteOptions, 'onBytes'> & { readonly mode?: number },
-): Promise<number> {
-  let written = 0
-  const counted = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunks) {
-      yield chunk
-      written += chunk.length
-      onBytes(chunk.length)
+class Unpacker {
+  readonly #getBlock: GetBlock
+  readonly #options: UnpackOptions
+  readonly #limit = new ExpansionLimit()
+  readonly #result: Unpacked = { files: 0, bytes: 0, present: 0 }
+  /** The last task is the next one. */
+  readonly #stack: Task[] = []
+  /** Unfinished files, by their path. */
+  readonly #open = new Map<string, TargetFile>()
+  readonly #dates: { readonly path: Buffer; readonly time: string }[] = []
+  #doneBytes = 0
+  #totalBytes: number | undefined
+
+  constructor(getBlock: GetBlock, options: UnpackOptions) {
+    this.#getBlock = getBlock
+    this.#options = options
+  }
+
+  async run(cid: CID, target: string): Promise<Unpacked> {
+    this.#addEntry({ path: Buffer.from(target), isNew: false }, { cid, dagBytes: 0 })
+    const batches: { readonly task: Task; readonly block: Promise<Uint8Array> }[][] = []
+    try {
+      while (this.#stack.length > 0 || batches.length > 0) {
+        while (this.#stack.length > 0 && batches.length < MAX_BATCHES) batches.push(this.#nextBatch())
+        for (const { task, block } of batches.shift() ?? []) {
+          try {
+            task.run(await block)
+          } catch (error) {
+            this.#fail(task, error)
+          }
+          this.#options.signal.throwIfAborted()
+        }
+        await nextTurn() // for signals and the progress line
+        this.#options.signal.throwIfAborted()
+      }
+    } finally {
+      for (const file of this.#open.values()) file.close()
+    }
+    // Each new file has changed the date of its folder.
+    for (const { path, time } of this.#dates) this.#try({ path }, () => lutimesSync(path, time, time))
+    return this.#result
+  }
+
+  #nextBatch(): { readonly task: Task; readonly block: Promise<Uint8Array> }[] {
+    const batch = []
+    for (let bytes = 0; batch.length < BATCH_BLOCKS && bytes < BATCH_BYTES;) {
+      const task = this.#stack.pop()
+      if (task === undefined) break
+      bytes += task.bytes
+      if (this.#try(task, () => task.trySkip?.() ?? false) !== false) continue
+      const block = this.#getBlock(task.cid)
+      block.catch(() => {}) // handled when it is the turn of this task
+      batch.push({ task, block })
+    }
+    return batch
+  }
+
+  #addEntry(place: Place, { cid, dagBytes }: Omit<Link, 'name'>): void {
+    const run = (block: Uint8Array): void => {
+      const node = decodeNode(cid, block)
+      this.#totalBytes ??= node.dagBytes
+      const found = place.isNew ? undefined : lstatSync(place.path, { throwIfNoEntry: false })
+      if (node.kind === 'directory') this.#makeDirectory(place.path, cid, node, found)
+      else if (found?.isDirectory() === true) throw new EntryError('a folder is in its place; move the folder away')
+      else if (node.kind === 'symlink') this.#makeLink(place.path, node, found)
+      else if (found === undefined) this.#writeFile(place.path, node, false)
+      else if (found.isFile() && found.size === node.bytes) this.#begin(TargetFile.existing(place.path, node))
+      else this.#replaceFile(place.path, node)
+    }
+    this.#stack.push({ path: place.path, cid, bytes: Math.min(dagBytes, USUAL_BLOCK_BYTES), run })
+  }
+
+  #makeDirectory(path: Buffer, cid: CID, node: DirectoryNode, found: Stats | undefined): void {
+    const isNew = found?.isDirectory() !== true
+    if (isNew && found !== undefined) this.#remove(path)
+    if (isNew) mkdirSync(path, ((node.mode ?? 0o755) & 0o777) | 0o700)
+    const time = timeOf(node)
+    if (time !== undefined) this.#dates.push({ path, time })
+    this.#addEntries({ path, isNew }, cid, node)
+  }
+
+  #addEntries(folder: Place, cid: CID, node: DirectoryNode): void {
+    if (this.#options.isLimited && !this.#limit.allows(cid, node))
+      throw new CommandError(
+        'stopped, because a few blocks repeat the same folders very often, which can fill a disk. If you trust this content, run the command again with --no-limit',
+      )
+    for (const shard of node.shards) {
+      const run = (block: Uint8Array): void => this.#addEntries(folder, shard.cid, decodeShard(shard.cid, block))
+      this.#stack.push({ path: folder.path, cid: shard.cid, bytes: 0, run })
+    }
+    for (const link of node.entries.toReversed()) {
+      const path = Buffer.concat([folder.path, SLASH, link.name])
+      const danger = SEPARATORS?.test(link.name.toString()) ? 'Windows does not allow its name' : dangerOf(link.name)
+      if (danger === undefined) this.#addEntry({ path, isNew: folder.isNew }, link)
+      else this.#fail({ path }, new EntryError(danger))
     }
   }
-  await writeFile(path, counted(), { flag: 'wx', mode })
-  return written
-}
 
-/** False for paths. On Windows, paths also have backslashes. */
-function isSafe(name: string): boolean {
-  return name !== '.' && name !== '..' && !name.includes('\0') && basename(name) === name
-}
-
-function explained(error: unknown, target: string): unknown {
-  const reasons: Readonly<Record<string, string>> = {
-    ENOSPC: DISK_FULL,
-    EDQUOT: 'you may not use more of this disk; free some space, then run the command again',
-    EACCES: `no permission to write to ${dirname(target)}`,
-    ENOENT: 'it is neither a file nor a folder',
-    EROFS: `${dirname(target)} can only be read`,
-    EEXIST: 'two names in it are the same on this disk, which does not tell upper and lower case apart',
-    ENAMETOOLONG: 'a name in it is too long for this disk',
+  #makeLink(path: Buffer, node: UnixfsNode & { readonly kind: 'symlink' }, found: Stats | undefined): void {
+    const { target } = node
+    if (target.length === 0 || target.includes(0)) throw new EntryError('it is a link without a valid target')
+    if (found?.isSymbolicLink() === true && readlinkSync(path, 'buffer').equals(target)) return this.#count(0, true)
+    if (found !== undefined) this.#remove(path)
+    symlinkSync(target, path)
+    const time = timeOf(node)
+    if (time !== undefined) lutimesSync(path, time, time)
+    this.#count(0, false)
   }
-  const reason = reasons[(error as NodeJS.ErrnoException).code ?? '']
-  return reason === undefined ? error : new CommandError(`cannot write ${target}: ${reason}`, { cause: error })
+
+  #remove(path: Buffer): void {
+    if (!this.#options.replace) throw new EntryError(DIFFERS)
+    unlinkSync(path)
+  }
+
+  #replaceFile(path: Buffer, node: FileNode): void {
+    if (!this.#options.replace) throw new EntryError(DIFFERS)
+    this.#writeFile(path, node, true)
+  }
+
+  #writeFile(path: Buffer, node: FileNode, replace: boolean): void {
+    if (replace || node.parts.length > 0) return this.#begin(TargetFile.partial(path, node, replace))
+    writeSmallFile(path, node)
+    this.#advance(node.bytes)
+    this.#count(node.bytes, false)
+  }
+
+  #begin(file: TargetFile): void {
+    // Two entries with one name would mix their content in one hidden file.
+    if (this.#open.has(file.key)) throw nameIsTaken()
+    this.#open.set(file.key, file)
+    this.#try({ path: file.path, giveUp: () => this.#close(file) }, () => this.#fill(file, file.node, 0))
+  }
+
+  /** Compares or writes the content of one block, and queues its parts. */
+  #fill(file: TargetFile, node: FileNode, start: number): void {
+    if (!file.isExisting) file.write(node.data, start)
+    else if (!file.read(start, node.data.byteLength).equals(node.data)) {
+      this.#close(file)
+      return this.#replaceFile(file.path, file.node)
+    }
+    for (const part of partsOf(node, start).toReversed()) this.#addPart(file, part)
+    this.#finishPart(file, node.data.byteLength)
+  }
+
+  #addPart(file: TargetFile, part: PlacedPart): void {
+    const giveUp = (): boolean => this.#close(file)
+    const trySkip = (): boolean => {
+      if (!this.#isOpen(file)) return true
+      const isThere = file.mayHave(part) && isContentOf(part, file.read(part.start, part.bytes))
+      if (isThere) this.#finishPart(file, part.bytes)
+      return isThere
+    }
+    const run = (block: Uint8Array): void => {
+      if (this.#isOpen(file)) this.#fill(file, decodePart(part, block), part.start)
+    }
+    this.#stack.push({ path: file.path, cid: part.cid, bytes: Math.min(part.bytes, 1 << 20), trySkip, run, giveUp })
+  }
+
+  #finishPart(file: TargetFile, bytes: number): void {
+    this.#advance(bytes)
+    file.missingBytes -= bytes
+    if (file.missingBytes > 0) return
+    file.finish()
+    this.#close(file)
+    this.#count(file.node.bytes, file.isExisting)
+  }
+
+  #close(file: TargetFile): boolean {
+    file.close()
+    return this.#isOpen(file) && this.#open.delete(file.key)
+  }
+
+  #isOpen(file: TargetFile): boolean {
+    return this.#open.get(file.key) === file
+  }
+
+  #advance(bytes: number): void {
+    this.#doneBytes += bytes
+    this.#options.onProgress(this.#doneBytes, this.#totalBytes ?? 0)
+  }
+
+  #count(bytes: number, isPresent: boolean): void {
+    this.#result.files += 1
+    this.#result.bytes += bytes
+    if (isPresent) this.#result.present += 1
+  }
+
+  #try<Result>(task: Pick<Task, 'path' | 'giveUp'>, work: () => Result): Result | undefined {
+    try {
+      return work()
+    } catch (error) {
+      this.#fail(task, error)
+      return undefined
+    }
+  }
+
+  /** Reports an error that concerns one entry, and throws the others. */
+  #fail({ path, giveUp }: Pick<Task, 'path' | 'giveUp'>, error: unknown): void {
+    const reason = ENTRY_ERRORS[(error as NodeJS.ErrnoException).code ?? '']
+    const isKnown = error instanceof EntryError || error instanceof UnixfsError || error instanceof UnreadableError
+    if (!isKnown && reason === undefined) throw error
+    // A file with many lost blocks is named once.
+    if (giveUp?.() !== false || !(error instanceof UnreadableError))
+      this.#options.onFailure(path.toString(), isKnown ? error : new Error(reason))
+  }
 }

@@ -4,6 +4,7 @@ import { cidFromText, peerIdFromText } from '@pinset/endpoints'
 import { type AbortOptions, InvalidRequestError, type PeerId, type Pin } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { posix } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import { argumentsText, dateText } from '../output/format.ts'
@@ -15,6 +16,9 @@ const NOTHING_REMOVED = 'nothing was removed; `pinset status` lists the pins'
 const USE_CID = 'to remove one of them, name its CID, which `pinset ls` shows'
 const IPFS_PREFIX = /^(?:ipfs:\/\/|\/ipfs\/)/u
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
+
+/** Lists pins. It is a client, or the disk of a stopped peer. */
+export type PinFinder = Pick<PinsetClient, 'pins'>
 
 interface Candidate<Id> {
   readonly id: Id
@@ -72,9 +76,13 @@ export async function findCids(client: PinsetClient, text: string, options: Abor
 
 /** Does the same as `findCid`, but if several pins have this name, returns the newest one. @param note - gets a sentence about this. */
 export async function findNewest(
-  client: PinsetClient,
+  client: PinFinder,
   text: string,
-  { note, hint, ...options }: AbortOptions & { readonly note: (text: string) => void; readonly hint?: string },
+  {
+    note,
+    hint,
+    ...options
+  }: AbortOptions & { readonly note: (text: string) => void; readonly hint?: string | undefined },
 ): Promise<CID> {
   const found = await findPins(client, text, options, hint)
   const [newest = found[0], ...sameDate] = newestOf(found)
@@ -107,7 +115,7 @@ function newestOf(found: readonly PinCandidate[]): readonly PinCandidate[] {
 }
 
 async function findPins(
-  client: PinsetClient,
+  client: PinFinder,
   text: string,
   options: AbortOptions,
   hint = '`pinset status` lists the pins',
@@ -131,7 +139,7 @@ async function findPins(
 
 /** Splits `PIN/path`. The name of a pin may contain slashes too, so the longest name that a pin has counts. */
 export async function splitPin(
-  client: PinsetClient,
+  client: PinFinder,
   text: string,
   options: AbortOptions,
 ): Promise<ReturnType<typeof splitPath>> {
@@ -144,6 +152,19 @@ export async function splitPin(
   }
   // A path on this machine, such as `./photos` or `/home/alice`.
   return ['', '.', '..'].includes(short.pin) ? { pin: text, path: '' } : short
+}
+
+/** Finds `PIN/path` to read it. `name` is for a new file or folder. The options are those of `findNewest`. */
+export async function findRead(
+  client: PinFinder,
+  text: string,
+  options: Parameters<typeof findNewest>[2],
+): Promise<{ readonly cid: CID; readonly path: string; readonly name: string }> {
+  const { note: _note, hint: _hint, ...abort } = options
+  const { pin, path } = await splitPin(client, text, abort)
+  const cid = await findNewest(client, pin, options)
+  const isStartOfCid = cid.toString().startsWith(pin.replace(/…$/u, ''))
+  return { cid, path, name: posix.basename(path || (isStartOfCid ? cid.toString() : pin)) }
 }
 
 /** Returns a CID or path unchanged. A path may also begin with the name of a pin, such as `site/index.html`. */

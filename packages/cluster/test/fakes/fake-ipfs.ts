@@ -95,6 +95,7 @@ export class FakeIpfs implements IpfsConnector {
   async *add(): AsyncIterable<AddedEntry> {}
   async *cat(): AsyncIterable<Uint8Array> {}
   async *get(): AsyncIterable<Uint8Array> {}
+  async *blocks(): AsyncIterable<Uint8Array> {}
   async *list(): AsyncIterable<IpfsLink> {}
   async connect(): Promise<void> {}
 

@@ -1,5 +1,5 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
-import { MAX_CIDS_ASKED } from '@pinset/interface'
+import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
@@ -241,6 +241,20 @@ export const CONTENT = {
     deadline: 'content',
     stream: 'list',
     response: lines(LINK),
+  }),
+  blocks: get({
+    path: '/blocks',
+    summary:
+      'Several blocks, in order. Each has its length before it, in four bytes (big-endian). A missing or damaged block is empty',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'file',
+    query: {
+      cids: about(`At most ${MAX_BLOCKS_ASKED} blocks`, values(CID_TEXT, MAX_BLOCKS_ASKED)),
+      pin: about('The pin to check if a block is damaged', CID_TEXT),
+      'wait-ms': about('The idle timeout for blocks from other nodes; 10000 by default', number(1, 600_000)),
+    },
+    response: bytes('application/octet-stream'),
   }),
   collectGarbage: post({
     path: '/ipfs/gc',

@@ -150,7 +150,18 @@ export interface AddedEntry {
 /** `path` leads from the CID to an entry below it, such as `album/one.jpg`. Without `path`, the CID itself is used. */
 export interface ContentOptions extends AbortOptions {
   readonly path?: string
+  /** The pin that contains the content. The peer checks this pin if a block is damaged. @default the CID */
+  readonly pin?: CID | undefined
 }
+
+/** The options of `IpfsContent.blocks`. */
+export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
+  /** The idle timeout for blocks that have to come from other nodes. */
+  readonly waitMs?: number | undefined
+}
+
+/** The limit for the CIDs in one request for blocks. */
+export const MAX_BLOCKS_ASKED = 128
 
 /** The range of bytes to read. The default is the whole file. */
 export interface CatOptions extends ContentOptions {
@@ -230,7 +241,7 @@ export interface IpfsStorage {
   readonly freeBytes: number
 }
 
-/** Reads content, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
+/** Reads content, checks its hashes, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
 export interface IpfsContent {
   /** @throws {IpfsError} when the content is neither a file nor a directory. */
   stat(cid: CID, options?: ContentOptions): Promise<IpfsStat>
@@ -238,6 +249,11 @@ export interface IpfsContent {
   cat(cid: CID, options?: CatOptions): AsyncIterable<Uint8Array>
   /** A file or a whole directory as one archive. */
   get(cid: CID, options?: GetOptions): AsyncIterable<Uint8Array>
+  /**
+   * One frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing or
+   * damaged block is empty.
+   */
+  blocks(cids: readonly CID[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** The entries of a directory. Empty for a file. */
   list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
   /**

@@ -26,7 +26,7 @@ interface OpenPack {
   syncedBytes: number
 }
 
-const NAME = /^(\d{1,15})\.car$/
+export const PACK_NAME = /^(\d{1,15})\.car$/
 /** Some readers need a root. The CAR specification suggests this empty one. */
 const HEADER = carHeader([CID.parse('bafkqaaa')])
 /** A read from a dying disk may never return. Node's thread pool has more threads than this. */
@@ -52,7 +52,7 @@ export class PackFiles {
   }
 
   async list(): Promise<number[]> {
-    const ids = (await readdir(this.#directory)).flatMap((name) => NAME.exec(name)?.slice(1).map(Number) ?? [])
+    const ids = (await readdir(this.#directory)).flatMap((name) => PACK_NAME.exec(name)?.slice(1).map(Number) ?? [])
     for (const id of ids) this.#lastId = Math.max(this.#lastId, id)
     return ids
   }

@@ -111,7 +111,9 @@ async function write(directory: string, view: PinsetView, timeMs: number, signal
 }
 
 /** The oldest first. */
-async function backupsIn(directory: string): Promise<readonly { readonly name: string; readonly timeMs: number }[]> {
+export async function backupsIn(
+  directory: string,
+): Promise<readonly { readonly name: string; readonly timeMs: number }[]> {
   const names: string[] = await readdir(directory).catch(() => [])
   return names.toSorted().flatMap((name) => {
     const [, day, hour, minute, second] = FILE.exec(name) ?? []

@@ -1,5 +1,5 @@
 /** `block/*` and `dag/*`. */
-import { blockLinks, carHeader, carSection, MAX_BLOCK_BYTES, CidSet, type Codec, cidOf, codecOf } from '@pinset/dag'
+import { exportDag, MAX_BLOCK_BYTES, type Codec, cidOf, codecOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { NodeError, toError } from '../../errors.ts'
@@ -9,7 +9,6 @@ import type { Call, Command } from '../command.ts'
 import { uploadedParts } from '../uploaded-parts.ts'
 import { mapped, once, value, values } from './responses.ts'
 
-const EXPORT_READ_AHEAD = 32
 const JSON_CODEC = 'dag-json'
 const CID_ARGUMENT = { name: 'cid', count: 'one' } as const
 
@@ -66,7 +65,7 @@ export function blockCommands(node: IpfsNode): Record<string, Command> {
     'dag/export': {
       argument: { name: 'root', count: 'one' },
       options: { progress: 'bool' },
-      run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportDag(node, call) }),
+      run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportPath(node, call) }),
     },
   }
 }
@@ -131,23 +130,7 @@ function convert(bytes: Uint8Array, from: Codec, to: Codec): Uint8Array {
   }
 }
 
-/** A CAR file. Each block comes after a block that links to it, depth first, in the order of Kubo. */
-async function* exportDag(node: IpfsNode, { args: [path = ''], signal }: Call): AsyncGenerator<Uint8Array> {
+async function* exportPath(node: IpfsNode, { args: [path = ''], signal }: Call): AsyncGenerator<Uint8Array> {
   const reader = new Reader(node, signal)
-  const root = await reader.resolve(path)
-  // Fail now if the root is missing, because an archive that has begun cannot report this.
-  await reader.getBlock(root)
-  yield carHeader([root])
-  const visited = new CidSet()
-  const stack: { readonly cid: CID; bytes?: Promise<Uint8Array> }[] = [{ cid: root }]
-  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
-    const { cid } = next
-    if (!visited.add(cid)) continue
-    // Blocks that are read together need one call of the system.
-    if (next.bytes === undefined)
-      for (const ahead of stack.slice(-EXPORT_READ_AHEAD)) (ahead.bytes ??= reader.getBlock(ahead.cid)).catch(() => {})
-    const bytes = await (next.bytes ?? reader.getBlock(cid))
-    yield* carSection({ cid, bytes })
-    for (const link of blockLinks(cid, bytes).toReversed()) stack.push({ cid: link })
-  }
+  yield* exportDag(reader.getBlock, await reader.resolve(path))
 }

@@ -3,6 +3,7 @@
  *
  * The commands without arguments take a JSON array as their body, and respond with one value for each item.
  */
+import { writeBlockStream } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -10,6 +11,7 @@ import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import type { Copy } from '../../pins/pins.ts'
 import { Verification } from '../../pins/verify.ts'
+import { Reader } from '../../unixfs/reader.ts'
 import type { Call, Command } from '../command.ts'
 import { value, values, whileRunning } from './responses.ts'
 
@@ -62,6 +64,18 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         const cids = (await itemsOf<string>(call)).map((text) => CID.parse(text))
         const isBlock = call.options.bool('blocks', false)
         return value(cids.map((cid) => (isBlock ? store.size(cid) !== undefined : store.isComplete(cid))))
+      },
+    },
+    // A block stream of `@pinset/dag`. `wait` is its idle timeout.
+    'pinset/blocks': {
+      argument: { name: 'cid', count: 'any' },
+      options: { wait: 'string' },
+      run: ({ args, options, signal }) => {
+        const reader = new Reader(node, signal)
+        const cids = args.map((text) => CID.parse(text))
+        const waitMs = options.duration('wait') ?? 1
+        const bytes = writeBlockStream(cids, reader.getBlockUntil, { waitMs, signal })
+        return { kind: 'bytes', type: 'application/octet-stream', bytes }
       },
     },
     // Some missing blocks of a DAG.

@@ -1,0 +1,195 @@
+/** The work of `pinset get`, `cat` and `ls`. It is loaded only for them, so that other commands start faster. */
+import { type Block, exportDag, type GetBlock } from '@pinset/dag'
+import { PIN } from '@pinset/endpoints'
+import type { IpfsLink } from '@pinset/interface'
+import { bytesText, countText } from '@pinset/model'
+import { decodeNode, describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+
+import { CommandError } from '../command-error.ts'
+import { stoppedStore } from '../connection/target.ts'
+import type { Context } from '../context.ts'
+import { findRead } from '../options/names.ts'
+import { dateText, quoted, visible } from '../output/format.ts'
+import { transferReporter } from '../output/progress.ts'
+import type { Column } from '../output/table.ts'
+import { type ContentSource, runningSource, stoppedSource, type StoppedSource } from './content-source.ts'
+import { unpack, type Unpacked, UnreadableError } from './unpack.ts'
+import { writeFileOnce } from './write-file.ts'
+
+export { stoppedSource }
+
+const MAX_NAMES_OF_ROOT = 5
+const STORED_COLUMNS: readonly Column[] = [
+  { title: 'CID', least: 59 },
+  { title: 'DATE', least: 10 },
+  { title: 'NAME', least: 12 },
+]
+
+export interface ReadFlags {
+  /** In milliseconds. */
+  readonly blockTimeout: number
+}
+
+export interface GetFlags extends ReadFlags {
+  readonly output?: string
+  readonly force?: boolean
+  readonly limit: boolean
+  readonly format: 'unixfs' | 'car'
+}
+
+interface Content {
+  readonly cid: CID
+  /** The name for a new file or folder. */
+  readonly name: string
+  readonly getBlock: GetBlock
+}
+
+export async function get(context: Context, wanted: readonly string[], flags: GetFlags): Promise<void> {
+  const { output = '', format } = flags
+  const isFolder = output === '' || output.endsWith('/')
+  if (wanted.length > 1 && !isFolder)
+    throw new CommandError(`to write all of them into one folder, add a slash: -o ${quoted(`${output}/`)}`)
+  if (output === '-') throw new CommandError('`pinset get` writes files; to print one, use `pinset cat`')
+  await withSource(context, flags, async (source) => {
+    const found = new Map<string, Content>()
+    // People who know `cp` may write the target as the last argument.
+    const hint = wanted.length > 1 ? '`pinset status` lists the pins. Write the target after -o' : undefined
+    for (const what of wanted) {
+      const content = await findContent(context, source, what, hint)
+      if (isFolder && ['', '.', '..'].includes(content.name))
+        throw new CommandError(`${JSON.stringify(what)} is no name for a file; give a name with -o`)
+      const target = isFolder ? join(output, format === 'car' ? `${content.name}.car` : content.name) : output
+      if (found.has(target))
+        throw new CommandError(
+          `two of them would be written to ${target}; get each of them alone, with its own --output`,
+        )
+      found.set(target, content)
+    }
+    // If this fails, the download says why.
+    if (output.endsWith('/')) await mkdir(output).catch(() => {})
+    let failures = 0
+    let advice = ''
+    const onFailure = (path: string, error: Error): void => {
+      failures += 1
+      if (error instanceof UnreadableError) advice = `. ${source.advice}`
+      context.note(`not saved: ${path}: ${error.message}`)
+    }
+    for (const [target, content] of found) await download(context, content, target, { ...flags, onFailure })
+    if (failures > 0)
+      throw new CommandError(`${failures === 1 ? '1 entry was' : `${failures} entries were`} not saved${advice}`)
+  })
+}
+
+async function download(
+  context: Context,
+  { cid, name, getBlock }: Content,
+  target: string,
+  flags: GetFlags & { readonly onFailure: (path: string, error: Error) => void },
+): Promise<void> {
+  const { force: replace = false, limit: isLimited, onFailure } = flags
+  const isCar = flags.format === 'car'
+  const onProgress = transferReporter(context, 'getting')
+  context.progress.show(`looking for ${name}`)
+  const onInterrupt = (): void =>
+    context.note(isCar ? `stopped; nothing was written to ${target}` : 'stopped; run the same command to continue')
+  context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
+  const writeCar = async (): Promise<Unpacked> => {
+    let bytes = 0
+    await writeFileOnce(exportDag(getBlock, cid), target, { replace, onBytes: (more) => onProgress((bytes += more)) })
+    return { files: 1, bytes, present: 0 }
+  }
+  const { files, bytes, present } = isCar
+    ? await writeCar()
+    : await unpack(getBlock, cid, target, { replace, isLimited, signal: context.signal, onProgress, onFailure })
+  context.io.interrupt.removeEventListener('abort', onInterrupt)
+  context.progress.remove()
+  const before = present === 0 ? '' : `; ${present} ${present === 1 ? 'was' : 'were'} there already`
+  await context.print(
+    { path: target, files, bytes },
+    (written) => written,
+    () => visible(`wrote ${target}: ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}${before}`),
+  )
+}
+
+export async function cat(context: Context, what: string, flags: ReadFlags): Promise<void> {
+  await withSource(context, flags, async (source) => {
+    const { cid, getBlock } = await findContent(context, source, what)
+    const node = await readNode(getBlock, cid)
+    if (node.kind === 'directory') throw new CommandError('this is a directory; give the path of a file in it')
+    if (node.kind === 'symlink')
+      throw new CommandError(`this is a symbolic link to ${node.target.toString()}; give the path of a file`)
+    for await (const chunk of readFile(getBlock, node)) await context.write(chunk)
+  })
+}
+
+/** The entries of a folder on the disk of a stopped peer. A file is its own only entry. */
+export async function* storedLinks(context: Context, source: ContentSource, what: string): AsyncGenerator<IpfsLink> {
+  const { cid, name, getBlock } = await findContent(context, source, what)
+  const node = await readNode(getBlock, cid)
+  const groups =
+    node.kind === 'directory' ? readEntries(getBlock, { cid, node }) : [[{ name: Buffer.from(name), cid, dagBytes: 0 }]]
+  for await (const links of groups)
+    for (const link of links)
+      yield await describeLink(getBlock, link).catch((): IpfsLink => ({
+        name: link.name.toString(),
+        cid: link.cid,
+        kind: 'unknown',
+        contentBytes: 0,
+      }))
+}
+
+/** Lists the pins of a stopped peer. Without a pinset, lists the roots of its blocks. */
+export async function listStored(context: Context, source: StoppedSource): Promise<void> {
+  const pins = await source.allPins()
+  const rows = pins?.map(({ cid, timestampMs, name }) => [cid.toString(), dateText(timestampMs), name]) ?? []
+  if (pins === null) {
+    context.note('this disk has no names of pins; reading all blocks to find the files and folders')
+    for await (const root of source.roots()) rows.push(rowOf(root))
+    context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of damaged ones`)
+  }
+  if (!context.json) return await context.printTable(STORED_COLUMNS, rows)
+  for (const json of pins?.map((pin) => PIN.write(pin)) ?? rows.map(([cid, , content]) => ({ cid, content })))
+    await context.print(json, (value) => value, String)
+}
+
+function rowOf({ cid, bytes }: Block): string[] {
+  try {
+    const node = decodeNode(cid, bytes)
+    const date = new Date((node.mtimeSeconds ?? Number.NaN) * 1000).getTime()
+    const names = node.kind === 'directory' ? node.entries.slice(0, MAX_NAMES_OF_ROOT).map(({ name }) => name) : []
+    const text = `(${node.kind}, ${bytesText(node.dagBytes)}${names.length === 0 ? '' : `: ${names.join(', ')}`})`
+    return [cid.toString(), Number.isNaN(date) ? '' : dateText(date), text]
+  } catch (error) {
+    if (!(error instanceof UnixfsError)) throw error
+    return [cid.toString(), '', '(other data; save it with --format car)']
+  }
+}
+
+async function withSource(
+  context: Context,
+  { blockTimeout }: ReadFlags,
+  work: (source: ContentSource) => Promise<void>,
+): Promise<void> {
+  const stopped = await stoppedStore(context.options, context.io.env)
+  using source =
+    stopped === null
+      ? runningSource(context, await context.client(), blockTimeout)
+      : await stoppedSource(context, stopped)
+  try {
+    await work(source)
+  } catch (error) {
+    throw error instanceof UnreadableError ? new CommandError(`${error.message}. ${source.advice}`) : error
+  }
+}
+
+async function findContent(context: Context, source: ContentSource, what: string, hint?: string): Promise<Content> {
+  const { signal } = context
+  const { cid, path, name } = await findRead(source, what, { signal, hint, note: (text) => context.note(text) })
+  const getBlock = source.reader(cid)
+  const missing = (entry: string): Error =>
+    new CommandError(`there is nothing at this path: no file or folder is named ${JSON.stringify(entry)}`)
+  return { cid: await resolvePath(getBlock, cid, path === '' ? [] : path.split('/'), missing), name, getBlock }
+}

@@ -1,0 +1,138 @@
+/** The files that `unpack` writes or compares. The calls are synchronous, which is several times faster for small files. */
+import { MAX_BLOCK_BYTES } from '@pinset/dag'
+import type { FileNode, PlacedPart, UnixfsNode } from '@pinset/unixfs'
+import { hash } from 'node:crypto'
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fstatSync,
+  ftruncateSync,
+  futimesSync,
+  lstatSync,
+  openSync,
+  readSync,
+  renameSync,
+  unlinkSync,
+  writeSync,
+} from 'node:fs'
+
+const { O_CREAT, O_NOFOLLOW, O_RDONLY, O_RDWR } = constants
+
+/** A file whose parts arrive in any order. */
+export class TargetFile {
+  readonly path: Buffer
+  /** The path as text, without loss. */
+  readonly key: string
+  readonly node: FileNode
+  /** Bytes that are not written or compared yet. */
+  missingBytes: number
+  /** Undefined if the file is only compared. */
+  readonly #partial: { readonly path: Buffer; readonly replace: boolean } | undefined
+  #descriptor: number | undefined
+  /** The size of the file before this run. */
+  readonly #oldBytes: number
+
+  /** A file that has its name already. It is only read. */
+  static existing(path: Buffer, node: FileNode): TargetFile {
+    return new TargetFile(path, node)
+  }
+
+  /** A hidden file next to `path`. It may be left from an earlier run. */
+  static partial(path: Buffer, node: FileNode, replace: boolean): TargetFile {
+    const start = Math.max(path.lastIndexOf('/'), process.platform === 'win32' ? path.lastIndexOf('\\') : -1) + 1
+    const name = `.pinset-${hash('sha256', path.subarray(start)).slice(0, 16)}.partial`
+    return new TargetFile(path, node, { path: Buffer.concat([path.subarray(0, start), Buffer.from(name)]), replace })
+  }
+
+  private constructor(path: Buffer, node: FileNode, partial?: { readonly path: Buffer; readonly replace: boolean }) {
+    this.path = path
+    this.key = path.toString('latin1')
+    this.node = node
+    this.missingBytes = node.bytes
+    this.#partial = partial
+    this.#oldBytes = lstatSync(partial?.path ?? path, { throwIfNoEntry: false })?.size ?? 0
+  }
+
+  get isExisting(): boolean {
+    return this.#partial === undefined
+  }
+
+  /** False if it is not worth reading this part from the disk. */
+  mayHave({ start, bytes }: PlacedPart): boolean {
+    return bytes <= MAX_BLOCK_BYTES && start + bytes <= this.#oldBytes
+  }
+
+  read(start: number, length: number): Buffer {
+    const bytes = Buffer.allocUnsafe(length)
+    return length === 0 ? bytes : bytes.subarray(0, readSync(this.#open(), bytes, 0, length, start))
+  }
+
+  write(bytes: Uint8Array, start: number): void {
+    if (bytes.byteLength > 0) writeAll(this.#open(), bytes, start)
+  }
+
+  /** Gives the complete file its name, date and permissions. */
+  finish(): void {
+    if (this.#partial === undefined) return
+    const { path, replace } = this.#partial
+    const descriptor = this.#open()
+    const { size, mode } = fstatSync(descriptor)
+    if (size > this.node.bytes) ftruncateSync(descriptor, this.node.bytes)
+    if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fchmodSync(descriptor, mode & modeOf(this.node))
+    setDate(descriptor, this.node)
+    if (!replace && lstatSync(this.path, { throwIfNoEntry: false }) !== undefined) {
+      unlinkSync(path)
+      throw nameIsTaken()
+    }
+    renameSync(path, this.path)
+  }
+
+  close(): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor)
+    this.#descriptor = undefined
+  }
+
+  #open(): number {
+    return (this.#descriptor ??=
+      this.#partial === undefined
+        ? openSync(this.path, O_RDONLY | O_NOFOLLOW)
+        : openSync(this.#partial.path, O_RDWR | O_CREAT | O_NOFOLLOW, modeOf(this.node) | 0o200))
+  }
+}
+
+export function nameIsTaken(): Error {
+  return Object.assign(new Error('the name is taken'), { code: 'EEXIST' })
+}
+
+/** Creates a file of one block. Fails if the name is taken, also by a link. */
+export function writeSmallFile(path: Buffer, node: FileNode): void {
+  const descriptor = openSync(path, 'wx', modeOf(node))
+  try {
+    writeAll(descriptor, node.data, 0)
+    setDate(descriptor, node)
+  } catch (error) {
+    unlinkSync(path)
+    throw error
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** The date for `utimes`. It is text, because Node.js takes a negative number for the present time. */
+export function timeOf({ mtimeSeconds }: UnixfsNode): string | undefined {
+  return mtimeSeconds?.toString()
+}
+
+function modeOf({ mode = 0o644 }: FileNode): number {
+  return (mode & 0o777) | 0o400
+}
+
+function setDate(descriptor: number, node: FileNode): void {
+  const time = timeOf(node)
+  if (time !== undefined) futimesSync(descriptor, time, time)
+}
+
+function writeAll(descriptor: number, bytes: Uint8Array, start: number): void {
+  for (let at = 0; at < bytes.byteLength;) at += writeSync(descriptor, bytes, at, bytes.byteLength - at, start + at)
+}

@@ -1,0 +1,71 @@
+/** Writes one file so that it appears only when it is complete, and explains the errors of writes. */
+import { lstatSync } from 'node:fs'
+import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+
+import { CommandError, DISK_FULL } from '../command-error.ts'
+
+export interface WriteOptions {
+  /** Replace the target if it is a file. */
+  readonly replace: boolean
+  /** Called after each write, with the number of bytes. */
+  readonly onBytes: (bytes: number) => void
+}
+
+/** Until the file is complete, the data is in a hidden folder next to it. @returns the number of bytes. */
+export async function writeFileOnce(
+  chunks: AsyncIterable<Uint8Array>,
+  target: string,
+  { replace, onBytes }: WriteOptions,
+): Promise<number> {
+  let written = 0
+  const counted = async function* (): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      yield chunk
+      written += chunk.length
+      onBytes(chunk.length)
+    }
+  }
+  try {
+    checkParent(target)
+    checkTarget(target, replace)
+    const directory = await mkdtemp(join(dirname(target), '.pinset-'))
+    try {
+      await writeFile(join(directory, 'new'), counted())
+      checkTarget(target, replace)
+      await rename(join(directory, 'new'), target)
+      return written
+    } finally {
+      await rm(directory, { recursive: true, force: true })
+    }
+  } catch (error) {
+    throw explained(error, target)
+  }
+}
+
+/** @throws {CommandError} when the folder of the target is missing. */
+export function checkParent(target: string): void {
+  if (lstatSync(dirname(target), { throwIfNoEntry: false }) === undefined)
+    throw new CommandError(`there is no folder ${dirname(target)}; create it first`)
+}
+
+function checkTarget(target: string, replace: boolean): void {
+  const found = lstatSync(target, { throwIfNoEntry: false })
+  if (found === undefined || (replace && !found.isDirectory())) return
+  const force = found.isDirectory() ? '' : ', or --force to replace it'
+  throw new CommandError(`${target} exists already; use -o to write to another place${force}`)
+}
+
+/** Gives a message for people to an error of the disk. */
+export function explained(error: unknown, target: string): unknown {
+  const reasons: Readonly<Record<string, string>> = {
+    ENOSPC: DISK_FULL,
+    EDQUOT: 'you may not use more of this disk; free some space, then run the command again',
+    EACCES: `no permission to write to ${dirname(target)}`,
+    ENOTDIR: `${dirname(target)} is not a folder`,
+    EROFS: `${dirname(target)} can only be read`,
+    ENAMETOOLONG: 'its name is too long for this disk',
+  }
+  const reason = reasons[(error as NodeJS.ErrnoException).code ?? '']
+  return reason === undefined ? error : new CommandError(`cannot write ${target}: ${reason}`, { cause: error })
+}

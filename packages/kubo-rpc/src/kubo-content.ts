@@ -1,0 +1,205 @@
+/**
+ * Reads content from an IPFS node, block by block.
+ *
+ * Kubo does not check the hashes of its own blocks, so its `cat`, `get` and `ls` return wrong bytes from a bad disk.
+ * Here each block is checked before it is used.
+ */
+import {
+  checkCarIsComplete,
+  createBlockReader,
+  type GetBlock,
+  isBlockOf,
+  multihashKey,
+  writeBlockStream,
+} from '@pinset/dag'
+import {
+  type BlocksOptions,
+  type CatOptions,
+  type ContentOptions,
+  type GetOptions,
+  InvalidRequestError,
+  IpfsError,
+  type IpfsLink,
+  type IpfsStat,
+  NotFoundError,
+} from '@pinset/interface'
+import { describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError, writeTar } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { setMaxListeners } from 'node:events'
+
+import { NOT_FOUND } from './kubo-pins.ts'
+import type { RpcClient } from './rpc-client.ts'
+
+/** Memory for the blocks on recent paths. Each request for a web site needs the same directories. */
+const CACHE_BYTES = 4 << 20
+const CACHE_ENTRY_BYTES = 256
+
+export interface KuboContentInit {
+  readonly isBuiltIn: (options: ContentOptions) => Promise<boolean>
+  /** See `KuboConnectorInit`. */
+  readonly onDamage: (block: CID, pin: CID | undefined) => void
+  readonly responseTimeoutMs: number
+  readonly stallMs: number
+}
+
+export class KuboContent {
+  readonly #rpc: RpcClient
+  readonly #init: KuboContentInit
+  /** The oldest entry is first. */
+  readonly #cache = new Map<string, Uint8Array>()
+  #cacheBytes = 0
+
+  constructor(rpc: RpcClient, init: KuboContentInit) {
+    this.#rpc = rpc
+    this.#init = init
+  }
+
+  /** @param onDamaged - called for a block that Kubo has sent with wrong bytes. */
+  async *blocks(
+    cids: readonly CID[],
+    options: BlocksOptions = {},
+    onDamaged?: (cid: CID) => void,
+  ): AsyncGenerator<Uint8Array> {
+    const { waitMs = this.#init.stallMs, pin, signal } = options
+    const idleTimeoutMs = waitMs + this.#init.stallMs + this.#init.responseTimeoutMs
+    if (await this.#init.isBuiltIn(options)) {
+      const query = { arg: cids.map(String), wait: `${waitMs}ms` }
+      return yield* this.#rpc.bytes('pinset/blocks', { query, idleTimeoutMs, signal })
+    }
+    const read = async (cid: CID, waiting: AbortSignal): Promise<Uint8Array | undefined> => {
+      const chunks: Uint8Array[] = []
+      const call = { query: { arg: cid.toString() }, idleTimeoutMs, signal: waiting }
+      try {
+        for await (const chunk of this.#rpc.bytes('block/get', call)) chunks.push(chunk)
+      } catch (err) {
+        // Kubo has responded, but cannot read this block.
+        if (!(err instanceof IpfsError && err.message.startsWith('The IPFS node says'))) throw err
+      }
+      const block = Buffer.concat(chunks)
+      if (isBlockOf(cid, block)) return block
+      this.#init.onDamage(cid, pin)
+      onDamaged?.(cid)
+      return undefined
+    }
+    yield* writeBlockStream(cids, read, { waitMs, signal })
+  }
+
+  async stat(root: CID, options: ContentOptions = {}): Promise<IpfsStat> {
+    using reader = this.#reader(root, options)
+    const cid = await reader.resolve()
+    const node = await readNode(reader.getBlock, cid).catch(rethrow)
+    const kind = node.kind === 'directory' ? 'directory' : 'file'
+    return { cid, kind, contentBytes: node.kind === 'file' ? node.bytes : 0, dagBytes: node.dagBytes }
+  }
+
+  cat(root: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
+    const { offset: start = 0, length = Infinity } = options
+    return this.#read(root, options, async function* (getBlock, cid) {
+      const node = await readNode(getBlock, cid)
+      if (node.kind === 'directory') throw new InvalidRequestError('this is a directory; give the path of a file in it')
+      if (node.kind === 'symlink') throw new InvalidRequestError('this is a symbolic link; give the path of its target')
+      yield* readFile(getBlock, node, { start, end: start + length })
+    })
+  }
+
+  get(root: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
+    const { format = 'tar', path = '' } = options
+    const exportDag = (cid: CID): AsyncIterable<Uint8Array> => this.#exportDag(cid, { pin: root, ...options })
+    return this.#read(root, options, async function* (getBlock, cid) {
+      if (format === 'raw') yield await getBlock(cid)
+      else if (format === 'car') yield* exportDag(cid)
+      else yield* writeTar(getBlock, cid, path.split('/').at(-1) || root.toString())
+    })
+  }
+
+  list(root: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
+    return this.#read(root, options, async function* (getBlock, cid) {
+      const node = await readNode(getBlock, cid)
+      if (node.kind !== 'directory') return
+      for await (const links of readEntries(getBlock, { cid, node }))
+        yield* await Promise.all(links.map((link) => describeLink(getBlock, link)))
+    })
+  }
+
+  /** The node walks the DAG, because Kubo may know more codecs. */
+  #exportDag(cid: CID, { pin, signal }: ContentOptions): AsyncGenerator<Uint8Array> {
+    const call = { query: { arg: cid.toString() }, idleTimeoutMs: this.#init.stallMs, idleHint: NOT_FOUND, signal }
+    let damaged: CID | undefined
+    return checkCarIsComplete(
+      this.#rpc.bytes('dag/export', call),
+      (cause) => (damaged === undefined ? this.#rpc.incomplete('dag/export', cause) : damageError(damaged)),
+      (block) => this.#init.onDamage((damaged = block), pin),
+    )
+  }
+
+  async *#read<Item>(
+    root: CID,
+    options: ContentOptions,
+    read: (getBlock: GetBlock, cid: CID) => AsyncIterable<Item>,
+  ): AsyncGenerator<Item> {
+    using reader = this.#reader(root, options)
+    try {
+      yield* read(reader.getBlock, await reader.resolve())
+    } catch (err) {
+      rethrow(err)
+    }
+  }
+
+  /** Disposing of the reader ends the requests that read ahead. */
+  #reader(
+    root: CID,
+    { path = '', pin = root, signal: outer }: ContentOptions,
+  ): Disposable & { readonly getBlock: GetBlock; resolve(): Promise<CID> } {
+    outer?.throwIfAborted()
+    const controller = new AbortController()
+    setMaxListeners(0, controller.signal)
+    const abort = (): void => controller.abort(outer?.reason ?? null)
+    outer?.addEventListener('abort', abort)
+    const damaged = new Set<string>()
+    const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
+    const getBlock = createBlockReader({
+      request: (cids) => this.blocks(cids, { pin, signal: controller.signal }, onDamaged),
+      unreadable: (cid) =>
+        damaged.has(multihashKey(cid.multihash))
+          ? damageError(cid)
+          : new IpfsError(`Block ${cid.toString()} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`),
+      broken: () => this.#rpc.incomplete('pinset/blocks'),
+    })
+    const names = path.split('/').filter((name) => name !== '')
+    const missing = (name: string): Error =>
+      new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
+    return {
+      getBlock,
+      resolve: () => resolvePath((cid) => this.#cached(getBlock, cid), root, names, missing).catch(rethrow),
+      [Symbol.dispose]() {
+        outer?.removeEventListener('abort', abort)
+        // The last response may be about to end, and then its connection can be used again.
+        setTimeout(abort, 100).unref()
+      },
+    }
+  }
+
+  async #cached(getBlock: GetBlock, cid: CID): Promise<Uint8Array> {
+    const key = multihashKey(cid.multihash)
+    // The copy lets go of the other blocks of the response.
+    const block = this.#cache.get(key) ?? new Uint8Array(await getBlock(cid))
+    if (!this.#cache.delete(key)) this.#cacheBytes += block.byteLength + CACHE_ENTRY_BYTES
+    this.#cache.set(key, block)
+    for (const [oldest, { byteLength }] of this.#cache) {
+      if (this.#cacheBytes <= CACHE_BYTES) break
+      this.#cache.delete(oldest)
+      this.#cacheBytes -= byteLength + CACHE_ENTRY_BYTES
+    }
+    return block
+  }
+}
+
+function damageError(cid: CID): IpfsError {
+  return new IpfsError(
+    `Block ${cid.toString()} is damaged in the IPFS node of this peer. Use another peer, and run \`pinset verify --content\` to repair it.`,
+  )
+}
+
+function rethrow(err: unknown): never {
+  throw err instanceof UnixfsError ? new IpfsError(`The content cannot be read: ${err.message}`, { cause: err }) : err
+}

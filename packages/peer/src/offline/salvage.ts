@@ -1,0 +1,77 @@
+/** Reads the content and the pins of a peer that does not run. Writes nothing to its directory, which may be read-only. */
+import { PIN } from '@pinset/endpoints'
+import type { AbortOptions, Pin } from '@pinset/interface'
+import { openReadOnlyStore } from '@pinset/ipfs-node'
+import { readLines } from '@pinset/model'
+import { createReadStream } from 'node:fs'
+import { mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+
+import { backupsIn } from '../backups/backups.ts'
+import { storedPins } from '../backups/stored-pins.ts'
+import { dataDirectory } from '../repo/data-directory.ts'
+
+const MAX_LINE_CHARACTERS = 16 << 20
+/** The parts of a data directory that `storedPins` reads. */
+const PINSET_FILES = ['consensus', 'cluster.json']
+
+/** The blocks in a folder of packs, such as `ipfs/blocks`. The caller disposes of the result. */
+export async function salvageBlocks({
+  directory,
+  signal,
+}: AbortOptions & { readonly directory: string }): ReturnType<typeof openReadOnlyStore> {
+  return await openReadOnlyStore(directory, signal)
+}
+
+/**
+ * The pins in the database of a data directory, or else in its newest readable backup. Null if there is neither.
+ *
+ * @returns also the name of the backup, if the pins come from one.
+ */
+export async function salvagePins({ directory, signal }: AbortOptions & { readonly directory: string }): Promise<{
+  readonly pins: readonly Pin[]
+  readonly backup?: string
+} | null> {
+  const { backups } = dataDirectory(directory)
+  const newestFirst = (await backupsIn(backups)).map(({ name }) => join(backups, name)).toReversed()
+  for (const backup of [undefined, ...newestFirst]) {
+    try {
+      const pins: Pin[] = []
+      for await (const pin of backup === undefined ? pinsInCopy(directory, signal) : pinsInBackup(backup))
+        pins.push(pin)
+      if (pins.length > 0) return backup === undefined ? { pins } : { pins, backup: basename(backup) }
+    } catch {
+      signal?.throwIfAborted()
+    }
+  }
+  return null
+}
+
+/** LevelDB writes even if it is only read, so this opens a copy. */
+async function* pinsInCopy(directory: string, signal: AbortSignal | undefined): AsyncGenerator<Pin> {
+  const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
+  try {
+    for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
+    yield* storedPins({ directory: copy, ...(signal && { signal }) })
+  } finally {
+    await rm(copy, { recursive: true, force: true })
+  }
+}
+
+/** Unlike `cp`, this does not copy the permissions. */
+async function copyWritable(from: string, to: string): Promise<void> {
+  const found = await stat(from).catch(() => undefined)
+  if (found?.isFile() === true) await writeFile(to, createReadStream(from))
+  if (found?.isDirectory() !== true) return
+  await mkdir(to)
+  for (const name of await readdir(from)) await copyWritable(join(from, name), join(to, name))
+}
+
+async function* pinsInBackup(path: string): AsyncGenerator<Pin> {
+  const bytes = pipeline(createReadStream(path), createGunzip(), () => {})
+  const lines = readLines(bytes, { maxCharacters: MAX_LINE_CHARACTERS, toError: (problem) => new Error(problem) })
+  for await (const { text } of lines) yield PIN.read(JSON.parse(text))
+}

@@ -1,0 +1,171 @@
+/**
+ * Decodes UnixFS blocks: https://specs.ipfs.tech/unixfs/.
+ *
+ * `@ipld/dag-pb` turns names into text, which changes names that are not UTF-8. Here they stay bytes.
+ */
+import { DAG_PB, RAW } from '@pinset/dag'
+import { CID } from 'multiformats/cid'
+
+/** The content is not a valid file or directory, or not the kind that the caller needs. */
+export class UnixfsError extends Error {
+  override readonly name = 'UnixfsError'
+}
+
+/** An entry of a directory. */
+export interface Link {
+  readonly name: Buffer
+  readonly cid: CID
+  /** The bytes of all blocks below the link. Nothing proves this number. */
+  readonly dagBytes: number
+}
+
+/** A part of a file, with the number of bytes of its content. */
+export interface FilePart {
+  readonly cid: CID
+  readonly bytes: number
+}
+
+interface Common {
+  /** Undefined if the block has no permissions. */
+  readonly mode: number | undefined
+  /** Unix seconds, with a fraction. Undefined if the block has no date. */
+  readonly mtimeSeconds: number | undefined
+  /** The bytes of this block and of all blocks below it, as its links tell them. */
+  readonly dagBytes: number
+}
+
+/** The content is `data`, followed by the parts. `bytes` is its size. */
+export interface FileNode extends Common {
+  readonly kind: 'file'
+  readonly data: Uint8Array
+  readonly parts: readonly FilePart[]
+  readonly bytes: number
+}
+
+/** A large directory has more entries in its `shards`. Their names are their positions, in hexadecimal digits. */
+export interface DirectoryNode extends Common {
+  readonly kind: 'directory'
+  readonly entries: readonly Link[]
+  readonly shards: readonly Link[]
+  /** The number of positions in a shard. 0 if the directory has only one block. */
+  readonly fanout: number
+}
+
+/** One decoded block. */
+export type UnixfsNode = FileNode | DirectoryNode | (Common & { readonly kind: 'symlink'; readonly target: Buffer })
+
+/** The values of a protobuf message, by field number. */
+type Fields = ((Buffer | number)[] | undefined)[]
+
+const TYPE = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 }
+const MAX_FANOUT = 1024
+const MAX_FIELD = 8
+const EMPTY = Buffer.alloc(0)
+
+/** The result shares its memory with `block`. @throws {UnixfsError} */
+export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
+  const { byteLength: bytes } = block
+  if (cid.code === RAW)
+    return { kind: 'file', data: block, parts: [], bytes, dagBytes: bytes, mode: undefined, mtimeSeconds: undefined }
+  try {
+    if (cid.code !== DAG_PB) throw new Error('it has another codec')
+    return decodeDagPb(Buffer.from(block.buffer, block.byteOffset, bytes))
+  } catch (cause) {
+    const reason = (cause as Error).message
+    throw new UnixfsError(`block ${cid.toString()} is not part of a file or directory: ${reason}`, { cause })
+  }
+}
+
+function decodeDagPb(block: Buffer): UnixfsNode {
+  const [, message, encodedLinks = []] = fieldsOf(block)
+  const links = encodedLinks.map((encoded): Link => {
+    const [, hash, name, size] = fieldsOf(bytesOf([encoded]))
+    return { name: bytesOf(name), cid: CID.decode(bytesOf(hash)), dagBytes: numberOf(size) ?? 0 }
+  })
+  const [, type, content, , sizes = [], , width, permissions, time] = fieldsOf(bytesOf(message))
+  const [, seconds, nanoseconds] = time === undefined ? [] : fieldsOf(bytesOf(time))
+  const mode = numberOf(permissions)
+  const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (numberOf(nanoseconds) ?? 0) / 1e9
+  const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, block.length)
+  switch (numberOf(type) ?? -1) {
+    case TYPE.raw:
+    case TYPE.file: {
+      const data = bytesOf(content)
+      const lengths = sizes.flatMap((size) => (typeof size === 'number' ? size : packed(size)))
+      const bytes = lengths.reduce((sum, length) => sum + length, data.length)
+      if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes))
+        throw new Error('it does not tell the size of each part')
+      const parts = links.map(({ cid }, at) => ({ cid, bytes: lengths[at] as number }))
+      return { kind: 'file', data, parts, bytes, mode, mtimeSeconds, dagBytes }
+    }
+    case TYPE.directory:
+      return { kind: 'directory', entries: links, shards: [], fanout: 0, mode, mtimeSeconds, dagBytes }
+    case TYPE.shard: {
+      const fanout = numberOf(width) ?? 0
+      if (fanout < 2 || fanout > MAX_FANOUT || !Number.isInteger(Math.log2(fanout))) throw new Error('wrong fanout')
+      const digits = (fanout - 1).toString(16).length
+      const shards = links.filter(({ name }) => name.length <= digits)
+      const entries = links
+        .filter(({ name }) => name.length > digits)
+        .map((link) => ({ ...link, name: link.name.subarray(digits) }))
+      return { kind: 'directory', entries, shards, fanout, mode, mtimeSeconds, dagBytes }
+    }
+    case TYPE.symlink:
+      return { kind: 'symlink', target: bytesOf(content), mode, mtimeSeconds, dagBytes }
+    default:
+      throw new Error('it has no known type')
+  }
+}
+
+function fieldsOf(message: Buffer): Fields {
+  const fields: Fields = []
+  const cursor = { at: 0 }
+  while (cursor.at < message.length) {
+    const key = varint(message, cursor)
+    const wireType = key & 7
+    let value: Buffer | number
+    if (wireType === 0) value = varint(message, cursor)
+    else {
+      const length = wireType === 2 ? varint(message, cursor) : wireType === 5 ? 4 : wireType === 1 ? 8 : -1
+      if (length < 0 || cursor.at + length > message.length) throw new Error('it is malformed')
+      value = message.subarray(cursor.at, (cursor.at += length))
+      if (wireType === 5) value = value.readUint32LE()
+    }
+    if (key >= 0 && key < (MAX_FIELD + 1) * 8) (fields[key >> 3] ??= []).push(value)
+  }
+  return fields
+}
+
+/** A signed number of 64 bits. Dates before 1970 are negative. */
+function varint(message: Buffer, cursor: { at: number }): number {
+  const start = cursor.at
+  let value = 0
+  for (let factor = 1; cursor.at < start + 10; factor *= 128) {
+    const byte = message[cursor.at++]
+    if (byte === undefined) break
+    value += (byte & 127) * factor
+    if (byte >= 128) continue
+    if (Number.isSafeInteger(value)) return value
+    const exact = message.subarray(start, cursor.at).reduceRight((sum, each) => (sum << 7n) | BigInt(each & 127), 0n)
+    return Number(BigInt.asIntN(64, exact))
+  }
+  throw new Error('it is malformed')
+}
+
+function packed(bytes: Buffer): number[] {
+  const values: number[] = []
+  for (const cursor = { at: 0 }; cursor.at < bytes.length;) values.push(varint(bytes, cursor))
+  return values
+}
+
+function bytesOf(values: Fields[number]): Buffer {
+  const value = values?.at(-1) ?? EMPTY
+  if (typeof value === 'number') throw new Error('it is malformed')
+  return value
+}
+
+function numberOf(values: Fields[number]): number | undefined {
+  const value = values?.at(-1)
+  if (typeof value === 'object') throw new Error('it is malformed')
+  return value
+}

@@ -1,0 +1,72 @@
+/** Reads the content of files. */
+import { DAG_PB, type GetBlock, isBlockOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
+import { varint } from 'multiformats'
+
+import { decodeNode, type FileNode, type FilePart, UnixfsError, type UnixfsNode } from './decode-node.ts'
+
+const READ_AHEAD = 16
+
+/** A part whose content begins at `start` in its file. */
+export interface PlacedPart extends FilePart {
+  readonly start: number
+}
+
+/** @throws {UnixfsError} when the node is not a file. */
+export function asFile(node: UnixfsNode): FileNode {
+  if (node.kind !== 'file') throw new UnixfsError(`this dag node is a ${node.kind}`)
+  return node
+}
+
+/** @throws {UnixfsError} when the block has another size than its parent says. */
+export function decodePart({ cid, bytes }: FilePart, block: Uint8Array): FileNode {
+  const node = decodeNode(cid, block)
+  if (node.kind === 'file' && node.bytes === bytes) return node
+  throw new UnixfsError(`block ${cid.toString()} does not fit into its file; the content is damaged`)
+}
+
+/** The parts of a node whose content begins at `start`. Empty parts are left out. */
+export function partsOf({ data, parts }: FileNode, start: number): PlacedPart[] {
+  let end = start + data.byteLength
+  return parts.filter(({ bytes }) => bytes > 0).map(({ cid, bytes }) => ({ cid, bytes, start: (end += bytes) - bytes }))
+}
+
+/** True if this content is proven without the block of the part. This works for the leaves that importers make. */
+export function isContentOf({ cid }: FilePart, content: Uint8Array): boolean {
+  if (cid.code === RAW) return isBlockOf(cid, content)
+  if (cid.code !== DAG_PB || content.byteLength > MAX_BLOCK_BYTES) return false
+  const number = (value: number): number[] => [...varint.encodeTo(value, new Uint8Array(varint.encodingLength(value)))]
+  const size = number(content.byteLength)
+  // The type is `File` in a balanced layout, and `Raw` in a trickle.
+  return [2, 0].some((type) => {
+    const head = [0x0a, ...number(4 + 2 * size.length + content.byteLength), 0x08, type, 0x12, ...size]
+    return isBlockOf(cid, Buffer.concat([Uint8Array.from(head), content, Uint8Array.of(0x18, ...size)]))
+  })
+}
+
+/**
+ * Reads a file in order, a few blocks ahead of the consumer. `ipfs-unixfs-exporter` has no such limit.
+ *
+ * @param range - in bytes; `end` is exclusive.
+ */
+export async function* readFile(
+  getBlock: GetBlock,
+  file: FileNode,
+  range: { readonly start: number; readonly end: number } = { start: 0, end: file.bytes },
+): AsyncGenerator<Uint8Array> {
+  /** The last element is the next part. */
+  const stack: { readonly part: PlacedPart; block?: Promise<Uint8Array> }[] = []
+  for (let node = file, start = 0; ;) {
+    const wanted = node.data.subarray(Math.max(0, range.start - start), Math.max(0, range.end - start))
+    if (wanted.byteLength > 0) yield wanted
+    for (const part of partsOf(node, start).toReversed())
+      if (part.start < range.end && part.start + part.bytes > range.start) stack.push({ part })
+    // Read in bursts, because blocks that are read together need one request.
+    if (stack.slice(-READ_AHEAD / 2).some(({ block }) => block === undefined))
+      for (const ahead of stack.slice(-READ_AHEAD).toReversed())
+        (ahead.block ??= getBlock(ahead.part.cid)).catch(() => {}) // thrown below
+    const next = stack.pop()
+    if (next?.block === undefined) return
+    node = decodePart(next.part, await next.block)
+    start = next.part.start
+  }
+}
