@@ -1,5 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../pack-files.ts'
@@ -96,5 +98,18 @@ describe('backups', () => {
     expect(stdout).toMatch(/^peer-1: checked \d+ blocks, none is damaged\npeer-2: ERROR: /u)
     await first.must('get', 'film.bin', '-o', `${path}.copy`)
     expect(readFileSync(`${path}.copy`).equals(readFileSync(path))).toBe(true)
+
+    // The disk of the killed peer is enough. The names are in its pinset, or else in a backup.
+    const listing = (): string => execFileSync('ls', ['-lRA', '--full-time', second.directory]).toString()
+    const before = listing()
+    expect(await second.must('ls')).toMatch(/\tfilm\.bin\n$/u)
+    await second.must('get', 'film.bin', '-o', `${path}.disk`)
+    expect(listing()).toBe(before)
+    rmSync(join(second.directory, 'consensus'), { recursive: true })
+    mkdirSync(join(second.directory, 'backups'))
+    const backup = join(second.directory, 'backups', 'pins-2030-01-01T00-00-00Z.ndjson.gz')
+    writeFileSync(backup, gzipSync(await first.must('state', 'export')))
+    await second.must('get', 'film.bin', '-o', `${path}.backup`)
+    for (const copy of ['disk', 'backup']) expect(readFileSync(`${path}.${copy}`).equals(readFileSync(path))).toBe(true)
   })
 })

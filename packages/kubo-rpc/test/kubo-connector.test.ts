@@ -318,10 +318,11 @@ describe('KuboConnector with a node that misbehaves', () => {
     expect(given).toBeLessThan(64)
   })
 
-  it('cat() reads from the node only as fast as its caller', async () => {
+  it('blocks() reads from the node only as fast as its caller', async () => {
     const mebibyte = Buffer.alloc(1 << 20)
     const sentMebibytes: number[] = []
-    const ipfs = await nodeThat((_, res) => {
+    const ipfs = await nodeThat(({ url = '' }, res) => {
+      if (url.startsWith('/api/v0/id')) return void res.end(JSON.stringify({ AgentVersion: 'pinset-ipfs-node/1' }))
       const download = sentMebibytes.push(0) - 1
       const content = function* (): Generator<Buffer> {
         for (let count = 1; count <= 256; count += 1) {
@@ -331,10 +332,10 @@ describe('KuboConnector with a node that misbehaves', () => {
       }
       Readable.from(content(), { objectMode: false }).pipe(res)
     })
-    const paused = ipfs.cat(MISSING)
+    const paused = ipfs.blocks([MISSING])
     await paused.next()
     // Both downloads share the event loop. Without backpressure, the first would advance as fast as the second.
-    for await (const _ of ipfs.cat(MISSING));
+    for await (const _ of ipfs.blocks([MISSING]));
 
     expect(sentMebibytes[1]).toBe(256)
     expect(sentMebibytes[0]).toBeLessThan(64)
