@@ -13,7 +13,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { type GatewayFixture, startGateway } from '../../api/test/gateway-fixture.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
-import { unpack, type UnpackOptions } from '../src/files/unpack.ts'
+import { unpack, type UnpackOptions, UnreadableError } from '../src/files/unpack.ts'
 import { against, type Ran, runCommand } from './cli-fixture.ts'
 
 let fixture: GatewayFixture
@@ -71,11 +71,12 @@ const damage = (content: Uint8Array, node = fixture.node.directory): void =>
   rot(must(packedBlocks(node).find(({ bytes }) => bytes.includes(Buffer.from(content.subarray(0, 32))))))
 
 /** Unpacks from memory. @returns the failures, and the number of bytes that were fetched. */
-async function unpacked(root: CID, options: Partial<UnpackOptions> = {}) {
+async function unpacked(root: CID, options: Partial<UnpackOptions> = {}, isLost = (_: Uint8Array) => false) {
   const failures: string[] = []
   let fetched = 0
   const getBlock = async (cid: CID): Promise<Uint8Array> => {
     const block = must(blocks.get(cid.toString()))
+    if (isLost(block)) throw new UnreadableError('lost')
     fetched += block.length
     return block
   }
@@ -85,6 +86,7 @@ async function unpacked(root: CID, options: Partial<UnpackOptions> = {}) {
   await unpack(getBlock, root, target, {
     replace: false,
     isLimited: true,
+    maxLosses: Infinity,
     signal,
     onProgress() {},
     onFailure,
@@ -179,6 +181,16 @@ describe('unpack.ts', () => {
       expect((await unpacked(cid)).fetched).toBeLessThan(50_000)
     },
   )
+
+  it('completes a file from two sources that have lost different blocks', async () => {
+    const content = bytesOf(2_000_000, 29)
+    const { cid } = await builderOf({ chunker: 'size-4000' }).file([content])
+    const loses = (rest: number) => (block: Uint8Array) =>
+      Math.abs(block.length - 4010) < 9 && must(block[99]) % 2 === rest
+    expect((await unpacked(cid, {}, loses(0))).failures).toEqual([': lost'])
+    expect((await unpacked(cid, {}, loses(1))).failures).toEqual([])
+    expect(read('').equals(content)).toBe(true)
+  })
 
   it('names unsafe entries with the reason, and saves the others', async () => {
     const file = await builderOf().file([Buffer.from('x')])

@@ -14,6 +14,8 @@ import { UnreadableError } from './unpack.ts'
 export interface ContentSource extends PinFinder, Disposable {
   /** What the user can do about blocks that cannot be read. */
   readonly advice: string
+  /** See `UnpackOptions`. */
+  readonly maxLosses: number
   /** Reads the blocks of a pin. Rejects with `UnreadableError` if a block is missing or damaged. */
   reader(pin: CID): GetBlock
 }
@@ -32,6 +34,8 @@ export function runningSource(context: Context, client: PinsetClient, waitMs: nu
   return {
     advice:
       'Check `pinset status`, and start the peers that have a copy. On a slow network, raise --block-timeout. Then run the command again',
+    // Each loss costs a wait.
+    maxLosses: 32,
     pins: (options) => client.pins(options),
     reader: (pin) =>
       createBlockReader({
@@ -56,6 +60,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     }))
   return {
     advice: 'Run the command again with another peer or disk, and the same target. It fetches only what is missing',
+    maxLosses: Infinity,
     allPins,
     roots: () => store.roots(),
     async *pins({ name } = {}) {

@@ -16,7 +16,7 @@ import { dateText, quoted, visible } from '../output/format.ts'
 import { transferReporter } from '../output/progress.ts'
 import type { Column } from '../output/table.ts'
 import { type ContentSource, runningSource, stoppedSource, type StoppedSource } from './content-source.ts'
-import { unpack, type Unpacked, UnreadableError } from './unpack.ts'
+import { unpack, type Unpacked, type UnpackOptions, UnreadableError } from './unpack.ts'
 import { writeFileOnce } from './write-file.ts'
 
 export { stoppedSource }
@@ -77,7 +77,8 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
       if (error instanceof UnreadableError) advice = `. ${source.advice}`
       context.note(`not saved: ${path}: ${error.message}`)
     }
-    for (const [target, content] of found) await download(context, content, target, { ...flags, onFailure })
+    for (const [target, content] of found)
+      await download(context, content, target, { ...flags, maxLosses: source.maxLosses, onFailure })
     if (failures > 0)
       throw new CommandError(`${failures === 1 ? '1 entry was' : `${failures} entries were`} not saved${advice}`)
   })
@@ -87,9 +88,10 @@ async function download(
   context: Context,
   { cid, name, getBlock }: Content,
   target: string,
-  flags: GetFlags & { readonly onFailure: (path: string, error: Error) => void },
+  flags: GetFlags & Pick<UnpackOptions, 'maxLosses' | 'onFailure'>,
 ): Promise<void> {
-  const { force: replace = false, limit: isLimited, onFailure } = flags
+  const { force: replace = false, limit: isLimited, maxLosses, onFailure } = flags
+  const { signal } = context
   const isCar = flags.format === 'car'
   const onProgress = transferReporter(context, 'getting')
   context.progress.show(`looking for ${name}`)
@@ -103,7 +105,7 @@ async function download(
   }
   const { files, bytes, present } = isCar
     ? await writeCar()
-    : await unpack(getBlock, cid, target, { replace, isLimited, signal: context.signal, onProgress, onFailure })
+    : await unpack(getBlock, cid, target, { replace, isLimited, maxLosses, signal, onProgress, onFailure })
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
   const before = present === 0 ? '' : `; ${present} ${present === 1 ? 'was' : 'were'} there already`

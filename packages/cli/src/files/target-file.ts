@@ -27,6 +27,8 @@ export class TargetFile {
   readonly node: FileNode
   /** Bytes that are not written or compared yet. */
   missingBytes: number
+  /** The number of parts that have failed. */
+  losses = 0
   /** Undefined if the file is only compared. */
   readonly #partial: { readonly path: Buffer; readonly replace: boolean } | undefined
   #descriptor: number | undefined

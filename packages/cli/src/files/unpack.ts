@@ -66,6 +66,8 @@ export interface UnpackOptions {
   readonly replace: boolean
   /** Apply the `ExpansionLimit`. */
   readonly isLimited: boolean
+  /** Give a file up after this many lost blocks. The other blocks are kept for the next run. */
+  readonly maxLosses: number
   readonly signal: AbortSignal
   /** Called with the bytes that are done, and the approximate total. */
   readonly onProgress: (bytes: number, totalBytes: number) => void
@@ -94,8 +96,8 @@ interface Task {
   /** @returns true if the block is not needed any more. */
   readonly trySkip?: () => boolean
   readonly run: (block: Uint8Array) => void
-  /** @returns false if the entry has failed before. */
-  readonly giveUp?: () => boolean
+  /** Called after an error. @returns false if the entry was reported before. */
+  readonly giveUp?: (error: unknown) => boolean
 }
 
 /** @throws {CommandError} when the disk is full, or at the `ExpansionLimit`. Errors of the source are thrown unchanged. */
@@ -238,7 +240,12 @@ class Unpacker {
     // Two entries with one name would mix their content in one hidden file.
     if (this.#open.has(file.key)) throw nameIsTaken()
     this.#open.set(file.key, file)
-    this.#try({ path: file.path, giveUp: () => this.#close(file) }, () => this.#fill(file, file.node, 0))
+    try {
+      this.#fill(file, file.node, 0)
+    } catch (error) {
+      this.#close(file)
+      throw error
+    }
   }
 
   /** Compares or writes the content of one block, and queues its parts. */
@@ -253,7 +260,13 @@ class Unpacker {
   }
 
   #addPart(file: TargetFile, part: PlacedPart): void {
-    const giveUp = (): boolean => this.#close(file)
+    const giveUp = (error: unknown): boolean => {
+      const isFirst = file.losses === 0 && this.#isOpen(file)
+      file.losses += 1
+      if (error instanceof UnreadableError && file.losses < this.#options.maxLosses) this.#finishPart(file, part.bytes)
+      else this.#close(file)
+      return isFirst || !(error instanceof UnreadableError)
+    }
     const trySkip = (): boolean => {
       if (!this.#isOpen(file)) return true
       const isThere = file.mayHave(part) && isContentOf(part, file.read(part.start, part.bytes))
@@ -270,14 +283,16 @@ class Unpacker {
     this.#advance(bytes)
     file.missingBytes -= bytes
     if (file.missingBytes > 0) return
-    file.finish()
+    if (file.losses === 0) {
+      file.finish()
+      this.#count(file.node.bytes, file.isExisting)
+    }
     this.#close(file)
-    this.#count(file.node.bytes, file.isExisting)
   }
 
-  #close(file: TargetFile): boolean {
+  #close(file: TargetFile): void {
     file.close()
-    return this.#isOpen(file) && this.#open.delete(file.key)
+    if (this.#isOpen(file)) this.#open.delete(file.key)
   }
 
   #isOpen(file: TargetFile): boolean {
@@ -309,8 +324,6 @@ class Unpacker {
     const reason = ENTRY_ERRORS[(error as NodeJS.ErrnoException).code ?? '']
     const isKnown = error instanceof EntryError || error instanceof UnixfsError || error instanceof UnreadableError
     if (!isKnown && reason === undefined) throw error
-    // A file with many lost blocks is named once.
-    if (giveUp?.() !== false || !(error instanceof UnreadableError))
-      this.#options.onFailure(path.toString(), isKnown ? error : new Error(reason))
+    if (giveUp?.(error) !== false) this.#options.onFailure(path.toString(), isKnown ? error : new Error(reason))
   }
 }
