@@ -128,14 +128,7 @@ export class RpcClient {
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
-    {
-      query = {},
-      body,
-      idleTimeoutMs,
-      idleAfterBodyMs,
-      idleHint = 'Does the node still work?',
-      signal,
-    }: RpcCall,
+    { query = {}, body, idleTimeoutMs, idleAfterBodyMs, idleHint = 'Does the node still work?', signal }: RpcCall,
   ): AsyncGenerator<Buffer> {
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()

@@ -1,7 +1,6 @@
 /** `cat`, `get`, `ls` and `resolve`. */
 import { blockLinks, DAG_PB, RAW } from '@pinset/dag'
 import { asFile, decodeNode, type FileNode, type Link, readEntries, readFile, readNode, writeTar } from '@pinset/unixfs'
-import type { CID } from 'multiformats/cid'
 
 import { NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
