@@ -36,11 +36,14 @@ export class TestKubo implements AsyncDisposable {
   /**
    * @param options.dht - an address of another node: be part of a DHT with that one. Without an address: begin a DHT. Its nodes answer as
    *   routing servers too, see `gateway`.
+   * @param options.profile - of `ipfs init`.
    */
-  static async start(options: { readonly dht?: string } = {}): Promise<TestKubo> {
+  static async start(
+    options: { readonly dht?: string; readonly profile?: string | undefined } = {},
+  ): Promise<TestKubo> {
     const directory = await mkdtemp(join(tmpdir(), 'pinset-kubo-'))
     const kubo = new TestKubo(directory, options.dht === undefined ? 'none' : 'dhtserver')
-    await kubo.run('init', '--profile', 'test', '--empty-repo')
+    await kubo.run('init', '--profile', ['test', options.profile ?? []].flat().join(), '--empty-repo')
     const path = join(kubo.#directory, 'config')
     const config = JSON.parse(await readFile(path, 'utf8')) as { Addresses: { API: unknown } }
     config.Addresses.API = ['/ip4/127.0.0.1/tcp/0', `/unix${kubo.socket}`]

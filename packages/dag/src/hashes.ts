@@ -2,26 +2,53 @@
 import * as dagPb from '@ipld/dag-pb'
 import { blake2b } from '@noble/hashes/blake2.js'
 import { blake3 } from '@noble/hashes/blake3.js'
+import { keccak_256, keccak_512 } from '@noble/hashes/sha3.js'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
-import { hash } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
 
 import { type Codec, CODECS } from './links.ts'
+import { OTHER_CODECS } from './other-codecs.ts'
 
 export const RAW = raw.code
 export const DAG_PB = dagPb.code
 
-/** The hash functions that this node can compute, with their names in the table of multicodecs. */
-const HASHES = new Map<number, { readonly name: string; readonly digest: (bytes: Uint8Array) => Uint8Array }>([
-  [0x12, { name: 'sha2-256', digest: (bytes) => hash('sha256', bytes, 'buffer') }],
-  [0x13, { name: 'sha2-512', digest: (bytes) => hash('sha512', bytes, 'buffer') }],
-  [0x16, { name: 'sha3-256', digest: (bytes) => hash('sha3-256', bytes, 'buffer') }],
-  [0x14, { name: 'sha3-512', digest: (bytes) => hash('sha3-512', bytes, 'buffer') }],
-  // Node.js has only other lengths of BLAKE2, and no BLAKE3.
-  [0xb220, { name: 'blake2b-256', digest: (bytes) => blake2b(bytes, { dkLen: 32 }) }],
-  [0x1e, { name: 'blake3', digest: (bytes) => blake3(bytes) }],
+interface HashFunction {
+  /** In the table of multicodecs. */
+  readonly name: string
+  /** Only a function without a fixed length uses `length`. The caller shortens the result. */
+  readonly digest: (bytes: Uint8Array, length?: number) => Uint8Array
+}
+
+const MAX_BLAKE3_BYTES = 128
+
+const native = (algorithm: string) => (bytes: Uint8Array) => hash(algorithm, bytes, 'buffer')
+
+/** The hash functions that Kubo computes and accepts. Git needs sha1, although it is not safe against collisions. */
+const HASHES = new Map<number, HashFunction>([
+  [0x12, { name: 'sha2-256', digest: native('sha256') }],
+  [0x13, { name: 'sha2-512', digest: native('sha512') }],
+  [0x56, { name: 'dbl-sha2-256', digest: (bytes) => hash('sha256', hash('sha256', bytes, 'buffer'), 'buffer') }],
+  [0x11, { name: 'sha1', digest: native('sha1') }],
+  [0x17, { name: 'sha3-224', digest: native('sha3-224') }],
+  [0x16, { name: 'sha3-256', digest: native('sha3-256') }],
+  [0x15, { name: 'sha3-384', digest: native('sha3-384') }],
+  [0x14, { name: 'sha3-512', digest: native('sha3-512') }],
+  [0x19, { name: 'shake-256', digest: (bytes) => createHash('shake256', { outputLength: 64 }).update(bytes).digest() }],
+  [0xb260, { name: 'blake2s-256', digest: native('blake2s256') }],
+  // Node.js has only one length of BLAKE2b, and neither Keccak nor BLAKE3.
+  [0x1b, { name: 'keccak-256', digest: (bytes) => keccak_256(bytes) }],
+  [0x1d, { name: 'keccak-512', digest: (bytes) => keccak_512(bytes) }],
+  [
+    0x1e,
+    { name: 'blake3', digest: (bytes, length = 32) => blake3(bytes, { dkLen: Math.min(length, MAX_BLAKE3_BYTES) }) },
+  ],
+  ...Array.from({ length: 45 }, (_, index): [number, HashFunction] => {
+    const dkLen = 20 + index
+    return [0xb200 + dkLen, { name: `blake2b-${dkLen * 8}`, digest: (bytes) => blake2b(bytes, { dkLen }) }]
+  }),
 ])
 export const IDENTITY = 0x00
 /** The same limit as in Kubo. Anybody could make another block with the same short hash. */
@@ -49,7 +76,7 @@ export function isBlockOf(cid: CID, bytes: Uint8Array): boolean {
   return (
     known !== undefined &&
     digest.length >= MIN_DIGEST_BYTES &&
-    Buffer.compare(known.digest(bytes).subarray(0, digest.length), digest) === 0
+    Buffer.compare(known.digest(bytes, digest.length).subarray(0, digest.length), digest) === 0
   )
 }
 
@@ -60,19 +87,25 @@ export function isBlockOf(cid: CID, bytes: Uint8Array): boolean {
  */
 export function multihashOf(code: number, bytes: Uint8Array, length: number): MultihashDigest | undefined {
   const known = HASHES.get(code)
-  return known === undefined ? undefined : Digest.create(code, known.digest(bytes).subarray(0, length))
+  return known === undefined ? undefined : Digest.create(code, known.digest(bytes, length).subarray(0, length))
 }
 
 /** @param key - the name or the code of the codec in the table of multicodecs. */
 export function codecOf(key: string | number): Codec {
   const codec = [...CODECS.values()].find(({ code, name }) => code === key || name === key)
-  if (codec === undefined) throw new Error(`unrecognized IPLD codec: "${key}"`)
-  return codec
+  if (codec !== undefined) return codec
+  const other = OTHER_CODECS.find(({ code, name }) => code === key || name === key)
+  throw new Error(
+    other === undefined
+      ? `unrecognized IPLD codec: "${key}"`
+      : `this node cannot convert ${other.name}; use block get and block put`,
+  )
 }
 
 /** The CID of some bytes. The codec and the hash function have their names in the table of multicodecs. */
 export function cidOf(bytes: Uint8Array, codec: string, hashName: string, version: 0 | 1): CID {
-  return CID.create(version, codecOf(codec).code, hasherOf(hashName)(bytes))
+  const { code } = OTHER_CODECS.find(({ name }) => name === codec) ?? codecOf(codec)
+  return CID.create(version, code, hasherOf(hashName)(bytes))
 }
 
 /** @param name - of a hash function in the table of multicodecs. @throws {Error} when this node cannot compute it. */

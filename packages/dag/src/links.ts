@@ -8,11 +8,13 @@ import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
 import { identity } from 'multiformats/hashes/identity'
 
+import { OTHER_CODECS } from './other-codecs.ts'
+
 const SMALL_BLOCK_BYTES = 64 << 10
 
 export type Codec = BlockCodec<number, unknown>
 
-/** The codecs that Pinset can decode, by their code in the table of multicodecs. */
+/** The codecs that Pinset can decode and encode, by their code in the table of multicodecs. */
 export const CODECS: ReadonlyMap<number, Codec> = new Map(
   [raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]),
 )
@@ -21,16 +23,17 @@ export const CODECS: ReadonlyMap<number, Codec> = new Map(
  * The CIDs that a block links to, in the order of the block.
  *
  * @param small - receives the links that give a size of at most 64 KiB. Only dag-pb has sizes, and nothing proves them.
- * @throws {Error} when the codec is not in `CODECS`, or the block is not valid.
+ * @throws {Error} when the codec is unknown, or the block is not valid.
  */
 export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   if (cid.code === raw.code) return []
-  const codec = CODECS.get(cid.code)
+  const codec = CODECS.get(cid.code) ?? OTHER_CODECS.find(({ code }) => code === cid.code)
   if (codec === undefined)
     throw new Error(
-      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
+      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; recursive=false pins this block, but no blocks that it may link to`,
     )
   try {
+    if ('links' in codec) return codec.links(bytes)
     if (cid.code !== dagPb.code) return [...linksIn(codec.decode(bytes))]
     return dagPb.decode(bytes).Links.map(({ Hash, Tsize = 0 }) => {
       if (Tsize > 0 && Tsize <= SMALL_BLOCK_BYTES) small?.add(Hash)

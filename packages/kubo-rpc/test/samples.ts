@@ -1,3 +1,5 @@
+import { CarBufferWriter } from '@ipld/car'
+import type { Block } from '@pinset/dag'
 import type { AddEntry } from '@pinset/interface'
 
 export function file(path: string, ...parts: readonly (Uint8Array | string)[]): AddEntry {
@@ -30,4 +32,15 @@ export function bytesOf(length: number, seed: number): Buffer {
     bytes.writeUInt32LE(state >>> 0, i)
   }
   return bytes
+}
+
+export function carOf(roots: readonly Pick<Block, 'cid'>[], blocks: readonly Block[]): Buffer {
+  const cids = roots.map(({ cid }) => cid)
+  const bytes = blocks.reduce(
+    (sum, block) => sum + CarBufferWriter.blockLength(block),
+    CarBufferWriter.headerLength({ roots: cids }),
+  )
+  const writer = CarBufferWriter.createWriter(new ArrayBuffer(bytes), { roots: cids })
+  for (const block of blocks) writer.write(block)
+  return Buffer.from(writer.close())
 }

@@ -1,5 +1,4 @@
 /** How every `IpfsConnector` with a real IPFS node must import CAR files. The files are written with `@ipld/car`. */
-import { CarBufferWriter } from '@ipld/car'
 import type { Block } from '@pinset/dag'
 import { type AddedEntry, type AddOptions, IncompleteDagError, type IpfsConnector } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
@@ -7,24 +6,13 @@ import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash, randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
-import { collect, file, must, streamOf } from '../samples.ts'
+import { carOf, collect, file, must, streamOf } from '../samples.ts'
 
 export interface CarFixture {
   readonly connector: IpfsConnector
   /** Calls the API as the owner of the node. */
   call(call: string): Promise<unknown>
   close(): Promise<void>
-}
-
-export function carOf(roots: readonly Pick<Block, 'cid'>[], blocks: readonly Block[]): Buffer {
-  const cids = roots.map(({ cid }) => cid)
-  const bytes = blocks.reduce(
-    (sum, block) => sum + CarBufferWriter.blockLength(block),
-    CarBufferWriter.headerLength({ roots: cids }),
-  )
-  const writer = CarBufferWriter.createWriter(new ArrayBuffer(bytes), { roots: cids })
-  for (const block of blocks) writer.write(block)
-  return Buffer.from(writer.close())
 }
 
 function blockOf(codec: number, bytes: Uint8Array): Block {
