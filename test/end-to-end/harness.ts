@@ -194,7 +194,8 @@ export class TestPeer {
 
   /** Runs `pinset` with this peer. */
   cli(...args: readonly string[]): Promise<RunResult> {
-    return pinset([...args, '--data', this.directory], { host: this.host, program: this.program })
+    const env = { XDG_CACHE_HOME: `${this.directory}-cache` }
+    return pinset([...args, '--data', this.directory], { env, host: this.host, program: this.program })
   }
 
   /** Does the same as `cli`, but throws the output as an error if the command fails. */

@@ -82,7 +82,9 @@ describe('local-cluster', () => {
   it('runs the commands on the first screen of README.md', async () => {
     const home = join(data, 'clone')
     const [, startDave = '', changes = ''] = blocksOf('README.md').map(({ text }) =>
-      text.replaceAll(/939[46]/gu, '0').replaceAll('npx pinset', `'${process.execPath}' '${PINSET}'`),
+      text
+        .replaceAll(/939[46]/gu, '0')
+        .replaceAll('npx pinset', `env XDG_CACHE_HOME=/dev/null '${process.execPath}' '${PINSET}'`),
     )
     const cluster = await start(join(home, '.pinset'))
     onTestFinished(async () => void (await stop(cluster)))

@@ -1,4 +1,5 @@
 /** The content of `FakeCluster`, and its simulated errors. */
+import { readCar } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddOptions,
@@ -56,6 +57,12 @@ export class FakeContent {
     for await (const entry of entriesFromSource(entries)) {
       if (entry.content === undefined) {
         directories.unshift(entry.path)
+        continue
+      }
+      if (options.format === 'car') {
+        const { roots, blocks } = await readCar(entry.content)
+        for await (const block of blocks) this.files.set(block.cid.toString(), block.bytes)
+        yield* roots.map((cid) => ({ path: entry.path, cid, contentBytes: 0, dagBytes: 0 }))
         continue
       }
       const chunks: Uint8Array[] = []

@@ -1,12 +1,12 @@
 /**
  * Waits until a pin has reached the peers.
  *
- * It asks one peer, first after 250 ms, then less and less often, at least every 2 s. If an attempt on a peer fails, it shows the error and waits on,
+ * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it shows the error and waits on,
  * because that peer tries again.
  */
-import type { PinsetClient } from '@pinset/client'
+import type { AddedRoot, PinsetClient } from '@pinset/client'
 import { type GlobalPinInfo, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
-import { isSpare } from '@pinset/model'
+import { isAllocatedTo, isSpare } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
@@ -20,9 +20,21 @@ export interface WaitOptions {
   /** The number of peers that must reach the status. Null: all peers that should have the pin. */
   readonly limit: number | null
   readonly timeoutMs: number | undefined
-  readonly minRevision: number
+  readonly minRevision?: number
+  /** Show the progress only on a terminal, or after some seconds. */
+  readonly isQuiet?: boolean
+  /** Called after each poll that has not reached the status. Throws to end the wait. */
+  readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
 }
 
+/** Content on this many peers survives the loss of a disk. */
+export const SAFE_COPIES = 2
+
+/** Without a terminal, each report is a line. So only the first polls are all reported. */
+const REPORTED_POLLS = 3
+const QUIET_MS = 5000
+/** How long the peers get to reconnect or to try again, before `add` reports their problems. */
+const GRACE_MS = 5000
 const FIRST_POLL_MS = 250
 const SLOWEST_POLL_MS = 2000
 /** Peers try failed pins again. But without any progress for this time, a person has to help. */
@@ -42,15 +54,23 @@ export async function waitForStatus(
   const label = name === '' ? cid.toString() : name
   const report = waitReporter(context, label, options.target)
   let progress: WaitProgress | null = null
+  const startMs = performance.now()
+  let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
+  const { minRevision } = options
   try {
-    for (let pauseMs = FIRST_POLL_MS; ; pauseMs = Math.min(SLOWEST_POLL_MS, pauseMs * 1.5)) {
-      const info = await client.status(cid, { signal, minRevision: options.minRevision })
+    for (let polls = 1; ; polls += 1) {
+      const info = await client.status(cid, { signal, ...(minRevision === undefined ? {} : { minRevision }) })
+      const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) {
         return { info, summary: `${label}: ${options.target} on ${progress.done} of ${progress.all} peers` }
       }
-      report(progress)
-      await sleep(pauseMs, undefined, { signal })
+      options.check?.(info, progress)
+      if (context.progress.isShown || waitedMs >= nextLineMs) {
+        report(progress)
+        if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
+      }
+      await sleep(pauseAfter(waitedMs), undefined, { signal })
     }
   } catch (error) {
     if (timeout?.aborted === true && !context.signal.aborted) throw waitedTooLong(label, options, progress, error)
@@ -61,6 +81,57 @@ export async function waitForStatus(
   } finally {
     context.progress.remove()
   }
+}
+
+/** From 10 to 100 ms in the first 5 seconds. Then the pause is a fiftieth of the wait. */
+function pauseAfter(waitedMs: number): number {
+  return Math.min(SLOWEST_POLL_MS, Math.max(Math.min(100, 10 + waitedMs / 2), waitedMs / 50))
+}
+
+/**
+ * Waits until two peers have the content that was just added, or one if the pin has only one peer.
+ *
+ * @throws {CommandError} a few seconds after too many peers have reported a problem, unless blocks still arrive.
+ */
+export async function waitForSecondCopy(
+  context: Context,
+  client: PinsetClient,
+  root: AddedRoot & { readonly name: string },
+  timeoutMs: number | undefined,
+): Promise<void> {
+  await retryIfFailed(context, client, root)
+  let arrived = { done: -1, blocks: 0, bytes: 0 }
+  let arrivedMs = 0
+  let healthyMs = 0
+  const check = (info: GlobalPinInfo, { done, wanted, blocks, bytes, errors }: WaitProgress): void => {
+    const nowMs = performance.now()
+    const healthy = info.peers.filter(
+      ({ peerId, status, error }) => isAllocatedTo(info, peerId) && status !== 'cluster_error' && error === '',
+    )
+    if (done > arrived.done || blocks > arrived.blocks || bytes > arrived.bytes) arrivedMs = nowMs
+    arrived = { done, blocks, bytes }
+    if (healthy.length >= wanted || arrivedMs === nowMs) healthyMs = nowMs
+    if (nowMs - healthyMs < GRACE_MS && nowMs - arrivedMs < MOST_IDLE_MS) return
+    const label = root.name || root.cid.toString()
+    const copies = done === 0 ? 'no peer has confirmed a copy yet' : 'only 1 peer has it'
+    throw new CommandError(
+      `${label} was added, but ${copies}; keep your own files. ` +
+        `It stays in the pinset, and the peers go on; see \`pinset status ${argumentsText(label)}\``,
+      {
+        details: errors.length > 0 ? errors : [`nothing has arrived for ${MOST_IDLE_MS / 1000} s`],
+        exitCode: EXIT.timedOut,
+      },
+    )
+  }
+  await waitForStatus(context, client, root, { target: 'pinned', limit: SAFE_COPIES, timeoutMs, isQuiet: true, check })
+}
+
+/** An older pin may have failed because nobody had its content. Its peers would try again only after a long delay. */
+export async function retryIfFailed({ signal }: Context, client: PinsetClient, root: AddedRoot): Promise<void> {
+  if (root.formerName === undefined) return
+  const { peers } = await client.status(root.cid, { signal })
+  if (peers.some(({ status, error }) => status !== 'cluster_error' && error !== ''))
+    await client.recover(root.cid, { signal })
 }
 
 /**

@@ -1,4 +1,8 @@
+import { type Block, carHeader, carSection } from '@pinset/dag'
 import { NoLeaderError } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { sha256 } from 'multiformats/hashes/sha2'
+import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
@@ -6,14 +10,15 @@ import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { startSharedApi } from '../../api/test/api-fixture.ts'
-import { cidOf } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines, withoutRoot } from './cli-fixture.ts'
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
+import { startApiWithNode } from './add-fixture.ts'
+import { against, jsonLines, type Ran, withoutRoot } from './cli-fixture.ts'
 
-const fixture = await startSharedApi()
+const fixture = await startApiWithNode()
 const { cluster } = fixture
 const pinset = against(fixture)
 const directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
@@ -27,9 +32,12 @@ describe('commands/add.ts', () => {
     await writeFile(join(tree, 'sub', 'a b.bin'), content)
     await writeFile(join(tree, '.hidden'), 'h')
     await writeFile(join(tree, 'z.txt'), 'z')
-    for (let at = 1; at <= 12; at += 1) await symlink('z.txt', join(tree, `link${at}`))
+    await symlink('z.txt', join(tree, 'link'))
+    execFileSync(
+      'mkfifo',
+      Array.from({ length: 12 }, (_, at) => join(tree, `pipe${at}`)),
+    )
     const ran = await pinset(['add', '--name', 'n', '--wait', tree])
-    const [first = ''] = ran.stdout.split('\n')
 
     expect(ran.code).toBe(0)
     expect(
@@ -37,16 +45,13 @@ describe('commands/add.ts', () => {
         .trimEnd()
         .split('\n')
         .map((line) => line.split(' ').slice(2).join(' ')),
-    ).toEqual(['tree/sub/a b.bin', 'tree/z.txt', 'tree/sub', 'tree'])
-    expect(ran.stderr).toMatch(/left out .*link1: it is a symbolic link/)
-    expect(ran.stderr).toContain('left out 2 more links, pipes or devices\n')
-    expect(ran.stderr).toContain('left out 1 hidden file or folder; --hidden adds everything\n')
+    ).toEqual(['tree/.hidden', 'tree/link', 'tree/sub/a b.bin', 'tree/z.txt', 'tree/sub', 'tree'])
+    expect(ran.stderr).toMatch(/left out .*pipe1: it is neither a file nor a directory/)
+    expect(ran.stderr).toContain('left out 2 more sockets, pipes or devices\n')
     expect(ran.stderr).toMatch(/pinned on 3 of 3 peers/)
     expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['n'])
-    const bytes: string[] = []
-    const cat = await pinset(['cat', `${first.split(' ')[1]}/x`], { onOutput: (piece) => bytes.push(piece) })
+    const cat = await pinset(['cat', 'n/sub/a b.bin'])
     expect(cat.code).toBe(0)
-    expect(cluster.calls.find(({ method }) => method === 'stat')?.options).toMatchObject({ path: 'x' })
     expect(cat.stdout).toBe(content.toString())
   })
 
@@ -54,17 +59,15 @@ describe('commands/add.ts', () => {
     const file = join(directory, 'f.txt')
     await writeFile(file, 'A')
     const cidOfA = (await cidOf('A')).toString()
+    const raw = ['--cid-version', '1', '--raw-leaves', file]
 
-    expect(jsonLines(await pinset(['add', '--json', file]))).toEqual([
+    expect(jsonLines(await pinset(['add', '--json', ...raw]))).toEqual([
       { name: 'f.txt', cid: cidOfA, bytes: 1, size: 1 },
     ])
-    expect((await pinset(['add', '-q', file])).stdout).toBe(`${cidOfA}\n`)
+    expect((await pinset(['add', '-q', ...raw])).stdout).toBe(`${cidOfA}\n`)
     expect((await pinset(['add', '-Q', '-w', file])).stdout.trimEnd().split('\n')).toHaveLength(1)
-    expect(
-      (await pinset(['add', '--no-pin', '-H', '-s', 'size-1024', '--cid-version', '1', '--raw-leaves', directory]))
-        .code,
-    ).toBe(0)
-    expect(cluster.calls.at(-1)?.options).toMatchObject({ cidVersion: 1, chunker: 'size-1024', rawLeaves: true })
+    expect((await pinset(['add', '--no-pin', '-H', '-s', '1024', directory])).stderr).toContain('; not pinned\n')
+    expect(cluster.records.size).toBe(2)
   })
 
   it('add --wait of many files ends with one line for all of them', async () => {
@@ -137,8 +140,9 @@ describe('commands/add.ts', () => {
   it('add goes on when somebody deletes a file meanwhile, and marks the pin', async () => {
     const tree = join(directory, 'busy')
     await mkdir(tree)
-    for (const name of ['.hidden', 'a.jpg', 'b.jpg']) await writeFile(join(tree, name), name)
-    // The note about the hidden file comes after the list of files, and before the upload.
+    for (const name of ['a.jpg', 'b.jpg']) await writeFile(join(tree, name), name)
+    // The note about the pipe comes after the list of names, and before the files are read.
+    execFileSync('mkfifo', [join(tree, '.pipe')])
     const ran = await pinset(['add', tree], { onNote: () => rmSync(join(tree, 'b.jpg'), { force: true }) })
 
     expect(ran.code).toBe(1)
@@ -199,7 +203,9 @@ describe('commands/add.ts', () => {
   })
 
   it('add fails if the response ends before it names what was added', async () => {
-    const proxy = createServer((_, response) => response.writeHead(204).end()).listen(0, '127.0.0.1')
+    const proxy = createServer(({ url = '' }, response) =>
+      url.startsWith('/add') ? response.writeHead(204).end() : response.end('{"has":[false]}\n'),
+    ).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
     await writeFile(join(directory, 'lost.txt'), 'x')
     const { port } = proxy.address() as AddressInfo
@@ -210,5 +216,112 @@ describe('commands/add.ts', () => {
       code: 62,
       stderr: 'pinset: the answer of the peer ended early; run the command again\n',
     })
+  })
+
+  it('add leaves out what --exclude matches, and the data directory of the peer', async () => {
+    const home = join(directory, 'home')
+    const files = [
+      '.pinset/cluster.key',
+      'a.tmp',
+      'build/x',
+      'keep.tmp',
+      'src/A.TMP',
+      'src/b.tmp',
+      'src/build',
+      'src/top',
+      'top',
+    ]
+    for (const path of files) {
+      await mkdir(dirname(join(home, path)), { recursive: true })
+      await writeFile(join(home, path), path)
+    }
+    const exclude = ['*.tmp', '!keep.tmp', 'build/', '/top'].flatMap((pattern) => ['--exclude', pattern])
+    const ran = await pinset(['add', '--json', ...exclude, home], { env: { HOME: home } })
+
+    expect(jsonLines(ran).map(({ name }) => name)).toEqual(
+      ['/keep.tmp', '/src/A.TMP', '/src/build', '/src/top', '/src', ''].map((path) => `home${path}`),
+    )
+    expect(ran).toMatchObject({ code: 0, stderr: `left out ${home}/.pinset: it is the data directory of this peer\n` })
+  })
+
+  it.skipIf(!hasKubo)('add makes the CIDs of Kubo, also for links, dotfiles and names that are not UTF-8', async () => {
+    await using kubo = await TestKubo.start()
+    const tree = join(directory, 'odd')
+    await mkdir(join(tree, 'back\\'), { recursive: true })
+    await writeFile(join(tree, 'back\\', 'f'), randomBytes(1_500_000))
+    await writeFile(Buffer.concat([Buffer.from(tree), Buffer.from('/Müller', 'latin1')]), 'Latin-1')
+    for (const name of ['Müller', '.env']) await writeFile(join(tree, name), '')
+    await symlink(Buffer.from('../Müller', 'latin1'), join(tree, 'back\\', 'link'))
+
+    for (const [ours, theirs = ours] of [
+      [['--no-preserve'], []],
+      [['-w', '--raw-leaves', '--trickle', '--chunker', 'size-1000']],
+      [
+        ['--profile', 'unixfs-v1-2025'],
+        ['--cid-version', '1', '--chunker', 'size-1048576'],
+      ],
+    ] as [string[], string[]?][])
+      expect((await pinset(['add', '-Q', ...ours, tree])).stdout.trim()).toBe(
+        (await kubo.run('add', '-Q', '-r', '--hidden', '--only-hash', ...theirs, tree)).trim(),
+      )
+  })
+
+  it('add --format car joins the parts of a DAG, and names each pin after its file', async () => {
+    const blockOf = async (code: number, bytes: Uint8Array): Promise<Block> => ({
+      cid: CID.createV1(code, await sha256.digest(bytes)),
+      bytes,
+    })
+    const [leaf, single] = [await blockOf(0x55, randomBytes(9)), await blockOf(0x55, randomBytes(9))]
+    const root = await blockOf(0x0129, Buffer.from(JSON.stringify([{ '/': leaf.cid.toString() }])))
+    const write = async (name: string, roots: readonly CID[], block: Block): Promise<string> => {
+      await writeFile(join(directory, name), [carHeader(roots), ...carSection(block)])
+      return join(directory, name)
+    }
+    const first = await write('site.car', [root.cid], root)
+    const rest = [await write('rest.car', [], leaf), await write('single.car', [single.cid], single)]
+
+    expect(await pinset(['add', '-f', 'car', first])).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(leaf.cid.toString()),
+    })
+    expect(await pinset(['add', '-f', 'car', first, ...rest])).toMatchObject({
+      code: 0,
+      stdout: `added ${root.cid.toString()} site.car\nadded ${single.cid.toString()} single.car\n`,
+    })
+    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['site', 'single'])
+  })
+})
+
+describe('the wait for a second copy', () => {
+  const file = join(directory, 'waited.txt')
+  const add = async (...flags: string[]): Promise<Ran> => {
+    await writeFile(file, 'waited')
+    return await pinset(['add', '--raw-leaves', '--cid-version', '1', file, ...flags])
+  }
+
+  it('ends when two peers have the content, even if the third does not respond', async () => {
+    cluster.peersDown = [PEERS[2]]
+    cluster.statuses.set((await cidOf('waited')).toString(), ['pin_queued', 'pinning', 'pinned'])
+
+    expect(await add()).toMatchObject({ code: 0, stderr: expect.stringMatching(/^added 1 file/u) })
+    expect(cluster.calls.filter(({ method }) => method === 'status')).toHaveLength(3)
+  })
+
+  it('fails with the reason, and keeps the pin, if no other peer responds', async () => {
+    cluster.peersDown = PEERS.slice(1)
+    const ran = await add()
+
+    expect(ran.code).toBe(62)
+    expect(ran.stderr).toMatch(/waited.txt was added, but only 1 peer has it.*\n.*p1 does not answer\n.*p2 does not/u)
+    expect(cluster.records.size).toBe(1)
+  })
+
+  it('needs one copy if only one is wanted or there is one peer, and none with --no-wait', async () => {
+    cluster.peersDown = PEERS.slice(1)
+
+    expect((await add('--no-wait')).code).toBe(0)
+    expect((await add('--replication', '1')).code).toBe(0)
+    cluster.peerIds = [PEERS[0]]
+    expect((await add()).code).toBe(0)
   })
 })

@@ -44,7 +44,7 @@ describe('a terminal window', () => {
     await writeFile(join(directory, 'notes.txt'), 'some notes')
     const terminal = openWindow()
 
-    expect(await terminal.run(`pinset add ${directory}/notes.txt`)).toBe(
+    expect(await terminal.run(`pinset add --profile unixfs-v1-2025 ${directory}/notes.txt`)).toBe(
       [
         `added ${(await cidOf('some notes')).toString()} notes.txt`,
         'added 1 file, 10 B; `pinset status notes.txt` shows which peers have it',
@@ -58,7 +58,7 @@ describe('a terminal window', () => {
     const terminal = openWindow()
     const lines = (await terminal.run(`pinset add ${directory}/photos`)).split('\n')
 
-    expect(lines.map((line) => line.replace(/baf\w+/u, 'CID'))).toEqual([
+    expect(lines.map((line) => line.replace(/Qm\w+/u, 'CID'))).toEqual([
       'added CID photos',
       'added 8 files, 2.4 MB; `pinset status photos` shows which peers have it',
     ])

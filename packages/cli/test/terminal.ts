@@ -100,7 +100,7 @@ export class TestWindow {
     const output = Object.assign(stream, { isTTY: true, columns: this.#columns })
     const [, ...argv] = command.split(' ')
     await run(argv, {
-      env: this.#env,
+      env: { HOME: '/nonexistent', ...this.#env },
       stdin: Object.assign(this.#keys, { isTTY: true }),
       stdout: output,
       stderr: output,

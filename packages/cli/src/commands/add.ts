@@ -1,28 +1,34 @@
 /** `pinset add`. */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
-import { HASH_NAMES, type HashName, messageOf, type PinOptions } from '@pinset/interface'
+import {
+  type AddedEntry,
+  HASH_NAMES,
+  type HashName,
+  messageOf,
+  PROFILE_NAMES,
+  type ProfileName,
+  type UnixfsOptions,
+} from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import type { Counts, Uploaded } from '../add/uploader.ts'
+import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { entriesOf, findFiles, type FoundFile } from '../files/read-files.ts'
 import type { PinFlags } from '../options/arguments.ts'
-import { duration, example, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
-import { addedText, argumentsText } from '../output/format.ts'
-import { transferReporter } from '../output/progress.ts'
+import { collected, duration, example, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
+import { addedText, argumentsText, visibleJson } from '../output/format.ts'
 import { pinnedOn } from '../output/status-list.ts'
-import { waitForStatus } from '../wait.ts'
+import { wrapped } from '../output/table.ts'
+import { retryIfFailed, SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
 import { limitOf, noteVainAllocations } from './pin.ts'
-
-/** A folder may have thousands of symbolic links. */
-const MOST_NAMED = 10
 
 interface AddFlags extends PinFlags {
   readonly wrapWithDirectory?: boolean
-  readonly hidden?: boolean
+  readonly exclude?: readonly string[]
+  readonly profile?: ProfileName
   readonly chunker?: string
   readonly trickle?: boolean
   readonly hash?: HashName
@@ -33,6 +39,7 @@ interface AddFlags extends PinFlags {
   readonly pin: boolean
   readonly quiet?: boolean
   readonly quieter?: boolean
+  /** Undefined: wait for two copies. */
   readonly wait?: boolean
   readonly waitTimeout?: number
 }
@@ -50,7 +57,13 @@ export function addCommand(context: Context): Command {
       'no effect: directories are always added whole; for scripts written for ipfs-cluster-ctl',
     )
     .option('-w, --wrap-with-directory', 'put everything into one new directory, and pin that directory')
-    .option('-H, --hidden', 'include files whose names begin with a dot')
+    .option('-H, --hidden', 'no effect: files whose names begin with a dot are always added')
+    .option('--exclude <pattern>', 'leave out what matches this line of a .gitignore file; may be repeated', collected)
+    .addOption(
+      new Option('--profile <name>', 'make the same CIDs as other programs with this profile; implies --no-preserve')
+        .choices(PROFILE_NAMES)
+        .implies({ preserve: false }),
+    )
     .option(
       '-s, --chunker <chunker>',
       'how to cut files into blocks: size-N, or where the content changes: rabin-MIN-AVG-MAX, buzhash',
@@ -81,153 +94,145 @@ export function addCommand(context: Context): Command {
     .option('--no-pin', 'add the files without pinning them')
     .option('-q, --quiet', 'print only CIDs')
     .option('-Q, --quieter', 'print only the CIDs of the files and directories that you name')
-    .option('--wait', 'wait until the peers have the content, and show their progress')
-    .option('--wt, --wait-timeout <duration>', 'with --wait: stop waiting after this time, such as 1m', duration)
+    .option('--wait', 'wait until all peers that should have the content have it, and not only two')
+    .option('--no-wait', 'do not wait for a second peer to have the content')
+    .option('--wt, --wait-timeout <duration>', 'stop waiting for the peers after this time, such as 1m', duration)
     .action((paths: readonly string[], flags: AddFlags) => add(context, paths, flags))
-  return example(command, 'pinset add --wait --name holiday photos/', 'pinset add -Q cat.jpg')
+  return example(
+    command,
+    'pinset add --wait --name holiday photos/',
+    "pinset add --exclude '*.tmp' notes",
+    'pinset add -Q cat.jpg',
+  )
 }
 
-/** The files of one pin. */
-interface Upload {
+/** A root, and the name of its pin. */
+interface Added {
+  readonly root: AddedRoot
   readonly name: string
-  readonly files: readonly FoundFile[]
-  /** How many files and folders could not be read until now. */
-  missing: number
 }
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   const client = await context.client()
-  const pinOptions = await pinOptionsOf(flags, client, { signal: context.signal })
-  const uploads = await findUploads(context, paths, flags)
-  const found = uploads.flatMap((upload) => upload.files)
-  const totalBytes = found.reduce((sum, { bytes }) => sum + bytes, 0)
-  let files = found.filter(({ kind }) => kind === 'file').length
-  const report = transferReporter(context, 'adding')
-  const roots: AddedRoot[] = []
-  let pinName = ''
+  const added: Added[] = []
   const incomplete = new Set<string>()
-  let sentBytes = 0
+  const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
-  for (const upload of uploads) {
-    if (upload.files.length === 0) continue
-    pinName = pinNameOf(upload)
-    let left = upload.files.length
-    const rootsBefore = roots.length
-    const entries = entriesOf(upload.files, {
-      onBytes(bytes) {
-        sentBytes += bytes
-        report(sentBytes, totalBytes)
-      },
-      onUnreadable(reason) {
-        left -= 1
-        files -= 1
-        noteMissing(context, upload, reason)
-      },
-    })
-    const options = { ...importOptions(upload, flags, pinOptions), signal: context.signal }
-    try {
-      for await (const entry of client.add(entries, options)) {
-        const isRoot = flags.wrapWithDirectory === true ? entry.path === '' : !entry.path.includes('/')
-        if (isRoot) roots.push(entry)
-        await printAdded(context, entry, isRoot, flags)
-      }
-    } catch (error) {
-      // Peers refuse an empty upload.
-      if (left === 0) continue
-      throw error
-    }
-    // Some proxies end a response as if it was complete when they lose the peer.
-    if (roots.length === rootsBefore)
-      throw new CommandError('the answer of the peer ended early; run the command again', { exitCode: EXIT.timedOut })
-    if (upload.missing > 0 && flags.pin) incomplete.add(pinNameOf(upload))
-    const root = roots.at(-1)
-    if (root !== undefined && flags.pin && pinName !== pinNameOf(upload)) {
-      pinName = pinNameOf(upload)
-      await client.pin(root.cid, { ...pinOptions, name: pinName }, { signal: context.signal })
-    }
-    if (root?.formerName && root.formerName !== pinName && isForPerson(context, flags)) {
-      const { formerName } = root
-      if (flags.name === undefined && upload.missing === 0) {
-        context.note(`${pinName || 'this'} is in the cluster already, with the name ${formerName}`)
-        pinName = formerName
-      } else context.note(`${formerName} has the same content; the name of this pin is now ${pinName}`)
+  for await (const uploaded of uploads(context, client, paths, flags)) {
+    for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
+    for (const root of uploaded.roots) {
+      await printAdded(context, [root], flags)
+      const name = pinNameOf(uploaded.nameOf(root), uploaded)
+      if (!isWhole(uploaded) && flags.pin) incomplete.add(name)
+      added.push({ root, name: noteFormerName(context, { root, name }, keepsName(flags, uploaded), flags) })
     }
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
-  if (flags.pin && roots[0] !== undefined) noteVainAllocations(context, flags, roots[0])
-  if (flags.wait === true && flags.pin) await waitForRoots(context, client, roots, flags)
+  const [first] = added
+  if (first === undefined) throw new CommandError('nothing was added; name a file or folder that can be read')
+  if (flags.pin) noteVainAllocations(context, flags, first.root)
+  if (flags.pin && flags.wait === undefined)
+    for (const { root, name } of added) await waitForSecondCopy(context, client, { ...root, name }, flags.waitTimeout)
+  if (flags.pin && flags.wait === true) await waitForRoots(context, client, added, flags)
   else if (isForPerson(context, flags)) {
-    const added = `added ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(sentBytes)}`
-    const name = roots.length === 1 ? ` ${argumentsText(pinName || String(roots[0]?.cid))}` : ''
-    context.note(flags.pin ? `${added}; \`pinset status${name}\` shows which peers have it` : `${added}; not pinned`)
+    const text = `added ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
+    const name = added.length === 1 ? ` ${argumentsText(first.name || first.root.cid.toString())}` : ''
+    context.note(flags.pin ? `${text}; \`pinset status${name}\` shows which peers have it` : `${text}; not pinned`)
   }
-  failIfMissing(uploads, [...incomplete])
+  failIfIncomplete(total, [...incomplete])
 }
 
-/** Lists the files before anything is sent. */
-async function findUploads(context: Context, paths: readonly string[], flags: AddFlags): Promise<readonly Upload[]> {
-  let hidden = 0
-  let skipped = 0
-  const uploads: Upload[] = []
-  // Each path is a separate upload, because each pin has its own name.
-  for (const part of flags.wrapWithDirectory === true ? [paths] : paths.map((path) => [path])) {
-    const files: FoundFile[] = []
-    const upload = { name: nameOf(part, flags), files, missing: 0 }
-    const options = {
-      hidden: flags.hidden === true,
-      onSkip(path: string, reason: string) {
-        skipped += 1
-        if (skipped <= MOST_NAMED) context.note(`left out ${path}: it is ${reason}`)
-      },
-      onHidden: () => void (hidden += 1),
-      onUnreadable: (reason: string) => noteMissing(context, upload, reason),
-    }
-    for await (const file of findFiles(part, options)) files.push(file)
-    uploads.push(upload)
+/** Each path is a separate upload, because each pin has its own name. Other commands do not load the code for this. */
+async function* uploads(
+  context: Context,
+  client: PinsetClient,
+  paths: readonly string[],
+  flags: AddFlags,
+): AsyncGenerator<Uploaded & { readonly nameOf: (root: AddedRoot) => string }> {
+  const pinOptions = await pinOptionsOf(flags, client, { signal: context.signal })
+  const optionsOf = (name: string, counts?: Counts): ClientAddOptions => ({
+    pin: { ...pinOptions, name: pinNameOf(name, counts) },
+    noPin: !flags.pin,
+    keepName: keepsName(flags, counts),
+  })
+  const isWrapped = flags.wrapWithDirectory === true
+  if (flags.format === 'car') {
+    const { uploadCarFiles } = await import('../add/car-files.ts')
+    const carOptions = (path: string): ClientAddOptions => ({
+      ...optionsOf(nameOf([path], flags)),
+      wrapWithDirectory: flags.wrapWithDirectory,
+    })
+    const uploaded = await uploadCarFiles(context, client, paths, carOptions)
+    return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
-  if (uploads.every(({ files }) => files.length === 0))
-    throw new CommandError('nothing was added; name a file or folder that can be read')
-  if (skipped > MOST_NAMED) context.note(`left out ${skipped - MOST_NAMED} more links, pipes or devices`)
-  if (hidden > 0)
-    context.note(
-      `left out ${hidden} hidden ${hidden === 1 ? 'file or folder' : 'files or folders'}; --hidden adds everything`,
-    )
-  return uploads
+  const { Uploader } = await import('../add/uploader.ts')
+  // A folder may have thousands of files. A person sees only the folder, a script sees all of them.
+  const isHidden = flags.quieter === true || (context.io.stdout.isTTY === true && isForPerson(context, flags))
+  const uploader = new Uploader(context, client, paths, {
+    unixfs: unixfsOptions(flags),
+    exclude: flags.exclude ?? [],
+    isWrapped,
+    print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
+  })
+  for (const [at, upload] of uploader.uploads.entries()) {
+    const name = nameOf(isWrapped ? paths : paths.slice(at, at + 1), flags)
+    yield { ...(await uploader.upload(upload, (counts) => optionsOf(name, counts))), nameOf: () => name }
+  }
 }
 
-function noteMissing(context: Context, upload: Upload, reason: string): void {
-  upload.missing += 1
-  context.note(reason)
+/** @returns the name that the pin has now. */
+function noteFormerName(context: Context, { root, name }: Added, isKept: boolean, flags: AddFlags): string {
+  const { formerName } = root
+  if (!formerName || formerName === name) return name
+  const text = isKept
+    ? `${name || 'this'} is in the cluster already, with the name ${formerName}`
+    : `${formerName} has the same content; the name of this pin is now ${name}`
+  if (isForPerson(context, flags)) context.note(text)
+  return isKept ? formerName : name
 }
 
-function failIfMissing(uploads: readonly Upload[], incomplete: readonly string[]): void {
-  const missing = uploads.reduce((sum, upload) => sum + upload.missing, 0)
-  if (missing === 0) return
-  const what =
-    missing === 1 ? '1 file or folder cannot be read; make it' : `${missing} files or folders cannot be read; make them`
+function failIfIncomplete({ unreadable, changed }: Counts, incomplete: readonly string[]): void {
+  if (unreadable + changed === 0) return
+  const reasons = [
+    unreadable === 1 && '1 file or folder cannot be read; make it readable',
+    unreadable > 1 && `${unreadable} files or folders cannot be read; make them readable`,
+    changed === 1 && '1 file changed while it was read; stop the program that writes it, or use --exclude',
+    changed > 1 && `${changed} files changed while they were read; stop the programs that write them, or use --exclude`,
+  ]
   throw new CommandError(
-    `not everything was added, because ${what} readable, then add everything again` +
+    `not everything was added, because ${reasons.filter(Boolean).join('; and ')}, then add everything again` +
       (incomplete.length === 0 ? '' : `, and run \`pinset rm ${argumentsText(...incomplete)}\``),
   )
 }
 
+function isWhole(counts: Counts | undefined): boolean {
+  return counts === undefined || counts.unreadable + counts.changed === 0
+}
+
+/** The name of a file should not replace a name that somebody has chosen. */
+function keepsName(flags: AddFlags, counts: Counts | undefined): boolean {
+  return flags.name === undefined && isWhole(counts)
+}
+
 /** Everybody who sees the pin must know if it is not the whole folder. */
-function pinNameOf({ name, missing }: Upload): string {
-  return missing === 0 ? name : `${name} (incomplete)`.trim()
+function pinNameOf(name: string, counts: Counts | undefined): string {
+  return isWhole(counts) ? name : `${name} (incomplete)`.trim()
 }
 
 async function waitForRoots(
   context: Context,
   client: PinsetClient,
-  roots: readonly AddedRoot[],
+  added: readonly Added[],
   flags: AddFlags,
 ): Promise<void> {
   const ends = []
-  for (const root of roots) {
+  for (const { root } of added) {
     const { pin, revision } = await client.get(root.cid, { signal: context.signal })
-    const wait = { target: 'pinned', limit: limitOf(pin), timeoutMs: flags.waitTimeout, minRevision: revision } as const
+    const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
+    await retryIfFailed(context, client, root)
+    const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
     ends.push(await waitForStatus(context, client, pin, wait))
   }
   const [first] = ends
@@ -254,22 +259,19 @@ function isForPerson({ json }: Context, { quiet, quieter }: AddFlags): boolean {
   return !json && quiet !== true && quieter !== true
 }
 
-async function printAdded(context: Context, entry: AddedRoot, isRoot: boolean, flags: AddFlags): Promise<void> {
-  const short = flags.quiet === true || flags.quieter === true
-  // A folder may have thousands of files. A person sees only the folder, a script sees all of them.
-  const isHidden = context.io.stdout.isTTY === true && isForPerson(context, flags)
-  if (!isRoot && (flags.quieter === true || isHidden)) return
-  await context.print(entry, ADDED.write, (value) => (short ? value.cid.toString() : addedText(value)))
+/** Prints all lines with one write. */
+async function printAdded(context: Context, entries: readonly AddedEntry[], flags: AddFlags): Promise<void> {
+  const isShort = flags.quiet === true || flags.quieter === true
+  const lineOf = (entry: AddedEntry): string =>
+    context.json
+      ? visibleJson(ADDED.write({ allocations: [], ...entry }))
+      : wrapped(isShort ? entry.cid.toString() : addedText(entry), context.io.stdout)
+  if (entries.length > 0) await context.write(`${entries.map(lineOf).join('\n')}\n`)
 }
 
-function importOptions(upload: Upload, flags: AddFlags, pinOptions: Partial<PinOptions>): ClientAddOptions {
+function unixfsOptions(flags: AddFlags): UnixfsOptions {
   return {
-    pin: { ...pinOptions, name: pinNameOf(upload) },
-    noPin: !flags.pin,
-    // The name of a file should not replace a name that somebody has chosen.
-    keepName: flags.name === undefined && upload.missing === 0,
-    format: flags.format,
-    wrapWithDirectory: flags.wrapWithDirectory,
+    profile: flags.profile,
     chunker: flags.chunker,
     layout: flags.trickle === true ? 'trickle' : undefined,
     hash: flags.hash,

@@ -1,0 +1,146 @@
+/**
+ * Sends the blocks that a peer lacks, and pins their root.
+ *
+ * All blocks go into one request, because the IPFS node protects them from garbage collection only while this request runs.
+ */
+import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import { type Block, carHeader, carSection, multihashKey } from '@pinset/dag'
+import { MAX_CIDS_ASKED } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
+
+import { CommandError, EXIT } from '../command-error.ts'
+
+const MAX_BATCH_BYTES = 8 << 20
+/** Smaller pieces are joined, because each write to the request has a fixed cost. */
+const LARGE_BYTES = 64 << 10
+/** The peer ends an upload after a minute without data. So the sender repeats an empty block while it has no others. */
+const KEEP_ALIVE_MS = 10_000
+const EMPTY_BLOCK = 'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku'
+
+export interface BlockSenderInit {
+  readonly client: PinsetClient
+  /** The options of the future pin. With them, the peer can refuse the upload at its beginning. */
+  readonly options: ClientAddOptions
+  /** For each CID: whether the peer has this block. */
+  readonly hasBlocks: (cids: readonly CID[], signal: AbortSignal) => Promise<readonly boolean[]>
+  readonly signal: AbortSignal
+}
+
+export class BlockSender {
+  /** Aborted when the request fails. */
+  readonly signal: AbortSignal
+  readonly #init: BlockSenderInit
+  readonly #abort = new AbortController()
+  #batch = new Map<string, Block>()
+  #batchBytes = 0
+  #sending = Promise.resolve()
+  #request: { readonly body: PassThrough; readonly ended: Promise<unknown> } | undefined
+  #keepAlive: NodeJS.Timeout | undefined
+
+  constructor(init: BlockSenderInit) {
+    this.#init = init
+    this.signal = AbortSignal.any([init.signal, this.#abort.signal])
+  }
+
+  /** Returns a promise for backpressure: one batch is sent while the next one is filled. */
+  put(block: Block): Promise<void> | undefined {
+    this.#batch.set(multihashKey(block.cid.multihash), block)
+    this.#batchBytes += block.bytes.byteLength
+    return this.#batchBytes >= MAX_BATCH_BYTES || this.#batch.size >= MAX_CIDS_ASKED ? this.#flush() : undefined
+  }
+
+  /** Sends the rest, and pins the root. */
+  async finish(root: CID, options: ClientAddOptions): Promise<AddedRoot> {
+    await this.#sending
+    const rest = await this.#missing(this.#takeBatch())
+    clearInterval(this.#keepAlive)
+    this.#request?.body.end()
+    await this.#request?.ended
+    this.signal.throwIfAborted()
+    return await pinRoot(this.#init.client, root, { ...options, signal: this.signal }, rest)
+  }
+
+  /** Ends the request if it still runs. */
+  close(): void {
+    clearInterval(this.#keepAlive)
+    this.#abort.abort()
+    this.#request?.body.destroy()
+  }
+
+  async #flush(): Promise<void> {
+    await this.#sending
+    this.signal.throwIfAborted()
+    this.#sending = this.#send(this.#takeBatch()).catch((error: unknown) => this.#abort.abort(error))
+  }
+
+  #takeBatch(): readonly Block[] {
+    const blocks = [...this.#batch.values()]
+    this.#batch = new Map()
+    this.#batchBytes = 0
+    return blocks
+  }
+
+  async #missing(blocks: readonly Block[]): Promise<readonly Uint8Array[]> {
+    const has = await this.#init.hasBlocks(
+      blocks.map(({ cid }) => cid),
+      this.signal,
+    )
+    return joined(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
+  }
+
+  async #send(blocks: readonly Block[]): Promise<void> {
+    const pieces = await this.#missing(blocks)
+    if (pieces.length === 0) return
+    this.signal.throwIfAborted()
+    const body = this.#request?.body ?? this.#begin()
+    if (body.writableNeedDrain) await once(body, 'drain', { signal: this.signal })
+    for (const piece of pieces) body.write(piece)
+  }
+
+  #begin(): PassThrough {
+    const { client, options } = this.#init
+    const body = new PassThrough({ objectMode: true, highWaterMark: 1 })
+    body.on('error', () => {}) // the request has failed, and reports the reason
+    body.write(carHeader([]))
+    const send = async (): Promise<void> => {
+      await client.addCar(body, { ...options, signal: this.signal })
+      if (!body.writableEnded) throw endedEarly()
+    }
+    this.#request = { body, ended: send().catch((error: unknown) => this.#abort.abort(error)) }
+    const empty = Buffer.concat(carSection({ cid: CID.parse(EMPTY_BLOCK), bytes: new Uint8Array() }))
+    this.#keepAlive = setInterval(() => body.write(empty), KEEP_ALIVE_MS)
+    return body
+  }
+}
+
+/** Pins a DAG that the peer stores. @param sections - blocks of this DAG that the peer lacks, in the CAR format. */
+export async function pinRoot(
+  client: PinsetClient,
+  root: CID,
+  options: ClientAddOptions,
+  sections: readonly Uint8Array[] = [],
+): Promise<AddedRoot> {
+  const [added] = await client.addCar([carHeader([root]), ...sections], options)
+  if (added === undefined) throw endedEarly()
+  return added
+}
+
+/** Some proxies end a response as if it was complete when they lose the peer. */
+function endedEarly(): CommandError {
+  return new CommandError('the answer of the peer ended early; run the command again', { exitCode: EXIT.timedOut })
+}
+
+function joined(pieces: readonly Uint8Array[]): Uint8Array[] {
+  const result: Uint8Array[] = []
+  let small: Uint8Array[] = []
+  for (const piece of pieces) {
+    if (piece.byteLength < LARGE_BYTES) small.push(piece)
+    else {
+      result.push(Buffer.concat(small), piece)
+      small = []
+    }
+  }
+  return small.length === 0 ? result : [...result, Buffer.concat(small)]
+}

@@ -1,0 +1,63 @@
+/** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
+import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
+import { basename } from 'node:path'
+
+import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { cannotRead } from '../files/read-files.ts'
+import { transferReporter } from '../output/progress.ts'
+import { pinRoot } from './block-sender.ts'
+import type { Uploaded } from './uploader.ts'
+
+const READ_BYTES = 1 << 20
+
+/** @param optionsOf - the options for the pin of a root in this file. */
+export async function uploadCarFiles(
+  context: Context,
+  client: PinsetClient,
+  paths: readonly string[],
+  optionsOf: (path: string) => ClientAddOptions,
+): Promise<Uploaded> {
+  const { signal } = context
+  const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
+  const report = transferReporter(context, 'adding')
+  let bytes = 0
+  const contentOf = async function* (path: string): AsyncGenerator<Uint8Array> {
+    try {
+      for await (const piece of createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Buffer>) {
+        report((bytes += piece.byteLength), totalBytes)
+        yield piece
+      }
+    } catch (error) {
+      throw cannotRead(path, error)
+    }
+  }
+  const files = paths.map((path) => ({ path: basename(path), content: contentOf(path) }))
+  const options = optionsOf(paths[0] ?? '')
+  // One request has one name for its pins. If the names differ, each root gets its own request afterwards.
+  const pinsLater = options.noPin !== true && paths.some((path) => optionsOf(path).pin?.name !== options.pin?.name)
+  const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car', signal })
+  if (added.length === 0)
+    throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
+  const roots: AddedRoot[] = []
+  for (const root of added) {
+    const pinned = pinsLater ? await pinRoot(client, root.cid, { ...optionsOf(root.path), signal }) : root
+    roots.push({ ...pinned, path: root.path, dagBytes: root.dagBytes })
+  }
+  return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }
+}
+
+/** @throws {CommandError} when the file cannot be read. */
+function sizeOf(path: string): number {
+  let stats
+  try {
+    const fd = openSync(path, 'r')
+    stats = fstatSync(fd)
+    closeSync(fd)
+  } catch (error) {
+    throw new CommandError(`${cannotRead(path, error).message}; nothing was added`, { cause: error })
+  }
+  if (stats.isDirectory()) throw new CommandError(`${path} is a directory; give the CAR files in it`)
+  return stats.size
+}

@@ -1,0 +1,210 @@
+/**
+ * Lists and reads the files to add. The calls are synchronous, because the thread pool costs more than a small file.
+ *
+ * Names are bytes, and need not be UTF-8. So names and paths here are strings with one character for each byte.
+ */
+import { type FileAttributes, messageOf } from '@pinset/interface'
+import ignore from 'ignore'
+import fs, { type Stats } from 'node:fs'
+import { basename, resolve } from 'node:path'
+
+import { CommandError } from '../command-error.ts'
+import { cannotRead } from '../files/read-files.ts'
+
+const READ_BYTES = 1 << 20
+/** The library remembers every path that it has matched. */
+const MAX_MATCHED = 10_000
+const NOT_ASCII = /[^ -~]/u
+/** The longest tick of the timestamps of usual file systems, and of those that store whole seconds. */
+const TICK_MS = 20
+const COARSE_TICK_MS = 2000 + TICK_MS
+
+/** A file, link or directory on this machine. */
+export interface Found {
+  readonly name: string
+  /** The path on this machine. */
+  readonly source: string
+  /** The path in the upload. */
+  readonly path: string
+  readonly stats: Stats
+}
+
+/** A file or directory cannot be read. The others can still be added. */
+export class UnreadableError extends Error {
+  override readonly name = 'UnreadableError'
+}
+
+export interface SourceOptions {
+  /** Patterns in the syntax of `.gitignore`, relative to each named folder. */
+  readonly exclude: readonly string[]
+  /** Directories that are left out of other directories, with what they are. */
+  readonly ownDirectories: readonly { readonly stats: Stats; readonly what: string }[]
+}
+
+export interface ListEvents {
+  /** @param what - what the entry is, such as a socket. */
+  readonly onSkip: (source: string, what: string) => void
+  readonly onUnreadable: (reason: string) => void
+}
+
+interface ReadEvents {
+  readonly onBytes: (bytes: number) => void
+  /** Gets the state of the file after its last byte was read. */
+  readonly onEnd: (stats: Stats) => void
+}
+
+/** Like `grep -r`, follows a symbolic link only if it is one of the paths. @throws {CommandError} when a path is wrong. */
+export function findPaths(paths: readonly string[]): Found[] {
+  const names = new Set<string>()
+  return paths.map((path) => {
+    const name = basename(resolve(path))
+    if (name === '') throw new CommandError('the root directory cannot be added; name a directory in it')
+    if (names.has(name)) throw new CommandError(`two of the paths are named ${name}; add them one after the other`)
+    names.add(name)
+    try {
+      const stats = fs.statSync(path, { throwIfNoEntry: false }) ?? fs.lstatSync(path)
+      return { name: fromText(name), source: fromText(path.replace(/\/+$/u, '')), path: fromText(name), stats }
+    } catch (error) {
+      throw new CommandError(`${cannotRead(path, error).message}; nothing was added`, { cause: error })
+    }
+  })
+}
+
+export class Source {
+  readonly #options: SourceOptions
+  readonly #buffer = Buffer.allocUnsafe(READ_BYTES)
+  #matcher: ignore.Ignore | undefined
+  #matched = 0
+
+  constructor(options: SourceOptions) {
+    this.#options = options
+  }
+
+  /** The entries of a directory, sorted by name. @throws {UnreadableError} at once. */
+  list(directory: Found, events: ListEvents): Iterable<Found> {
+    const names = reading(directory.source, (path) => fs.readdirSync(path, 'latin1')).sort()
+    return this.#entries(directory, names, events)
+  }
+
+  /** The bytes of all files. `pause` is called for each directory. */
+  async totalBytes(entries: Iterable<Found>, pause: () => Promise<void> | undefined): Promise<number> {
+    let bytes = 0
+    for (const found of entries) {
+      if (found.stats.isFile()) bytes += found.stats.size
+      if (!found.stats.isDirectory()) continue
+      await pause()
+      try {
+        bytes += await this.totalBytes(this.list(found, { onSkip() {}, onUnreadable() {} }), pause)
+      } catch (error) {
+        if (!(error instanceof UnreadableError)) throw error
+      }
+    }
+    return bytes
+  }
+
+  /**
+   * The first `stats.size` bytes of a file. All pieces share one buffer.
+   *
+   * @throws {UnreadableError}
+   */
+  *read({ source, stats }: Found, { onBytes, onEnd }: ReadEvents): Generator<Uint8Array> {
+    // Without this flag, a pipe that has just replaced the file would block the command.
+    const fd = reading(source, (path) => fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK))
+    try {
+      const opened = reading(source, () => fs.fstatSync(fd))
+      for (let left = opened.ino === stats.ino ? stats.size : 0; left > 0;) {
+        const bytes = reading(source, () => fs.readSync(fd, this.#buffer, 0, Math.min(left, READ_BYTES), null))
+        if (bytes === 0) break
+        left -= bytes
+        onBytes(bytes)
+        yield this.#buffer.subarray(0, bytes)
+      }
+      onEnd(reading(source, () => fs.fstatSync(fd)))
+    } finally {
+      fs.closeSync(fd)
+    }
+  }
+
+  *#entries(directory: Found, names: readonly string[], { onSkip, onUnreadable }: ListEvents): Generator<Found> {
+    for (const name of names) {
+      const source = `${directory.source}/${name}`
+      const path = `${directory.path}/${name}`
+      let stats: Stats
+      try {
+        stats = reading(source, (native) => fs.lstatSync(native))
+      } catch (error) {
+        if (!this.#isExcluded(path, false)) onUnreadable(messageOf(error))
+        continue
+      }
+      if (this.#isExcluded(path, stats.isDirectory())) continue
+      const what = this.#unwanted(stats)
+      if (what === undefined) yield { name, source, path, stats }
+      else onSkip(toText(source), what)
+    }
+  }
+
+  #unwanted(stats: Stats): string | undefined {
+    if (stats.isFile() || stats.isSymbolicLink()) return undefined
+    if (!stats.isDirectory()) return NOT_A_FILE
+    return this.#options.ownDirectories.find((own) => own.stats.ino === stats.ino && own.stats.dev === stats.dev)?.what
+  }
+
+  #isExcluded(path: string, isDirectory: boolean): boolean {
+    const { exclude } = this.#options
+    if (exclude.length === 0) return false
+    if (this.#matcher === undefined || (this.#matched += 1) % MAX_MATCHED === 0)
+      this.#matcher = ignore({ ignoreCase: false, allowRelativePaths: true }).add(exclude.join('\n'))
+    return this.#matcher.ignores(toText(path.slice(path.indexOf('/') + 1)) + (isDirectory ? '/' : ''))
+  }
+}
+
+export const NOT_A_FILE = 'neither a file nor a directory'
+
+/** @throws {UnreadableError} */
+export function targetOfLink({ source }: Found): Uint8Array {
+  return reading(source, (path) => fs.readlinkSync(path, 'buffer'))
+}
+
+/** The same file, in its present state. @throws {UnreadableError} */
+export function refreshed(found: Found): Found {
+  const isNamed = !found.path.includes('/')
+  const stats = reading(found.source, (path) => (isNamed ? fs.statSync(path) : fs.lstatSync(path)))
+  if (!stats.isFile()) throw new UnreadableError(`cannot read ${toText(found.source)}: it is no longer a file`)
+  return { ...found, stats }
+}
+
+/**
+ * How long another write could still give this file the same timestamps, in milliseconds. Git calls such a file "racily clean".
+ * Infinity if the clock of its file system is ahead.
+ */
+export function racyMs({ mtimeMs, ctimeMs }: Stats): number {
+  const tickMs = ctimeMs % 1000 === 0 ? COARSE_TICK_MS : TICK_MS
+  const nowMs = Date.now()
+  if (ctimeMs > nowMs + tickMs) return Infinity
+  // Programs can set any mtime, and some file systems have no real ctime.
+  const changedMs = mtimeMs > nowMs + tickMs ? ctimeMs : Math.max(mtimeMs, ctimeMs)
+  return Math.max(0, changedMs + tickMs - nowMs)
+}
+
+/** Without the usual permissions, because they need no space, and all IPFS nodes then make the same CID. */
+export function attributesOf(stats: Stats): FileAttributes {
+  const mode = (stats.mode & 0o777) | 0o400
+  return { mtimeMs: stats.mtimeMs, mode: mode === (stats.isDirectory() ? 0o755 : 0o644) ? undefined : mode }
+}
+
+/** A name or path for people. */
+export function toText(bytes: string): string {
+  return NOT_ASCII.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
+}
+
+function fromText(text: string): string {
+  return Buffer.from(text).toString('latin1')
+}
+
+function reading<Value>(source: string, read: (path: string | Buffer) => Value): Value {
+  try {
+    return read(NOT_ASCII.test(source) ? Buffer.from(source, 'latin1') : source)
+  } catch (error) {
+    throw new UnreadableError(cannotRead(toText(source), error).message, { cause: error })
+  }
+}

@@ -1,0 +1,234 @@
+/** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
+import { type AddedRoot, ApiUnreachableError, type ClientAddOptions, type PinsetClient } from '@pinset/client'
+import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
+import { createBuilder, resolveOptions } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
+
+import type { Context } from '../context.ts'
+import { transferReporter } from '../output/progress.ts'
+import { BlockSender } from './block-sender.ts'
+import { findPaths, type Found, NOT_A_FILE, Source, type SourceOptions, toText } from './source.ts'
+import { cacheDirectoryOf, StatCache } from './stat-cache.ts'
+import { TreeWalk, type WalkEvents } from './tree-walk.ts'
+
+/** A folder may have thousands of sockets or devices. */
+const MAX_NAMED = 10
+/** The longest time in which the command neither sends nor notices Ctrl-C. */
+const MAX_BUSY_MS = 10
+const RECONNECT_DELAYS_MS = [500, 2000, 5000]
+/** One smaller file is read faster than its cache. */
+const MIN_CACHED_BYTES = 1 << 20
+
+export interface UploaderInit {
+  readonly unixfs: UnixfsOptions
+  readonly exclude: readonly string[]
+  readonly isWrapped: boolean
+  /** Prints entries below a root. Undefined: nobody wants to see them. */
+  readonly print: ((entries: readonly AddedEntry[]) => Promise<void>) | undefined
+}
+
+/** What one upload has found. */
+export interface Counts {
+  files: number
+  bytes: number
+  /** Files and folders that could not be read. */
+  unreadable: number
+  /** Files that changed while they were read. */
+  changed: number
+}
+
+export interface Uploaded extends Counts {
+  /** Empty if nothing could be read. */
+  readonly roots: readonly AddedRoot[]
+}
+
+/** The state of an upload that outlives an attempt. */
+interface Upload {
+  readonly paths: readonly Found[]
+  readonly cache: StatCache
+  readonly optionsOf: (counts: Counts) => ClientAddOptions
+  /** The number of files that earlier attempts have printed. */
+  printed: number
+  /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
+  sendsAll: boolean
+}
+
+export class Uploader {
+  /** The paths of each pin. */
+  readonly uploads: readonly (readonly Found[])[]
+  readonly #context: Context
+  readonly #client: PinsetClient
+  readonly #init: UploaderInit
+  readonly #source: Source
+  readonly #notes = new Set<string>()
+  readonly #report: ReturnType<typeof transferReporter>
+  #totalBytes: number | undefined
+  #doneBytes = 0
+  #pausedMs = performance.now()
+  #hasResponded = false
+
+  /** @throws {CommandError} when a path is wrong, {InvalidRequestError} when the options exclude each other. */
+  constructor(context: Context, client: PinsetClient, paths: readonly string[], init: UploaderInit) {
+    resolveOptions(init.unixfs)
+    this.uploads = init.isWrapped ? [findPaths(paths)] : paths.map((path) => findPaths([path]))
+    this.#context = context
+    this.#client = client
+    this.#init = init
+    this.#source = new Source({ exclude: init.exclude, ownDirectories: ownDirectories(context) })
+    this.#report = transferReporter(context, 'adding')
+  }
+
+  /** @param optionsOf - the options of the pin. They depend on what could be read. */
+  async upload(named: readonly Found[], optionsOf: Upload['optionsOf']): Promise<Uploaded> {
+    const { io, progress, signal } = this.#context
+    if (progress.isShown)
+      this.#totalBytes ??= await this.#source.totalBytes(this.uploads.flat(), () => this.#pause(signal))
+    const paths = named.filter(({ source, stats }) => {
+      if (stats.isFile() || stats.isDirectory()) return true
+      this.#note(`left out ${toText(source)}: it is ${stats.isSymbolicLink() ? 'a broken symbolic link' : NOT_A_FILE}`)
+      return false
+    })
+    const isSmall = paths.length <= 1 && paths.every(({ stats }) => stats.isFile() && stats.size < MIN_CACHED_BYTES)
+    const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
+    const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
+    try {
+      const uploaded = await this.#retrying({ paths, cache, optionsOf, printed: 0, sendsAll: false })
+      this.#doneBytes += uploaded.bytes
+      return uploaded
+    } finally {
+      cache.save()
+    }
+  }
+
+  async #retrying(upload: Upload): Promise<Uploaded> {
+    const { signal } = this.#context
+    const delaysMs = [...RECONNECT_DELAYS_MS]
+    let lost: ApiUnreachableError | undefined
+    for (let incomplete = 0; ;) {
+      try {
+        return await this.#attempt(upload)
+      } catch (error) {
+        signal.throwIfAborted()
+        if (error instanceof ApiUnreachableError && this.#hasResponded) {
+          lost ??= error
+          const delayMs = delaysMs.shift()
+          if (delayMs === undefined) throw lost
+          this.#note('lost the connection to the peer; trying again')
+          await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted())
+        } else if (error instanceof IncompleteDagError && !upload.sendsAll) {
+          upload.sendsAll = (incomplete += 1) > 1
+          this.#note('the peer has lost some blocks; sending them again')
+        } else throw error
+      }
+    }
+  }
+
+  async #attempt(upload: Upload): Promise<Uploaded> {
+    const { unixfs, isWrapped, print } = this.#init
+    const { paths, cache, optionsOf } = upload
+    const counts: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
+    const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
+      if (upload.sendsAll || cids.length === 0) return []
+      const result = await this.#client.has(cids, { blocks, signal })
+      this.#hasResponded = true
+      return result
+    }
+    const sender = new BlockSender({
+      client: this.#client,
+      options: optionsOf(counts),
+      hasBlocks: (cids, signal) => has(cids, true, signal),
+      signal: this.#context.signal,
+    })
+    const { signal } = sender
+    const { files, directories, skipped, events } = this.#events(upload, counts)
+    const pause = (): Promise<void> | undefined =>
+      this.#pause(signal)?.then(async () => {
+        cache.saveIfDue()
+        await print?.(files.splice(0))
+      })
+    const builder = createBuilder(unixfs, (block) => sender.put(block) ?? pause())
+    const hasDags = (cids: readonly CID[]): Promise<readonly boolean[]> => has(cids, false, signal)
+    try {
+      const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
+      const built = await walk.build(paths, isWrapped)
+      if (skipped.count > MAX_NAMED) this.#note(`left out ${skipped.count - MAX_NAMED} more sockets, pipes or devices`)
+      if (built === undefined) return { ...counts, roots: [] }
+      const added = await sender.finish(built.cid, optionsOf(counts))
+      await print?.([...files, ...directories])
+      const only = isWrapped ? undefined : paths[0]
+      const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
+      return {
+        ...counts,
+        roots: [{ ...added, path: toText(only?.path ?? ''), contentBytes, dagBytes: built.dagBytes }],
+      }
+    } catch (error) {
+      const reason: unknown = signal.aborted ? signal.reason : error
+      upload.printed -= files.length
+      throw reason
+    } finally {
+      sender.close()
+    }
+  }
+
+  /** Counts the entries of one attempt, and collects those that have to be printed. Directories come last, as in `ipfs add`. */
+  #events(upload: Upload, counts: Counts) {
+    const { isWrapped, print } = this.#init
+    const files: AddedEntry[] = []
+    const directories: AddedEntry[] = []
+    const skipped = { count: 0 }
+    const events: WalkEvents = {
+      onSkip: (source, what) => {
+        if ((skipped.count += 1) <= MAX_NAMED) this.#note(`left out ${source}: it is ${what}`)
+      },
+      onUnreadable: (reason) => {
+        counts.unreadable += 1
+        this.#note(reason)
+      },
+      onChanged: (source) => {
+        counts.changed += 1
+        this.#note(`${source} changed while it was read; the added copy may mix old and new bytes`)
+      },
+      onBytes: (bytes) => this.#report(this.#doneBytes + (counts.bytes += bytes), this.#totalBytes),
+      onEntry: ({ path, stats }, entry, isNew) => {
+        if (!stats.isDirectory()) counts.files += 1
+        if (print === undefined || !(isWrapped || path.includes('/'))) return
+        if (stats.isDirectory()) directories.push(entry())
+        else if (isNew || counts.files > upload.printed) files.push(entry())
+        upload.printed = Math.max(upload.printed, counts.files)
+      },
+    }
+    return { files, directories, skipped, events }
+  }
+
+  #pause(signal: AbortSignal): Promise<void> | undefined {
+    if (performance.now() - this.#pausedMs < MAX_BUSY_MS) return undefined
+    return setImmediate().then(() => {
+      signal.throwIfAborted()
+      this.#pausedMs = performance.now()
+    })
+  }
+
+  /** Another attempt finds the same problems again. */
+  #note(text: string): void {
+    if (!this.#notes.has(text)) this.#context.note(text)
+    this.#notes.add(text)
+  }
+}
+
+/** A home directory contains these two. They change while it is added, and one has the secret of the cluster. */
+function ownDirectories(context: Context): SourceOptions['ownDirectories'] {
+  const directories = [
+    ['the data directory of this peer', () => context.directory],
+    ['the cache of this command', () => cacheDirectoryOf(context.io.env) ?? ''],
+  ] as const
+  return directories.flatMap(([what, pathOf]) => {
+    try {
+      return [{ what, stats: statSync(pathOf()) }]
+    } catch {
+      return []
+    }
+  })
+}

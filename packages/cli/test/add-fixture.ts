@@ -1,0 +1,26 @@
+/** One API with a real IPFS node for all tests of a file. Each test begins with a new fake cluster. */
+import { type IpfsConnector, silentLogger } from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
+import { afterAll, beforeEach } from 'vitest'
+
+import { type ApiFixture, startSharedApi } from '../../api/test/api-fixture.ts'
+import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { KuboConnector } from '../../kubo-rpc/src/index.ts'
+
+export async function startApiWithNode(): Promise<ApiFixture & { readonly ipfs: IpfsConnector }> {
+  const nodes = new TestNodes()
+  const { url: api } = await nodes.start()
+  const ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+  const fixture = await startSharedApi()
+  beforeEach(() => {
+    fixture.cluster.content = ipfs
+    fixture.cluster.createImportStream = async function* (entries, options) {
+      yield* ipfs.add(entriesFromSource(entries), options)
+    }
+  })
+  afterAll(async () => {
+    await ipfs.stop()
+    await nodes.close()
+  })
+  return { ...fixture, ipfs }
+}
