@@ -33,6 +33,7 @@ import type {
   ReplicationFactors,
   User,
   WatchOptions,
+  UnpinOptions,
   WriteOptions,
 } from '@pinset/interface'
 
@@ -227,7 +228,7 @@ export interface PinCalls {
    * await client.unpin(cid)
    * ```
    */
-  unpin(what: CidInput, options?: WriteOptions): Promise<UnpinResult>
+  unpin(what: CidInput, options?: UnpinOptions): Promise<UnpinResult>
   /**
    * Lists the pinset at one revision, in the order of the CID bytes. This does not show whether peers have the content;
    * `statusAll` does.

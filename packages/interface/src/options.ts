@@ -1,4 +1,5 @@
 /** Options that several packages use. */
+import type { CID } from 'multiformats/cid'
 
 /** The options of every call that waits. */
 export interface AbortOptions {
@@ -44,6 +45,16 @@ export interface WriteOptions extends AbortOptions {
    * the leader, unless the request has a date.
    */
   readonly isUpload?: boolean
+}
+
+/** The options of the removal of one pin. */
+export interface UnpinOptions extends WriteOptions {
+  /**
+   * A pinned CID that replaces this pin. The call returns at once, but the old pin stays in the pinset until enough peers
+   * have verified all bytes of the successor. If the successor is removed before that, the old pin stays.
+   * Repeating such a call is safe, so `idempotencyKey` is ignored.
+   */
+  readonly successor?: CID | undefined
 }
 
 /** Options of a write that records many pins. */

@@ -16,6 +16,19 @@ const REQUEST = `${RESERVED_METADATA}request.`
 const KEEP = `${RESERVED_METADATA}keep`
 const ALWAYS = 'always'
 
+/**
+ * The owner of *holds*: requests that keep an old version until its successor is verified. The name of a hold is the CID
+ * of the successor. No user can have this name, because it has a colon.
+ */
+export const HOLD_OWNER = 'pinset:successor'
+/** Add this metadata with a request, and the pin ends with its last request. */
+export const UNWANTED: Metadata = Object.freeze({ [KEEP]: '0' })
+
+/** Whether the pin was removed, and stays only until its successor is verified. */
+export function isOnlyHeld(pin: PinRequest): boolean {
+  return expiryWithoutRequests(pin) === 0 && requestsIn(pin.metadata).every(({ owner }) => owner === HOLD_OWNER)
+}
+
 /** In the order of their ids. */
 export function requestsIn(metadata: Metadata): readonly ServiceRequest[] {
   const requests: ServiceRequest[] = []
@@ -85,11 +98,11 @@ export function keepRequests<Given extends PinRequest>(pin: Given, present: PinR
 }
 
 /** The present pin with the request of the new one. It no longer expires. */
-export function addRequest({ name, origins, metadata }: Pin, present: Pin): Pin {
+export function addRequest({ name, mode, origins, metadata }: Pin, present: Pin): Pin {
   return {
     ...present,
     name: present.name || name,
-    mode: 'recursive',
+    mode: mode === 'recursive' ? mode : present.mode,
     origins: [...new Set([...origins, ...present.origins])].slice(0, PIN_LIMITS.maxOrigins),
     expireAtMs: null,
     metadata: { ...present.metadata, ...keptBy(present), ...metadata },

@@ -2,7 +2,7 @@
  * Creates the parts of a peer, connects them, and starts and stops them in order. Only this module knows all implementations. If a part fails to
  * start, the parts before it are stopped.
  */
-import { Allocator, createCluster, followSiblings, IpfsConnections, IpfsWatch, PinTracker } from '@pinset/cluster'
+import { Allocator, createCluster, followSiblings, IpfsConnections, IpfsWatch, PinTracker, releaseOldVersions } from '@pinset/cluster'
 import type { Config } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import {
@@ -263,6 +263,7 @@ async function startAboveConsensus(
   }
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
+  consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
   return { cluster, ipfs, tracker }
 }
 

@@ -10,7 +10,7 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
-import { ownMetadata, requestsIn } from '@pinset/model'
+import { isOnlyHeld, ownMetadata, requestsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
@@ -56,7 +56,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: to, pinUpdate: from }, { actor, signal })
     pinnedOrThrow(outcome, to)
     if (call.query.unpin !== false && !from.equals(to))
-      unpinnedOrThrow((await cluster.unpin(from, { actor, signal })).outcome, from)
+      unpinnedOrThrow((await cluster.unpin(from, { actor, signal, successor: to })).outcome, from)
     return changed(cids)
   },
 
@@ -68,7 +68,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
     const isListed = (pin: Pin): boolean =>
-      (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name))
+      (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name)) && !isOnlyHeld(pin)
     const cids = await cidsOf(call, context)
     const pins =
       cids.length > 0 ? await found(context.cluster, cids, isListed, call.signal) : pinsOf(context.cluster, call.signal)

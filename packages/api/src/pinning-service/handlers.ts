@@ -41,7 +41,7 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
   async replaceRequest(call, { cluster }) {
     const old = await find(cluster, call.params.id, call)
     const value = await add(cluster, call.body, old.cid, call)
-    await removeFrom(cluster, old, call)
+    await removeFrom(cluster, old, call, old.cid.equals(call.body.cid) ? undefined : call.body.cid)
     return { kind: 'json', status: 202, value }
   },
 
@@ -84,8 +84,8 @@ async function add(
   return resultOf(request, await cluster.status(cid, { signal }))
 }
 
-async function removeFrom(cluster: Cluster, { id, cid }: IndexedRequest, { actor, signal }: Asking): Promise<void> {
-  const { outcome } = await cluster.unpin(cid, { actor, signal, serviceRequest: id })
+async function removeFrom(cluster: Cluster, { id, cid }: IndexedRequest, { actor, signal }: Asking, successor?: CID): Promise<void> {
+  const { outcome } = await cluster.unpin(cid, { actor, signal, serviceRequest: id, successor })
   if (outcome.kind === 'not-pinned') throw noRequest(id)
   unpinnedOrThrow(outcome, cid)
 }

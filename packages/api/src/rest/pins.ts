@@ -89,7 +89,7 @@ export function readOptions({ query, signal }: Call<string, (typeof PINS)['getPi
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/iu
 
-function writeOptions({ query, headers, actor, signal }: UnpinCall): WriteOptions {
+function writeOptions({ query, headers, actor, signal }: PinCall | UnpinCall): WriteOptions {
   const idempotencyKey = headers['idempotency-key']
   if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || !UUID_V7.test(idempotencyKey))) {
     throw new InvalidRequestError('header Idempotency-Key is invalid; it takes a UUID of version 7')
@@ -109,7 +109,7 @@ async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<A
 }
 
 async function unpin(cid: CID, call: UnpinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
-  const committed = await context.cluster.unpin(cid, writeOptions(call))
+  const committed = await context.cluster.unpin(cid, { ...writeOptions(call), successor: call.query.successor })
   const { pin: unpinned } = unpinnedOrThrow(committed.outcome, cid)
   return { kind: 'json', headers: revisionHeader(committed), value: unpinned }
 }

@@ -2,9 +2,10 @@
 import type { IpfsPath, PinsetClient, UnpinResult } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
 import { type AbortOptions, NotFoundError, type PeerId, type Pin, type WriteOptions } from '@pinset/interface'
-import { countText, ownMetadata, requestsIn } from '@pinset/model'
-import { Command } from 'commander'
+import { countText, HOLD_OWNER, ownMetadata, requestsIn } from '@pinset/model'
+import { Command, Option } from 'commander'
 import type { CID } from 'multiformats/cid'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -47,6 +48,14 @@ const LIST_COLUMNS: readonly Column[] = [
 const EXPIRY_COLUMN: Column = { title: 'EXPIRES', least: 13 }
 /** A pin with more allocated peers shows their number. */
 const MOST_NAMES = 3
+/** How long `rm --old` waits for the verification of the new version. */
+const RELEASE_WAIT_MS = 3_000
+const RELEASE_PAUSE_MS = 100
+
+interface Removal {
+  readonly pin: CID | IpfsPath
+  readonly successor: CID | undefined
+}
 
 interface WaitFlags {
   readonly status: boolean
@@ -58,6 +67,7 @@ interface WaitFlags {
 
 interface RemoveFlags extends WaitFlags {
   readonly old?: boolean
+  readonly successor?: string
 }
 
 interface UpdateFlags extends WaitFlags {
@@ -123,7 +133,8 @@ export function removeCommand(context: Context): Command {
     )
     .summary('Stop keeping files or folders')
     .argument('<pin...>', 'name, CID or path of the pin')
-    .option('--old', 'if several pins have this name, remove all except the newest')
+    .option('--old', 'if several pins have this name, remove all except the newest, as soon as the newest is verified')
+    .addOption(new Option('--successor <pin>', 'remove the pins as soon as this pin is verified').conflicts('old'))
     .action((wanted: readonly string[], flags: RemoveFlags) => removePins(context, wanted, flags))
   return withWaitFlags(command)
 }
@@ -194,24 +205,30 @@ async function updatePin(context: Context, old: string, what: string, flags: Upd
   const limit = flags.waitLimit ?? limitOf(pin)
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned', limit })
   if (!context.json && pin.cid.toString() !== pinUpdate.toString())
-    context.note(`the old version is still pinned; to remove it: \`pinset rm ${pinUpdate.toString()}\``)
+    context.note(`the old version is still pinned; to remove it: \`pinset rm ${pinUpdate.toString()} --successor ${pin.cid.toString()}\``)
 }
 
 async function removePins(context: Context, wanted: readonly string[], flags: RemoveFlags): Promise<void> {
   const client = await context.client()
-  const found = await findAllRemoved(context, client, wanted, flags.old === true)
+  const found = await findAllRemoved(context, client, wanted, flags)
   if (found.length > 1 && flags.ifModifiedIndex !== undefined)
     throw new CommandError('--if-modified-index takes only one pin, because each pin has another index')
   const removed: UnpinResult[] = []
-  for (const each of found) {
+  for (const { pin: each, successor } of found) {
     try {
-      removed.push(await client.unpin(each, writeOptions(context, flags)))
+      removed.push(await client.unpin(each, { ...writeOptions(context, flags), successor }))
     } catch (error) {
       if (removed.length > 0) context.note(`removed ${countText(removed.length, 'pin')}; stopped at ${each.toString()}`)
       throw error
     }
   }
-  for (const { pin, revision } of removed) {
+  const isConditional = flags.wait !== true && found.some(({ successor }) => successor !== undefined)
+  const staying = isConditional ? await stayingPins(client, removed, context.signal) : new Set()
+  if (staying.size > 0)
+    context.note(
+      `${countText(staying.size, 'old version stays', 'old versions stay')} until the new version is complete and verified; the cluster then removes ${staying.size === 1 ? 'it' : 'them'} by itself. \`pinset status\` shows the progress`,
+    )
+  for (const { pin, revision } of removed.filter((each) => !staying.has(each))) {
     // At this moment, the status still shows peers that have the pin.
     if (context.io.stdout.isTTY === true && !context.json && flags.status && flags.wait !== true) {
       const cid = pin.cid.toString()
@@ -223,21 +240,41 @@ async function removePins(context: Context, wanted: readonly string[], flags: Re
   }
 }
 
+/** The old versions that are still pinned after a moment. */
+async function stayingPins(
+  client: PinsetClient,
+  removed: readonly UnpinResult[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<UnpinResult>> {
+  const untilMs = performance.now() + RELEASE_WAIT_MS
+  const staying = new Set(removed)
+  const isHeld = ({ pin, revision }: UnpinResult): Promise<boolean> =>
+    client.get(pin.cid, { signal, minRevision: revision }).then(
+      ({ pin: { metadata } }) => requestsIn(metadata).some(({ owner }) => owner === HOLD_OWNER),
+      (error: unknown) => (error instanceof NotFoundError ? false : Promise.reject(error)),
+    )
+  for (; ; await sleep(RELEASE_PAUSE_MS, undefined, { signal })) {
+    for (const each of staying) if (!(await isHeld(each))) staying.delete(each)
+    if (staying.size === 0 || performance.now() > untilMs) return staying
+  }
+}
+
 /** Finds all pins before one is removed, so that a wrong name changes nothing. Returns each pin once. */
 async function findAllRemoved(
   context: Context,
   client: PinsetClient,
   wanted: readonly string[],
-  old: boolean,
-): Promise<readonly (CID | IpfsPath)[]> {
+  flags: RemoveFlags,
+): Promise<readonly Removal[]> {
   const { signal } = context
   const note = (text: string): void => context.note(text)
-  const found = new Map<string, CID | IpfsPath>()
+  const found = new Map<string, Removal>()
+  const successor = flags.successor === undefined ? undefined : await findCid(client, flags.successor, { signal })
   for (const text of wanted) {
-    const pins = old ? await findOld(client, text, { signal, note }) : [await findRemoved(client, text, { signal })]
-    for (const pin of pins) {
-      if (wanted.length > 1) await checkPinned(client, pin, { signal })
-      found.set(pin.toString(), pin)
+    const pins = flags.old === true ? await findOld(client, text, { signal, note }) : [{ pin: await findRemoved(client, text, { signal }), successor }]
+    for (const each of pins) {
+      if (wanted.length > 1) await checkPinned(client, each.pin, { signal })
+      found.set(each.pin.toString(), each)
     }
   }
   return [...found.values()]
@@ -322,10 +359,10 @@ function detailLines(pin: Pin, names: ReadonlyMap<PeerId, string>): string[] {
   return fields.filter(([, text]) => text !== '').map(([title, text]) => `${title.padEnd(11)}  ${visible(text)}`)
 }
 
-/** Who wants the pin with `ipfs pin remote`. */
+/** Who wants the pin with `ipfs pin remote`, and the successors that it waits for. */
 function requestsText({ metadata }: Pin): string {
   return requestsIn(metadata)
-    .map(({ id, name, owner }) => `${name || id}${owner === '' ? '' : ` (${owner})`}`)
+    .map(({ id, name, owner }) => owner === HOLD_OWNER ? `until ${name} is verified` : `${name || id}${owner === '' ? '' : ` (${owner})`}`)
     .join(', ')
 }
 

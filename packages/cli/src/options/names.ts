@@ -91,21 +91,25 @@ export async function findNewest(
   return newest.id
 }
 
-/** All pins with this name except the newest, to remove them. If several pins have the newest date, they all stay. @param note - gets a sentence about this. */
+/**
+ * All pins with this name except the newest, which is their successor. If several pins have the newest date, they all stay.
+ *
+ * @param note - gets a sentence about this.
+ */
 export async function findOld(
   client: PinsetClient,
   text: string,
   { note, ...options }: AbortOptions & { readonly note: (text: string) => void },
-): Promise<readonly CID[]> {
+): Promise<readonly { readonly pin: CID; readonly successor: CID }[]> {
   const found = await findPins(client, text, options, NOTHING_REMOVED)
-  const { length } = newestOf(found)
+  const { length, 0: newest = found[0] } = newestOf(found)
   const name = JSON.stringify(text)
   if (found.length === 1) note(`only one pin has the name ${name}; it stays`)
   if (length > 1) note(`${length} pins with the name ${name} have the newest date, so they stay; ${USE_CID}`)
   return found
     .toSorted((a, b) => b.addedMs - a.addedMs)
     .slice(length)
-    .map(({ id }) => id)
+    .map(({ id }) => ({ pin: id, successor: newest.id }))
 }
 
 /** Dates can be equal: those of IPFS Cluster have whole seconds. */

@@ -14,6 +14,7 @@ import { entriesFromSource, mayBeAway } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
+import { unpinAfter } from '../release/old-versions.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
 import { countCopies } from '../status/count-copies.ts'
@@ -62,7 +63,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     },
     async unpin(cid, options) {
       checkCid(cid)
-      return await counters.write(consensus.logUnpin(cid, options))
+      if (options?.successor === undefined) return await counters.write(consensus.logUnpin(cid, options))
+      checkCid(options.successor)
+      return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
     find: (cids, options) => consensus.find(cids, options),
     state: (options) => consensus.state(options),

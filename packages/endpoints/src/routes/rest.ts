@@ -29,6 +29,10 @@ const WRITE_OPTIONS = {
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
 const PIN_QUERY = { ...PIN_OPTIONS, ...WRITE_OPTIONS }
+const UNPIN_QUERY = {
+  ...WRITE_OPTIONS,
+  successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
+}
 
 const PIN_TYPES = about(
   'For `GET /allocations`: types of pins. Pinset has only `pin`',
@@ -89,28 +93,28 @@ export const PINS = {
     path: '/pins/:cid',
     summary: 'Unpin a CID',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpfsPath: remove({
     path: '/pins/ipfs/*',
     summary: 'Unpin what is at an IPFS path now',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpnsPath: remove({
     path: '/pins/ipns/*',
     summary: 'Unpin what is at an IPNS path now',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpldPath: remove({
     path: '/pins/ipld/*',
     summary: 'Unpin what is at a path of linked data',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   pins: get({

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { AddSource } from '../add-source.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
-import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../options.ts'
+import type { AbortOptions, ReadOptions, RemoveOptions, UnpinOptions, WriteOptions } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinOptions, PinRequest } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
@@ -267,7 +267,7 @@ export interface ClusterPins {
    *
    * @throws the same errors as `Consensus.logPin`.
    */
-  unpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
+  unpin(cid: CID, options?: UnpinOptions): Promise<Committed<UnpinOutcome>>
   /** Reads the pins of these CIDs at one revision. @throws the same errors as `Consensus.state`. */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
   /**

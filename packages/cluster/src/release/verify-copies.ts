@@ -1,0 +1,89 @@
+/**
+ * Nothing is released before its successor is verified. Everything that gives up a copy or a version asks here first.
+ *
+ * A peer reports `pinned` only if its own log allocates the pin to it. So peers that give up a pin at the same time
+ * never count each other, even if one of them lags behind.
+ */
+import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
+import { mayBeAway } from '@pinset/model'
+
+import { CHECK, MAX_CIDS_PER_REQUEST, STATUS } from '../rpc/methods.ts'
+
+/** A pin for all peers needs this many copies. Otherwise, one peer that is off or full would block every release. */
+const COPIES_OF_PIN_FOR_ALL = 2
+
+export interface VerifyCopiesComponents {
+  readonly consensus: Pick<Consensus, 'peers'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+export interface VerifyCopiesOptions extends AbortOptions {
+  /** The copies of this peer do not count. */
+  readonly without?: PeerId
+  /** Needs at most this many copies. @default the minimum of each pin */
+  readonly maxCopies?: number
+}
+
+export interface Verdict {
+  /** `verified`: enough peers have hashed all bytes recently. `checking`: they are doing this now. `lacking`: too few have a copy. */
+  readonly kind: 'verified' | 'checking' | 'lacking'
+  /** The IPFS nodes that report a complete copy. Peers that share a node have one copy together. */
+  readonly nodes: ReadonlySet<string>
+}
+
+/** Asks the allocated peers of each pin. A peer that does not respond has no copy. Ask again later if a pin is not verified. */
+export async function verifyCopies(
+  { consensus, rpc }: VerifyCopiesComponents,
+  pins: readonly Pin[],
+  { without, maxCopies = Infinity, signal }: VerifyCopiesOptions = {},
+): Promise<readonly Verdict[]> {
+  const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
+  const forAll = Math.min(COPIES_OF_PIN_FOR_ALL, members.filter((member) => !mayBeAway(member)).length)
+  const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
+    allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
+  const isEnough = (pin: Pin, copies: readonly Copy[] = []): boolean => {
+    const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
+    return nodesOf(copies).size >= Math.max(1, Math.min(wanted, maxCopies))
+  }
+  // A check reads all bytes, so it begins only when it can succeed.
+  const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
+  const reported = await copiesOf(rpc, STATUS, asked, signal)
+  const promising = [...reported].flatMap(([pin, copies]) => (isEnough(pin, copies) ? copies : []))
+  const checked = await copiesOf(rpc, CHECK, promising, signal)
+  signal?.throwIfAborted()
+  return pins.map((pin) => ({
+    kind: isEnough(pin, checked.get(pin)) ? 'verified' : isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking',
+    nodes: nodesOf(reported.get(pin) ?? []),
+  }))
+}
+
+interface Copy {
+  readonly pin: Pin
+  readonly peerId: PeerId
+  readonly node: string
+}
+
+function nodesOf(copies: readonly Copy[]): ReadonlySet<string> {
+  return new Set(copies.map(({ node }) => node))
+}
+
+async function copiesOf(
+  rpc: VerifyCopiesComponents['rpc'],
+  method: typeof STATUS,
+  asked: readonly Omit<Copy, 'node'>[],
+  signal: AbortSignal | undefined,
+): Promise<ReadonlyMap<Pin, readonly Copy[]>> {
+  const copies: Copy[] = []
+  await Promise.allSettled(
+    [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
+      for (let at = 0; at < share.length; at += MAX_CIDS_PER_REQUEST) {
+        const page = share.slice(at, at + MAX_CIDS_PER_REQUEST)
+        const cids = page.map(({ pin }) => pin.cid)
+        const responses = await rpc.call(peerId, method, cids, { signal })
+        for (const [row, { pin }] of page.entries())
+          if (responses[row]?.status === 'pinned') copies.push({ pin, peerId, node: responses[row].ipfsPeerId })
+      }
+    }),
+  )
+  return Map.groupBy(copies, ({ pin }) => pin)
+}
