@@ -88,8 +88,8 @@ export interface ClusterCalls {
    */
   changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
   /**
-   * Begins to move pins to the peers that a new allocation would choose, and returns the plan. With `dryRun`, nothing
-   * moves. Needs the scope `admin`.
+   * Gives pins to the peers that a new allocation would choose, and returns the plan. The content follows in the
+   * background. With `dryRun`, nothing moves. Needs the scope `admin`.
    */
   rebalance(options?: AbortOptions & { readonly dryRun?: boolean }): Promise<RebalancePlan>
   /** Asks all members whether they have the same pinset. A difference is in the result; it is not an error. */

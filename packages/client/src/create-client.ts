@@ -131,7 +131,12 @@ function pinCalls(http: Http): PinCalls {
       }),
     async unpin(what, options = {}) {
       const endpoints = { cid: REST.unpin, ipfs: REST.unpinIpfsPath, ipns: REST.unpinIpnsPath }
-      const { value: pin, headers } = await write(http, endpoints, what, writeRequest(options, { successor: options.successor }))
+      const { value: pin, headers } = await write(
+        http,
+        endpoints,
+        what,
+        writeRequest(options, { successor: options.successor }),
+      )
       return { pin, ...committed(headers) }
     },
     async *pins({ limit, onRevision, ...options } = {}) {

@@ -2,10 +2,11 @@ import { type PeerId, type Pin, type PinStatus, silentLogger } from '@pinset/int
 import { isAllocatedTo } from '@pinset/model'
 import { MemoryDisk } from '@pinset/storage/testing'
 import * as fc from 'fast-check'
+import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
-import { CHECK } from '../src/rpc/methods.ts'
+import { CHECK, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
@@ -29,6 +30,10 @@ function held(text: string, ...allocations: readonly PeerId[]): Pin {
   return pinOf(text, { allocations, replicationFactorMin: 2, replicationFactorMax: 3 })
 }
 
+function respond(network: FakeRpc, peerId: PeerId, infos: (cids: readonly CID[]) => Promise<PinInfoResponse[]>): void {
+  for (const method of [STATUS, CHECK]) network.respond(peerId, method, infos)
+}
+
 describe('PinTracker: hand-over', () => {
   const start = (): Promise<void> =>
     startTracker({ isAllocatedHere: (pin) => isAllocatedTo(pin, SELF), maxRetryDelayMs: 2, capacity: 200 })
@@ -38,7 +43,7 @@ describe('PinTracker: hand-over', () => {
   beforeEach(async () => {
     for (const peerId of [BOB, CAROL, DAVE]) {
       statuses.set(peerId, 'pinning')
-      rpc.respond(peerId, CHECK, (cids) => {
+      respond(rpc, peerId, async (cids) => {
         const response = {
           timestampMs: 0,
           error: '',
@@ -66,6 +71,16 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(0)
   })
 
+  it('keeps its copy while the allocated peers only report theirs, and have not verified them', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
+    rpc.respond(CAROL, CHECK, () => [])
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(() => expect(asked()).toBeGreaterThan(20))
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
   it('does not look like a peer with a copy while it cannot ask its IPFS node', async () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
@@ -79,7 +94,7 @@ describe('PinTracker: hand-over', () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     statuses.set(BOB, 'pinned')
-    rpc.respond(CAROL, CHECK, () => Promise.reject(new Error('carol is down')))
+    respond(rpc, CAROL, () => Promise.reject(new Error('carol is down')))
     consensus.put(held('a', BOB, CAROL))
     await stopTracker()
     const before = asked()
@@ -121,7 +136,7 @@ describe('PinTracker: hand-over', () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
     const { id } = await ipfs.id()
-    rpc.respond(BOB, CHECK, async (cids) =>
+    respond(rpc, BOB, async (cids) =>
       cids.map(() => ({
         status: 'pinned',
         timestampMs: 0,
@@ -188,7 +203,7 @@ describe('PinTracker: hand-over', () => {
     const before = asked()
     statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
     await eventually(() => expect(ipfs.pinned.size).toBe(0))
-    expect(asked() - before).toBeLessThan(60)
+    expect(asked() - before).toBeLessThan(120)
   })
 })
 
@@ -219,7 +234,7 @@ class LaggingPeer {
         writePauseMs: 1,
       },
     )
-    rpc.respond(peerId, CHECK, async (cids) => {
+    respond(rpc, peerId, async (cids) => {
       const { records } = await this.#consensus.find(cids)
       const responses = await this.#tracker.statuses(cids.map((cid, at) => ({ cid, record: records[at] })))
       return responses.map((response) => ({ ...response, ipfsPeerId: `node of ${peerId}` }))

@@ -2,7 +2,7 @@ import { type PeerId, PeerUnreachableError, type RemovalProgress } from '@pinset
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
-import { INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
+import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -30,6 +30,7 @@ describe('movePinsAway', () => {
     rpc = new FakeRpc()
     rpc.respond(leader.peerId, LEAVE, () => nothing)
     rpc.respond(leaving.peerId, INFO, () => toResponse())
+    rpc.respond(leader.peerId, CHECK, () => statusOf('pinned'))
   })
 
   async function move(): Promise<readonly RemovalProgress[]> {
@@ -145,14 +146,17 @@ describe('movePinsAway', () => {
     expect(await move()).toEqual([{ pins: 0, copies: 1 }])
   })
 
-  it('waits until another peer has each pin that all peers hold', async () => {
+  it('waits until another peer has verified each pin that all peers hold', async () => {
     const pin = pinOf('everywhere')
     consensus.put(pin)
     rpc.respond(leaving.peerId, UNFINISHED, () => [])
     rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
-    const unfinished = [[pin.cid], []]
-    rpc.respond(leader.peerId, UNFINISHED, () => unfinished.shift() ?? [])
-    rpc.respond(leader.peerId, STATUS, () => statusOf('pinning'))
-    expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+    const [reported, checked] = [[statusOf('pinning')], [statusOf('pin_queued')]]
+    rpc.respond(leader.peerId, STATUS, () => reported.shift() ?? statusOf('pinned'))
+    rpc.respond(leader.peerId, CHECK, () => checked.shift() ?? statusOf('pinned'))
+    expect(await move()).toEqual([
+      { pins: 0, copies: 1 },
+      { pins: 0, copies: 1 },
+    ])
   })
 })

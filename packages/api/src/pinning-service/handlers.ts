@@ -84,7 +84,12 @@ async function add(
   return resultOf(request, await cluster.status(cid, { signal }))
 }
 
-async function removeFrom(cluster: Cluster, { id, cid }: IndexedRequest, { actor, signal }: Asking, successor?: CID): Promise<void> {
+async function removeFrom(
+  cluster: Cluster,
+  { id, cid }: IndexedRequest,
+  { actor, signal }: Asking,
+  successor?: CID,
+): Promise<void> {
   const { outcome } = await cluster.unpin(cid, { actor, signal, serviceRequest: id, successor })
   if (outcome.kind === 'not-pinned') throw noRequest(id)
   unpinnedOrThrow(outcome, cid)

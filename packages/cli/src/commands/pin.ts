@@ -205,7 +205,9 @@ async function updatePin(context: Context, old: string, what: string, flags: Upd
   const limit = flags.waitLimit ?? limitOf(pin)
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned', limit })
   if (!context.json && pin.cid.toString() !== pinUpdate.toString())
-    context.note(`the old version is still pinned; to remove it: \`pinset rm ${pinUpdate.toString()} --successor ${pin.cid.toString()}\``)
+    context.note(
+      `the old version is still pinned; to remove it: \`pinset rm ${pinUpdate.toString()} --successor ${pin.cid.toString()}\``,
+    )
 }
 
 async function removePins(context: Context, wanted: readonly string[], flags: RemoveFlags): Promise<void> {
@@ -271,7 +273,10 @@ async function findAllRemoved(
   const found = new Map<string, Removal>()
   const successor = flags.successor === undefined ? undefined : await findCid(client, flags.successor, { signal })
   for (const text of wanted) {
-    const pins = flags.old === true ? await findOld(client, text, { signal, note }) : [{ pin: await findRemoved(client, text, { signal }), successor }]
+    const pins =
+      flags.old === true
+        ? await findOld(client, text, { signal, note })
+        : [{ pin: await findRemoved(client, text, { signal }), successor }]
     for (const each of pins) {
       if (wanted.length > 1) await checkPinned(client, each.pin, { signal })
       found.set(each.pin.toString(), each)
@@ -362,7 +367,9 @@ function detailLines(pin: Pin, names: ReadonlyMap<PeerId, string>): string[] {
 /** Who wants the pin with `ipfs pin remote`, and the successors that it waits for. */
 function requestsText({ metadata }: Pin): string {
   return requestsIn(metadata)
-    .map(({ id, name, owner }) => owner === HOLD_OWNER ? `until ${name} is verified` : `${name || id}${owner === '' ? '' : ` (${owner})`}`)
+    .map(({ id, name, owner }) =>
+      owner === HOLD_OWNER ? `until ${name} is verified` : `${name || id}${owner === '' ? '' : ` (${owner})`}`,
+    )
     .join(', ')
 }
 

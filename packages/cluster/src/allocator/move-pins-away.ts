@@ -1,4 +1,4 @@
-/** Before a peer is removed: waits until other peers have its pins and their content. Does not wait for a peer that is dead. */
+/** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
 import {
   type AbortOptions,
   type Consensus,
@@ -6,7 +6,6 @@ import {
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
-  type PinStatus,
   RefusedError,
   type RemovalProgress,
   type Rpc,
@@ -15,15 +14,14 @@ import { hasCopy, nameOf } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { cidKey } from '../cid-key.ts'
+import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
-import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse, UNFINISHED } from '../rpc/methods.ts'
+import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
-import { UnfinishedPins } from '../status/unfinished-pins.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without a response, the peer counts as dead. */
 const MAX_FAILURES = 3
-const ARRIVING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 /** A message names at most this many pins. */
 const MAX_NAMES = 5
 
@@ -47,13 +45,14 @@ export async function* movePinsAway(
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
   const name = nameOf(member)
   let failures = 0
+  const running = new RemovalCheck(components, peerId, { isDead: false })
   for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
     await consensus.find([], { consistency: 'linearizable', signal })
     const response = await rpc.call(peerId, INFO, null, { signal }).catch(() => null)
     signal?.throwIfAborted()
     failures = response === null ? failures + 1 : 0
     // The leader gives its pins to others after the removal.
-    if (failures === MAX_FAILURES) return await checkCopies(components, { peerId, name }, signal)
+    if (failures === MAX_FAILURES) break
     if (response === null) {
       yield { pins: 0, copies: 0 }
       continue
@@ -68,11 +67,15 @@ export async function* movePinsAway(
     }
     let copies = 0
     if (left.pins === 0) {
-      copies = waitingCopies(response) || (await countOnlyCopies(components, peerId, signal))
+      copies = waitingCopies(response) || (await running.advance(signal))
       if (copies === 0 && response.revision >= left.revision) return
     }
     yield { pins: left.pins, copies }
   }
+  const dead = new RemovalCheck(components, peerId, { isDead: true })
+  for (let copies; (copies = await dead.advance(signal)) > 0; await sleep(PAUSE_MS, undefined, { signal }))
+    yield { pins: 0, copies }
+  await checkCopies(components, { peerId, name }, signal)
 }
 
 function nullIfUnreachable(error: unknown): null {
@@ -82,27 +85,7 @@ function nullIfUnreachable(error: unknown): null {
 
 /** The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just added there. */
 function waitingCopies({ addedPins, pins: { byStatus } }: PeerResponse): number {
-  return addedPins + (byStatus.unpin_queued ?? 0) + (byStatus.unpinning ?? 0)
-}
-
-/** Pins that only this peer has. */
-async function countOnlyCopies(
-  { rpc, statuses }: MovePinsAwayComponents,
-  peerId: PeerId,
-  signal: AbortSignal | undefined,
-): Promise<number> {
-  // If the IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what the peer lacks.
-  const lacking = new UnfinishedPins((after) =>
-    rpc.call(peerId, UNFINISHED, { statuses: ARRIVING, after }, { signal }).catch(() => []),
-  )
-  let count = 0
-  for await (const info of statuses.all({ statuses: ARRIVING, signal })) {
-    const own = info.peers.find((peer) => peer.peerId === peerId)?.status
-    const isLacking = (await lacking.upTo(info.cid)).some((cid) => cid.equals(info.cid))
-    const isHere = info.allocations.length === 0 ? !isLacking : own !== 'remote'
-    if (isHere && !isOnOther(info, peerId)) count += 1
-  }
-  return count
+  return addedPins + (byStatus.unpin_queued ?? 0) + (byStatus.unpinning ?? 0) + (byStatus.unpin_error ?? 0)
 }
 
 /** @throws {RefusedError} if a dead peer may have the only copy of some pins. */

@@ -21,6 +21,7 @@ import { HOLD_OWNER, metadataOf, parseCid, removeRequest, UNWANTED } from '@pins
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
+import { cidKey } from '../cid-key.ts'
 import { Pause } from '../pause.ts'
 import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
@@ -41,7 +42,7 @@ export async function unpinAfter(
   successor: CID,
   { actor, ifModifiedIndex, serviceRequest, signal }: UnpinOptions,
 ): Promise<Committed<UnpinOutcome>> {
-  if (cid.equals(successor)) throw new InvalidRequestError('a pin cannot be its own successor')
+  if (cidKey(cid) === cidKey(successor)) throw new InvalidRequestError('a pin cannot be its own successor')
   const id = holdId(successor)
   const hold = metadataOf({ id, owner: HOLD_OWNER, name: successor.toString(), meta: {} })
   const metadata = serviceRequest === undefined ? { ...hold, ...UNWANTED } : hold
@@ -50,7 +51,9 @@ export async function unpinAfter(
     const [old, next] = records
     if (old === undefined) return { outcome: { kind: 'not-pinned' }, revision }
     if (next === undefined)
-      throw new RefusedError(`${cid.toString()} stays, because its successor is not pinned; pin ${successor.toString()} first`)
+      throw new RefusedError(
+        `${cid.toString()} stays, because its successor is not pinned; pin ${successor.toString()} first`,
+      )
     const options = { actor, signal, serviceRequest: id, ifModifiedIndex: ifModifiedIndex ?? old.modifiedIndex }
     const held = await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid, mode: old.pin.mode, metadata }, options)
     const { outcome } = held
@@ -105,7 +108,8 @@ async function releaseVerified(components: OldVersionsComponents, signal: AbortS
     const verdicts = await verifyCopies(components, pins, { signal })
     for (const { cid } of pins.filter((_, at) => verdicts[at]?.kind === 'verified')) {
       const ended = await endHolds(consensus, cid, { verified: cid, visited: new Set(), signal })
-      if (ended > 0) logger.info('A new version is verified, so its old versions are removed', { cid: cid.toString(), pins: ended })
+      if (ended > 0)
+        logger.info('A new version is verified, so its old versions are removed', { cid: cid.toString(), pins: ended })
     }
     page = await holds(consensus, { before: page.at(-1)?.id ?? '', signal })
   }
@@ -139,7 +143,11 @@ async function endHolds(
       if (cid.equals(verified)) continue
       ended += await endHolds(consensus, cid, walk)
     }
-    const { outcome } = await consensus.logUnpin(cid, { serviceRequest: id, ifModifiedIndex: old.modifiedIndex, signal })
+    const { outcome } = await consensus.logUnpin(cid, {
+      serviceRequest: id,
+      ifModifiedIndex: old.modifiedIndex,
+      signal,
+    })
     if (outcome.kind === 'unpinned') ended += 1
   }
   return ended

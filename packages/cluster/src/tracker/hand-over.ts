@@ -1,23 +1,17 @@
 /**
- * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps its copy until at least
- * `replicationFactorMin` of the allocated peers have pinned the content.
- * So no pin ever has fewer copies than its minimum, whatever moves it: new factors, repinning, or the removal of a peer.
- *
- * A peer reports `pinned` only if its own log allocates the pin to it.
- * So peers that leave at the same time never count each other, even if one of
- * them lags behind.
+ * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
+ * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
  */
-import { type IpfsConnector, type Logger, messageOf, type PeerId, type Pin, type Rpc } from '@pinset/interface'
+import { type IpfsConnector, type Logger, messageOf, type Pin } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { MAX_CIDS_PER_REQUEST, CHECK } from '../rpc/methods.ts'
+import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
 import type { Jobs } from './jobs.ts'
 
-export interface HandOverComponents {
+export interface HandOverComponents extends VerifyCopiesComponents {
   readonly jobs: Jobs
   readonly ipfs: Pick<IpfsConnector, 'statuses'>
   readonly watch: Pick<IpfsWatch, 'health'>
-  readonly rpc: Pick<Rpc, 'call'>
   readonly logger: Logger
 }
 
@@ -81,37 +75,14 @@ export class HandOver {
     const cids = pins.map(({ cid }) => cid)
     const states = await ipfs.statuses(cids, { signal: this.#signal })
     const { identity } = await watch.health()
-    const nodes = await this.#nodesWith(pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn))
+    const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn)
+    const verdicts = await verifyCopies(this.#components, held, { signal: this.#signal })
+    const verdictOf = new Map(held.map((pin, at) => [pin, verdicts[at]]))
     return pins.map((pin) => {
-      const having = nodes.get(pin)
+      const verdict = verdictOf.get(pin)
       // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
-      if (having === undefined || (identity !== null && having.has(identity.id))) return 'done'
-      return having.size >= Math.max(1, pin.replicationFactorMin) ? 'unpin' : 'wait'
+      if (verdict === undefined || (identity !== null && verdict.nodes.has(identity.id))) return 'done'
+      return verdict.kind === 'verified' ? 'unpin' : 'wait'
     })
-  }
-
-  /** The IPFS nodes on which the allocated peers have pinned the content. */
-  async #nodesWith(pins: readonly Pin[]): Promise<ReadonlyMap<Pin, ReadonlySet<string>>> {
-    const nodes = new Map(pins.map((pin) => [pin, new Set<string>()]))
-    const shares = pins.flatMap((pin) => pin.allocations.map((allocatedPeer) => ({ allocatedPeer, pin })))
-    const ask = async (allocatedPeer: PeerId, held: readonly Pin[]): Promise<void> => {
-      for (let at = 0; at < held.length; at += MAX_CIDS_PER_REQUEST) {
-        const page = held.slice(at, at + MAX_CIDS_PER_REQUEST)
-        const cids = page.map(({ cid }) => cid)
-        const responses = await this.#components.rpc.call(allocatedPeer, CHECK, cids, { signal: this.#signal })
-        for (const [row, pin] of page.entries())
-          if (responses[row]?.status === 'pinned') nodes.get(pin)?.add(responses[row].ipfsPeerId)
-      }
-    }
-    // A copy on an allocated peer that does not answer does not count.
-    await Promise.allSettled(
-      [...Map.groupBy(shares, ({ allocatedPeer }) => allocatedPeer)].map(([allocatedPeer, held]) =>
-        ask(
-          allocatedPeer,
-          held.map(({ pin }) => pin),
-        ),
-      ),
-    )
-    return nodes
   }
 }

@@ -1,0 +1,104 @@
+/** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
+import type { Consensus, PeerId, Pin, PinRecord, PinStatus, Rpc } from '@pinset/interface'
+import { isAllocatedTo } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { cidKey } from '../cid-key.ts'
+import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
+import { UnfinishedPins } from '../status/unfinished-pins.ts'
+import { verifyCopies } from './verify-copies.ts'
+
+export const ARRIVING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+/** The caller reports progress, and repeats its request to the leader, at least this often. */
+const SLICE_MS = 10_000
+
+export interface RemovalCheckComponents {
+  readonly consensus: Pick<Consensus, 'peers' | 'state'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+export class RemovalCheck {
+  readonly #components: RemovalCheckComponents
+  readonly #peerId: PeerId
+  readonly #isDead: boolean
+  /** All pins up to this CID are safe in the present round. */
+  #after: CID | undefined
+  /** Earlier rounds have covered the pins up to this revision. */
+  #coveredRevision = 0
+  #roundRevision = 0
+
+  /** @param isDead - nobody can copy from this peer, so wait only for the check of one existing copy. */
+  constructor(components: RemovalCheckComponents, peerId: PeerId, { isDead }: { readonly isDead: boolean }) {
+    this.#components = components
+    this.#peerId = peerId
+    this.#isDead = isDead
+  }
+
+  /**
+   * Continues the walk. After a walk that had to wait, it looks at the pins that have changed in the meantime.
+   *
+   * @returns the number of pins that it waits for now, at most one page. 0: all pins are safe.
+   */
+  async advance(signal: AbortSignal | undefined): Promise<number> {
+    const untilMs = performance.now() + SLICE_MS
+    const unfinished = (first: CID | undefined): UnfinishedPins =>
+      new UnfinishedPins((after) =>
+        this.#components.rpc
+          .call(this.#peerId, UNFINISHED, { statuses: ARRIVING, after: after ?? first ?? null }, { signal })
+          .catch(() => []),
+      )
+    let isResumed = this.#after !== undefined
+    for (let lacking = unfinished(this.#after); ;) {
+      const page = await this.#page(signal)
+      const last = page.at(-1)?.pin.cid
+      if (last === undefined) {
+        this.#coveredRevision = this.#roundRevision
+        this.#after = undefined
+        if (!isResumed) return 0
+        isResumed = false
+        lacking = unfinished(undefined)
+        continue
+      }
+      const pins = page.flatMap(({ pin, modifiedIndex }) =>
+        modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
+      )
+      const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
+      const options = { without: this.#peerId, signal, ...(this.#isDead && { maxCopies: 1 }) }
+      const verdicts = await verifyCopies(this.#components, held, options)
+      const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
+      if (waiting.length > 0) return waiting.length
+      this.#after = last
+      if (performance.now() > untilMs) return Math.max(1, held.length)
+    }
+  }
+
+  async #page(signal: AbortSignal | undefined): Promise<readonly PinRecord[]> {
+    await using view = await this.#components.consensus.state({ signal })
+    const after = this.#after
+    if (after === undefined) this.#roundRevision = view.revision
+    const page: PinRecord[] = []
+    for await (const record of view.pins({ limit: MAX_CIDS_PER_REQUEST, signal, ...(after && { after }) }))
+      page.push(record)
+    return page
+  }
+
+  /**
+   * The pins of which the peer has a complete or damaged copy.
+   *
+   * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what it lacks.
+   */
+  async #held(
+    pins: readonly Pin[],
+    unfinished: readonly CID[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly Pin[]> {
+    const keys = new Set(unfinished.map(cidKey))
+    const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
+    const infos =
+      cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
+    const lacking = new Set(
+      cids.filter((_, at) => infos[at] !== undefined && infos[at].status !== 'pinned').map(cidKey),
+    )
+    return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))
+  }
+}
