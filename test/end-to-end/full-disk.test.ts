@@ -1,15 +1,15 @@
 import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
-import { type Host, ipfsNodeOf, pinset, TestCluster, TestPeer, until } from './harness.ts'
+import { callIpfsNode, type Host, inlineCidOf, ipfsNodeOf, pinset, TestCluster, TestPeer, until } from './harness.ts'
 
 const MEGABYTE = 1 << 20
-/** The IPFS node always leaves 64 MiB free. */
-const DISK_MEGABYTES = 64 + 50
+/** The IPFS node always leaves 64 MiB free. Three files fit, with the index and the ballast. */
+const DISK_MEGABYTES = 64 + 58
 const FILE_BYTES = 15 * MEGABYTE
 
 /** With this, only the command and its children see the mount. */
@@ -112,5 +112,97 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
       return response.ok && new Uint8Array(await response.arrayBuffer())
     })
     expect(Buffer.compare(back, readFileSync(note))).toBe(0)
+  })
+})
+
+/** The path of a file on the small disk, from outside. */
+function onDisk(peer: TestPeer, ...names: string[]): string {
+  return `/proc/${peer.pid}/root${join(peer.directory, 'ipfs', ...names)}`
+}
+
+function freeBytes(peer: TestPeer): number {
+  const { bavail, bsize } = statfsSync(onDisk(peer))
+  return bavail * bsize
+}
+
+describe.skipIf(!canMount)('full disks', () => {
+  it('make peers refuse new pins before their logs stop, so pins can still be removed', async () => {
+    await using cluster = await SmallDiskCluster.of(3)
+    const peer = cluster.peer(1)
+    // Content has used all that it may.
+    for (const each of cluster.peers)
+      writeFileSync(onDisk(each, 'filler'), Buffer.alloc(freeBytes(each) - 64 * MEGABYTE))
+    const pin = async (n: number): Promise<Response> => {
+      const metadata = Array.from({ length: 8 }, (_, key) => `meta-${key}=${randomBytes(750).toString('base64url')}`)
+      return await peer.fetch(`/pins/${inlineCidOf(`pin ${n}`)}?${metadata.join('&')}`, { method: 'POST' })
+    }
+    let refusal: Response | undefined
+    for (let n = 0; refusal === undefined; n += 16) {
+      const responses = await Promise.all(Array.from({ length: 16 }, (_, at) => pin(n + at)))
+      refusal = responses.find(({ ok }) => !ok)
+      for (const response of responses) if (response !== refusal) await response.arrayBuffer()
+    }
+    expect(await refusal.text()).toMatch(/peer-\d.*needs the rest to record the removal of pins/u)
+    expect(refusal.status).toBe(507)
+    const list = await peer.fetch('/pins', { method: 'POST', body: `${inlineCidOf('listed')}\n` })
+    expect(await list.text()).toContain('needs the rest')
+
+    const cids = [...(await peer.pins())]
+    for (const [at, each] of cluster.peers.entries()) await each.must('rm', cids[at] ?? '', '--no-status')
+    for (let at = 3; at < cids.length; at += 16) {
+      const remove = async (cid: string): Promise<string> =>
+        (await peer.fetch(`/pins/${cid}`, { method: 'DELETE' })).text()
+      await Promise.all(cids.slice(at, at + 16).map(remove))
+    }
+    await cluster.agree()
+    expect((await peer.pins()).size).toBe(0)
+    for (const each of cluster.peers) expect((await each.cluster()).role).not.toBe('halted')
+
+    for (const each of cluster.peers) rmSync(onDisk(each, 'filler'))
+    expect((await pin(-1)).ok).toBe(true)
+  })
+
+  it.for(['runs', 'restarts'])('get space back from an IPFS node that %s without a free byte', async (life) => {
+    await using cluster = await SmallDiskCluster.of(1)
+    const peer = cluster.peer(1)
+    // Both files are in one pack, so the node has to move blocks.
+    const [gone, kept] = [randomBytes(12 * MEGABYTE), randomBytes(12 * MEGABYTE)]
+    const cids: string[] = []
+    for (const content of [gone, kept]) {
+      writeFileSync(join(cluster.directory, 'file'), content)
+      cids.push((await peer.must('add', '--quieter', '--wait', join(cluster.directory, 'file'))).trim())
+    }
+    const fill = (): void =>
+      expect(() => {
+        for (const bytes of [MEGABYTE, 4096])
+          while (freeBytes(peer) >= bytes) appendFileSync(onDisk(peer, 'filler'), Buffer.alloc(bytes))
+        for (;;) appendFileSync(onDisk(peer, 'filler'), Buffer.alloc(1))
+      }).toThrow(/ENOSPC/u)
+    const socketPath = onDisk(peer, 'api')
+    const call = (command: string): Promise<string> =>
+      until(command, () => callIpfsNode(peer, command, socketPath), { timeoutMs: 20_000 })
+    const node = ipfsNodeOf(peer)
+    fill()
+    if (life === 'restarts') {
+      process.kill(node, 'SIGKILL')
+      await until('another process runs', async () => ipfsNodeOf(peer) > 0 && ipfsNodeOf(peer) !== node)
+      await call('id')
+    }
+    // The peer would pin the content again.
+    process.kill(peer.pid ?? 0, 'SIGSTOP')
+    try {
+      await call(`pinset/reconciled?arg=${(JSON.parse(await call('pinset/status')) as { Instance: string }).Instance}`)
+      await call(`pin/rm?arg=${cids[0]}`)
+      await call('repo/gc')
+      expect(freeBytes(peer)).toBeGreaterThan(11 * MEGABYTE)
+    } finally {
+      process.kill(peer.pid ?? 0, 'SIGCONT')
+    }
+    process.kill(ipfsNodeOf(peer), 'SIGKILL')
+    const back = await until('the IPFS node is back', async () => {
+      const response = await peer.fetch(`/ipfs/${cids[1]}`)
+      return response.ok && Buffer.from(await response.arrayBuffer())
+    })
+    expect(back.equals(kept)).toBe(true)
   })
 })

@@ -367,8 +367,11 @@ export function bytesOf(seed: string, length: number): Uint8Array {
 }
 
 /** What the owner of the machine can do. @param call - such as `pin/rm?arg=CID`. @returns the response of the built-in IPFS node. */
-export async function callIpfsNode(peer: TestPeer, call: string): Promise<string> {
-  const socketPath = join(peer.directory, 'ipfs', 'api')
+export async function callIpfsNode(
+  peer: TestPeer,
+  call: string,
+  socketPath = join(peer.directory, 'ipfs', 'api'),
+): Promise<string> {
   const request = httpRequest({ socketPath, path: `/api/v0/${call}`, method: 'POST' }).end()
   const [res] = (await once(request, 'response')) as [IncomingMessage]
   const response = await text(res)

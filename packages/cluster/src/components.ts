@@ -36,6 +36,8 @@ export interface ClusterComponents {
   }
   /** The metrics of the peer, in the text format of Prometheus. */
   readonly metrics: (options?: AbortOptions) => Promise<string>
+  /** The free space on the disk of the log. */
+  readonly freeLogBytes: () => Promise<number>
   readonly rpc: Rpc
   readonly dialer: Dialer & Pick<Transport, 'traffic'>
 }

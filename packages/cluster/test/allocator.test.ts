@@ -1,7 +1,9 @@
 import {
   type Committed,
+  DOES_NOT_FIT,
   OverloadedError,
   type PeerId,
+  type Pin,
   type PinOutcome,
   type PinRequest,
   silentLogger,
@@ -12,7 +14,7 @@ import { describe, expect, it, type TestContext } from 'vitest'
 
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
 import { Allocator } from '../src/allocator/allocator.ts'
-import { INFO, UNFINISHED } from '../src/rpc/methods.ts'
+import { INFO, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { toResponse, memberOf, pinOf } from './fakes/samples.ts'
@@ -166,31 +168,97 @@ describe('Allocator', () => {
     expect(await leave()).toMatchObject({ pins: 0, problem: '' })
     expect(allocator.unplacedCopies).toBe(0)
   })
+})
 
-  it('gives pins to other peers that an allocated peer cannot complete because its disk is full', async ({
-    onTestFinished,
-  }) => {
+describe('Allocator: a peer that cannot complete a pin', () => {
+  const [source, first, second] = [memberOf('source'), memberOf('first'), memberOf('second')]
+  const complete = { status: 'pinned', error: '' } as const
+  const failed = { status: 'pin_error', error: 'no data has come' } as const
+
+  /** @param infoOf - the status of the pin on a peer to which it is allocated. */
+  function clusterWith(
+    pin: Pin,
+    infoOf: (peerId: PeerId) => Partial<PinInfoResponse>,
+    onTestFinished: TestContext['onTestFinished'],
+  ): { allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> } {
     const clock = new VirtualClock()
     const consensus = new AllocatingConsensus()
-    const full = memberOf('full')
-    consensus.members.push(member, full)
-    const factors = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [full.peerId] }
-    const [large, complete] = [pinOf('large', factors), pinOf('complete', factors)]
-    consensus.put(large)
-    consensus.put(complete)
     const rpc = new FakeRpc()
-    rpc.respond(member.peerId, INFO, () => toResponse())
-    rpc.respond(full.peerId, INFO, () => toResponse({ storage: { usedBytes: 1e9, freeBytes: 0 } }))
-    rpc.respond(full.peerId, UNFINISHED, () => [large.cid])
+    consensus.members.push(source, first, second)
+    consensus.put(pin)
+    const history: string[] = []
+    let { allocations } = pin
+    consensus.events.on('pin:apply', ({ pinned }) => {
+      allocations = pinned[0]?.allocations ?? []
+      history.push(allocations.join())
+    })
+    const empty = {
+      status: 'remote',
+      timestampMs: 0,
+      error: '',
+      attemptCount: 0,
+      ipfsPeerId: '',
+      ipfsAddresses: [],
+    } as const
+    for (const { peerId } of consensus.members) {
+      rpc.respond(peerId, INFO, () => toResponse({ pins: { byStatus: { pin_error: 1 }, arrivingBytes: 0 } }))
+      rpc.respond(peerId, UNFINISHED, () => (infoOf(peerId).status === 'pinned' ? [] : [pin.cid]))
+      rpc.respond(peerId, STATUS, () => [{ ...empty, ...(allocations.includes(peerId) && infoOf(peerId)) }])
+    }
     const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
     consensus.allocate = (request) => allocator.allocate(request)
     lead(allocator, onTestFinished)
-    for (let second = 0; second < 5; second++) {
-      await turn()
-      clock.advance(1000)
-      await turn()
+    const pass = async (seconds: number): Promise<void> => {
+      for (let count = 0; count < seconds; count++) {
+        await turn()
+        clock.advance(1000)
+        await turn()
+      }
     }
-    const { records } = await consensus.find([large.cid, complete.cid])
-    expect(records.map((record) => record?.pin.allocations)).toEqual([[member.peerId], [full.peerId]])
+    return { allocator, history, pass }
+  }
+
+  const on = (...members: readonly { peerId: PeerId }[]): Pin => {
+    const allocations = members.map(({ peerId }) => peerId).sort()
+    const { length } = members
+    return pinOf('film', {
+      replicationFactorMin: length,
+      replicationFactorMax: length,
+      allocations,
+      userAllocations: allocations,
+    })
+  }
+
+  it('is replaced after `repinAfter`, and the pin does not return to it', async ({ onTestFinished }) => {
+    const infoOf = (peerId: PeerId): Partial<PinInfoResponse> => (peerId === source.peerId ? complete : failed)
+    const { allocator, history, pass } = clusterWith(on(source, first), infoOf, onTestFinished)
+    await pass(50)
+    expect(history).toEqual([])
+    expect(await allocator.rebalance(true, new AbortController().signal)).toMatchObject({ pins: 1, copies: 1 })
+    await pass(600)
+    expect(history).toEqual([on(source, second).allocations.join()])
+  })
+
+  it('stays while data arrives', async ({ onTestFinished }) => {
+    let bytes = 0
+    const infoOf = (peerId: PeerId): Partial<PinInfoResponse> =>
+      peerId === source.peerId ? complete : { ...failed, progress: { blocks: 1, bytes: (bytes += 1) } }
+    const { history, pass } = clusterWith(on(source, first), infoOf, onTestFinished)
+    await pass(200)
+    expect(history).toEqual([])
+  })
+
+  it('stays if nobody has the content', async ({ onTestFinished }) => {
+    const { history, pass } = clusterWith(on(source, first), () => failed, onTestFinished)
+    await pass(200)
+    expect(history).toEqual([])
+  })
+
+  it('is replaced at once if the pin does not fit, and each peer tries only once', async ({ onTestFinished }) => {
+    const { history, pass } = clusterWith(on(first), () => ({ ...failed, error: DOES_NOT_FIT }), onTestFinished)
+    await pass(5)
+    expect(history).toHaveLength(1)
+    await pass(5000)
+    expect(history.toSorted()).toEqual([second.peerId, source.peerId])
   })
 })

@@ -3,7 +3,7 @@
  *
  * To rename a setting, or to change the form of its values, add a migration in `migrations.ts`.
  */
-import { parseDuration } from '@pinset/model'
+import { parseBytes, parseDuration } from '@pinset/model'
 import { hostname } from 'node:os'
 import * as z from 'zod/mini'
 
@@ -39,6 +39,7 @@ function isUrl(value: string): boolean {
 
 const FLAG = { values: 'true or false', schema: z.boolean() }
 const NAME = text('a text of at most 255 bytes', (value) => Buffer.byteLength(value) <= 255)
+const SIZE = text('a size from 1MB to 1PB', (value) => parseBytes(value) >= 1e6 && parseBytes(value) <= 1e15)
 const FILE = text('the path of a file', () => true)
 const HTTP_API = text('an address HOST:PORT', isApiAddress)
 const HTTP_API_OR_OFF = text(`an address HOST:PORT, or ${OFF}`, (value) => value === OFF || isApiAddress(value))
@@ -97,7 +98,7 @@ export const CONFIG = z.strictObject({
     }),
     repinAfter: setting(duration('1s', '30d'), {
       about:
-        'When a peer was out of reach for this time, other peers make new copies of its pins if too few are left. Use the same value on all peers.',
+        'When a peer was out of reach for this time, or could not fetch a pin that another peer has, other peers make new copies of its pins if too few are left. Use the same value on all peers.',
       default: '10m',
       example: '1h',
     }),
@@ -159,7 +160,7 @@ export const CONFIG = z.strictObject({
   ipfs: group({
     api: setting(IPFS_API, {
       about:
-        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.concurrentPins`.',
+        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.storageMax` and `ipfs.concurrentPins`.',
       default: undefined,
       example: 'http://127.0.0.1:5001',
     }),
@@ -183,6 +184,12 @@ export const CONFIG = z.strictObject({
       about: 'Tell the DHT what is pinned here, so that everybody can find it. Needs `ipfs.dht`.',
       default: false,
       example: 'true',
+    }),
+    storageMax: setting(SIZE, {
+      about:
+        'The most space that content may use on this peer. With a Kubo, its `Datastore.StorageMax` counts too. Without a limit, the built-in node leaves 64 MiB of the disk free.',
+      default: undefined,
+      example: '500GB',
     }),
     concurrentPins: setting(integer(1, 256), {
       about: 'How many pins the IPFS node fetches at the same time.',

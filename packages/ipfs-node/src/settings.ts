@@ -58,8 +58,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
     },
   })
   const { directory, listen = [], api, routing = [], dht = [], announce = false } = values
-  if (directory === undefined || api === undefined)
-    throw new Error('--directory and --api are required')
+  if (directory === undefined || api === undefined) throw new Error('--directory and --api are required')
   for (const url of routing) if (!URL.canParse(url)) throw new Error(`--routing=${url} is not a URL`)
   if (announce && dht.length === 0) throw new Error('--announce needs --dht')
   const maxBytes = values['max-bytes'] === undefined ? undefined : Number(values['max-bytes'])

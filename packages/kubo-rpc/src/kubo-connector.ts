@@ -37,6 +37,7 @@ import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
 import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
+import { limitText, StorageLimit } from './storage-limit.ts'
 import { hasInIndex, hasInKubo } from './stored-blocks.ts'
 
 export interface KuboConnectorInit {
@@ -47,6 +48,8 @@ export interface KuboConnectorInit {
   readonly logger: Logger
   /** Called when Kubo has sent a damaged block of this pin. The built-in node notices damage itself. */
   readonly onDamage?: (pin: CID) => void
+  /** The setting `ipfs.storageMax`. The built-in node has to get it, too. @default no limit */
+  readonly maxBytes?: number | undefined
   /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
   readonly responseTimeoutMs?: number
   /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */
@@ -71,6 +74,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly #content: KuboContent
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
+  readonly #maxBytes: number
+  readonly #limit = new StorageLimit(() => this.storage())
   #siblings: ReadonlySet<string> = new Set()
   /** The program that answers, with its version. */
   #agent = ''
@@ -81,10 +86,12 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     logger,
     clusterId,
     onDamage,
+    maxBytes = Infinity,
     responseTimeoutMs = ANSWER_MS,
     stallMs = STALL_MS,
   }: KuboConnectorInit) {
     this.#logger = logger
+    this.#maxBytes = maxBytes
     this.#rpc = new RpcClient(api)
     this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
     this.#uploads = new KuboUploads(
@@ -136,8 +143,38 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- pins ----
 
   async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
-    await this.#pins.pin(cid, options, this)
+    await this.#withinLimit(cid, options, (signal) => this.#pins.pin(cid, { ...options, signal }, this))
     await this.#uploads.end(cid.toString())
+  }
+
+  /** The built-in node keeps its limit by itself. */
+  async #withinLimit<Result>(
+    cid: CID,
+    options: IpfsPinOptions,
+    run: (signal: AbortSignal | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    if (!this.#isKubo) return await run(options.signal)
+    const { mode, name = '', signal } = options
+    const query = {
+      arg: cid.toString(),
+      recursive: mode === 'recursive',
+      name: this.#pins.ownName(name),
+      offline: true,
+    }
+    return await this.#limit.pin(
+      {
+        run,
+        isPinned: async () => (await this.statuses([cid], options))[0]?.kind === 'pinned',
+        pinStored: () => this.#rpc.value('pin/add', { query, ...this.#patience(options) }),
+        undo: () => this.unpin(cid, options),
+        declaredBytes: async (running) => (await this.stat(cid, { signal: running })).dagBytes,
+      },
+      { signal },
+    )
+  }
+
+  get #isKubo(): boolean {
+    return this.#agent.startsWith('kubo/')
   }
 
   async unpin(cid: CID, options?: AbortOptions): Promise<void> {
@@ -155,7 +192,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- content ----
 
   add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncGenerator<AddedEntry> {
-    return this.#uploads.add(entries, options)
+    return this.#uploads.add(this.#isKubo ? this.#limit.upload(entries) : entries, options)
   }
 
   async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
@@ -215,7 +252,14 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       readonly RepoSize: number
       readonly StorageMax: number
     }>('repo/stat', { 'size-only': true }, options)
-    return { usedBytes, freeBytes: Math.max(0, Math.min(StorageMax, Number.MAX_SAFE_INTEGER) - usedBytes) }
+    const maxBytes = Math.min(StorageMax, this.#maxBytes, Number.MAX_SAFE_INTEGER)
+    const setting = maxBytes === this.#maxBytes ? 'the setting ipfs.storageMax' : "Kubo's setting Datastore.StorageMax"
+    const isLimited = maxBytes === this.#maxBytes || this.#isKubo
+    return {
+      usedBytes,
+      freeBytes: Math.max(0, maxBytes - usedBytes),
+      ...(isLimited && { limit: limitText(maxBytes, setting) }),
+    }
   }
 
   async collectGarbage(options: AbortOptions = {}): Promise<IpfsGarbage> {

@@ -245,6 +245,11 @@ function toError(message: string): Error {
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
   if (/is a directory/.test(message))
     return new InvalidRequestError('this is a directory; give the path of a file in it')
+  const [, limit] = /no space left below (the storage limit of [^;]+)/.exec(message) ?? []
+  if (limit !== undefined)
+    return new NoSpaceError(
+      `The IPFS node would exceed ${limit} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
+    )
   if (/no space left/.test(message))
     return new NoSpaceError(
       'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',

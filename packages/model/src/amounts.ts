@@ -22,3 +22,10 @@ export function bytesText(bytes: number): string {
   }
   return `${unit === 0 || value >= 99.5 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`
 }
+
+/** Reads a size such as `500GB`, `1.5 TB` or `64GiB`. @returns bytes, or NaN if the text is no size. */
+export function parseBytes(text: string): number {
+  const [, value, prefix = '', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgtp])(i)?)?b$/iu.exec(text) ?? []
+  const power = prefix === '' ? 0 : 'kmgtp'.indexOf(prefix.toLowerCase()) + 1
+  return Math.round(Number(value) * (binary === undefined ? 1000 : 1024) ** power)
+}

@@ -2,7 +2,15 @@
  * Creates the parts of a peer, connects them, and starts and stops them in order. Only this module knows all implementations. If a part fails to
  * start, the parts before it are stopped.
  */
-import { Allocator, createCluster, followSiblings, IpfsConnections, IpfsWatch, PinTracker, releaseOldVersions } from '@pinset/cluster'
+import {
+  Allocator,
+  createCluster,
+  followSiblings,
+  IpfsConnections,
+  IpfsWatch,
+  PinTracker,
+  releaseOldVersions,
+} from '@pinset/cluster'
 import type { Config } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import {
@@ -15,7 +23,7 @@ import {
 } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { KuboConnector } from '@pinset/kubo-rpc'
-import { absenceText, isAllocatedTo, parseDuration } from '@pinset/model'
+import { absenceText, isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
@@ -32,7 +40,7 @@ import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
-import { startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
+import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
 import { type Identity, readClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { stopAll } from './stop-all.ts'
@@ -205,6 +213,7 @@ async function startAboveConsensus(
     clusterId: () => consensus.status().clusterId,
     logger,
     onDamage: (cid): void => tracker.recover(cid),
+    maxBytes: maxBytesOf(config),
   })
   owned.push(() => ipfs.stop())
   const watch = new IpfsWatch({ ipfs, logger })
@@ -248,6 +257,7 @@ async function startAboveConsensus(
           { peerId, name: config.name, directory: directory.path },
           options,
         ),
+      freeLogBytes: () => freeBytesOf(directory.consensus),
       rpc: transport,
       dialer: transport,
     },
@@ -289,11 +299,16 @@ async function startIpfsNode(
       routing,
       dht,
       announcePins,
+      maxBytes: maxBytesOf(config),
     },
   )
   owned.push(() => node.stop())
   await node.start()
   return api
+}
+
+function maxBytesOf({ ipfs: { storageMax } }: Config): number | undefined {
+  return storageMax === undefined ? undefined : parseBytes(storageMax)
 }
 
 /** Logs changes of leader and membership, so that an operator can later see what happened. @returns a function that ends the lines about leaders. */

@@ -77,6 +77,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         invitations: new ClusterInvitations(consensus, secret),
         secret,
         allocator,
+        freeLogBytes: async () => 1e12,
         tracker,
         ipfs,
         watch,

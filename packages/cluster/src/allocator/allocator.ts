@@ -1,5 +1,5 @@
 /**
- * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone or leaves.
+ * Runs on the leader: allocates pins to peers, and reallocates them when a peer is gone, leaves, or is stuck.
  *
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
@@ -16,15 +16,18 @@ import {
   type Pin,
   type PinRecord,
   type RebalancePlan,
+  RefusedError,
   type Rpc,
 } from '@pinset/interface'
+import { countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cidKey } from '../cid-key.ts'
-import { type PinsLeft, UNFINISHED } from '../rpc/methods.ts'
+import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate } from './allocate.ts'
 import { PeerReports } from './peer-reports.ts'
 import { averagePinBytes, planRebalancing } from './rebalance.ts'
+import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 
 export interface AllocatorComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logPin'>
@@ -34,7 +37,7 @@ export interface AllocatorComponents {
 }
 
 export interface AllocatorInit {
-  /** A peer that is out of reach for longer counts as lost. Its pins are reallocated where too few copies are left. */
+  /** A peer that is out of reach, or stuck on a pin, for longer counts as lost. Its pins are reallocated where too few copies are left. */
   readonly repinAfterMs: number
 }
 
@@ -43,6 +46,8 @@ const CHECK_MS = 1_000
 const MAX_IDLE_MS = 10_000
 /** The pause before this peer tries again to reallocate pins for which it found no peers. */
 const RETRY_MS = 60_000
+/** The longest pause between two searches for stuck pins. */
+const SURVEY_MS = 30_000
 /** A request to leave is valid for this time. The peer that removes the other repeats it. */
 const LEAVING_MS = 30_000
 /** The write was not recorded in time, for example because users write so much. To repeat it is safe, because it has a condition. */
@@ -71,6 +76,13 @@ interface Attempt extends MoveResult {
   readonly againMs: number
 }
 
+/** How the next allocation of a pin differs from the usual one. */
+interface Move {
+  /** The current allocations do not matter. */
+  readonly isAfresh?: boolean
+  readonly avoided?: readonly PeerId[]
+}
+
 interface RecentCandidates {
   readonly candidates: readonly Candidate[]
   readonly membershipIndex: number
@@ -86,27 +98,24 @@ export class Allocator {
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
   #recent = NO_CANDIDATES
-  #isRebalancing = false
-  /** When to look again at the pins that peers with a full disk cannot complete. */
-  #fullAgainMs = 0
-  /** Pins whose current allocations do not matter for their next allocation. */
-  readonly #afresh = new Set<string>()
+  #stuck: StuckPins
+  #surveyMs = 0
+  #isLeading = false
+  /** The moves that are under way, by CID. */
+  readonly #moves = new Map<string, Move>()
 
   constructor(components: AllocatorComponents, { repinAfterMs }: AllocatorInit) {
     this.#components = components
     this.#repinAfterMs = repinAfterMs
+    this.#stuck = new StuckPins(components)
     this.#reports = new PeerReports(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
   /** Chooses the allocations of a pin, for consensus. */
   allocate(request: AllocationRequest): readonly PeerId[] {
+    const move = this.#moves.size === 0 ? undefined : this.#moves.get(cidKey(request.cid))
     const candidates = this.#recentCandidates()
-    const isAfresh = this.#afresh.size > 0 && this.#afresh.has(cidKey(request.cid))
-    if (!isAfresh) return allocate(request, candidates)
-    return allocate(
-      { ...request, present: [] },
-      candidates.filter(({ problem }) => problem === null),
-    )
+    return move === undefined ? allocate(request, candidates) : reallocate(request, candidates, move)
   }
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
@@ -118,14 +127,16 @@ export class Allocator {
   readonly leaderTask: LeaderTask = async ({ signal }) => {
     this.#leaving.clear()
     this.#attempts.clear()
-    this.#isRebalancing = false
+    this.#stuck = new StuckPins(this.#components)
     this.#recent = NO_CANDIDATES
+    this.#isLeading = true
     const ending = new AbortController()
     const following = this.#reports.follow(AbortSignal.any([signal, ending.signal]))
     try {
       await this.#watchAllocatedPeers(signal)
     } finally {
       // A leader task that has failed is started again, so nothing of it may go on.
+      this.#isLeading = false
       ending.abort()
       await following
     }
@@ -144,13 +155,33 @@ export class Allocator {
     return { pins: view.held(peerId).allocated, revision: view.revision, problem }
   }
 
-  /** Begins to rebalance, unless this is a `dryRun`. */
+  /**
+   * Unless this is a `dryRun`, resolves when all moves are in the log. So no later leader has to continue them.
+   *
+   * @throws {RefusedError} when some pins could not be moved.
+   */
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
+    const { clock, consensus } = this.#components
+    while (!this.#reports.isReady) {
+      if (!this.#isLeading) throw new NoLeaderError('the leader has changed; try again in a moment')
+      await delay(clock, RECENT_MS, signal)
+    }
+    const stuck = await this.#survey(signal)
     const candidates = this.#candidates()
-    await using view = await this.#components.consensus.state({ signal })
-    const plan = await planRebalancing(view, (pin) => newAllocationsOf(pin, candidates), signal)
+    const moveOf = (pin: Pin): Move => ({ isAfresh: true, avoided: this.#avoided(pin, stuck.get(cidKey(pin.cid))) })
+    const allocationsOf = (pin: Pin): readonly PeerId[] => allocationsAfter(pin, candidates, moveOf(pin))
+    const plan = await (async () => {
+      await using view = await consensus.state({ signal })
+      return await planRebalancing(view, allocationsOf, signal)
+    })()
+    if (!dryRun && plan.pins > 0) {
+      const isMisplaced = (pin: Pin): boolean =>
+        pin.allocations.length > 0 && allocationsOf(pin).join() !== pin.allocations.join()
+      const { failures, problem } = await this.#movePins(null, (pin) => (isMisplaced(pin) ? moveOf(pin) : null), signal)
+      if (!this.#isLeading) throw new NoLeaderError('the leader has changed during the rebalance; run it again')
+      if (failures > 0) throw new RefusedError(`${countText(failures, 'pin')} could not be moved: ${problem}`)
+    }
     const pinBytes = averagePinBytes(this.#reports.responses)
-    this.#isRebalancing ||= !dryRun
     return { ...plan, bytes: pinBytes === null ? null : Math.round(pinBytes * plan.copies) }
   }
 
@@ -193,42 +224,56 @@ export class Allocator {
       }
       for (const allocatedPeer of lost) {
         if (clock.nowMs() < (this.#attempts.get(allocatedPeer.peerId)?.againMs ?? 0)) continue
-        const needsMove = (pin: Pin): boolean => allocatedPeer.leaves || this.#lacksCopies(pin)
-        const result = await this.#movePins(allocatedPeer.peerId, needsMove, signal)
+        const moveOf = (pin: Pin): Move | null => (allocatedPeer.leaves || this.#lacksCopies(pin) ? {} : null)
+        const result = await this.#movePins(allocatedPeer.peerId, moveOf, signal)
         const againMs = result.failures === 0 && !allocatedPeer.leaves ? Infinity : clock.nowMs() + RETRY_MS
         this.#attempts.set(allocatedPeer.peerId, { ...result, againMs })
       }
-      if (clock.nowMs() >= this.#fullAgainMs) {
-        for (const peerId of this.#reports.fullPeers) await this.#moveUnfinished(peerId, signal)
-        this.#fullAgainMs = clock.nowMs() + RETRY_MS
+      if (clock.nowMs() >= this.#surveyMs) {
+        await this.#replaceStuckPeers(signal)
+        this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
       }
-      if (this.#isRebalancing) await this.#rebalance(signal)
     }
   }
 
-  /** A peer whose disk is full keeps the pins that it has, but it cannot complete others. */
-  async #moveUnfinished(peerId: PeerId, signal: AbortSignal): Promise<void> {
-    const { consensus, rpc } = this.#components
-    const request = { statuses: ['pin_error'] as const, after: null }
-    const cids = await rpc.call(peerId, UNFINISHED, request, { signal }).catch(() => [])
-    const { records } = await consensus.find(cids, { signal })
-    for (const record of records) {
-      if (record?.pin.allocations.includes(peerId) !== true) continue
-      this.#afresh.add(cidKey(record.pin.cid))
-      await this.#move(record, signal)
-    }
-  }
-
-  async #rebalance(signal: AbortSignal): Promise<void> {
-    this.#isRebalancing = false
+  /** Replaces one stuck peer of each pin that has too few copies, if another peer can try. */
+  async #replaceStuckPeers(signal: AbortSignal): Promise<void> {
+    const stuckPins = [...(await this.#survey(signal)).values()]
     const candidates = this.#candidates()
-    const needsMove = (pin: Pin): boolean => {
-      const isMisplaced =
-        pin.allocations.length > 0 && newAllocationsOf(pin, candidates).join() !== pin.allocations.join()
-      if (isMisplaced) this.#afresh.add(cidKey(pin.cid))
-      return isMisplaced
+    let moved = 0
+    for (const stuck of stuckPins) {
+      const due = stuck.find(({ stuckMs }) => stuckMs >= this.#repinAfterMs)
+      if (due === undefined) continue
+      const { pin } = due.record
+      const avoided = this.#avoided(pin, [due])
+      const isFresh = ({ peerId, problem }: Candidate): boolean =>
+        problem === null && !avoided.includes(peerId) && !pin.allocations.includes(peerId)
+      if (
+        !this.#lacksCopies(
+          pin,
+          stuck.map(({ peerId }) => peerId),
+        ) ||
+        !candidates.some(isFresh)
+      )
+        continue
+      if ((await this.#move(due.record, { avoided }, signal)) === '') moved += 1
     }
-    await this.#movePins(null, needsMove, signal)
+    if (moved > 0)
+      this.#components.logger.info('Pins were reallocated, because their peers could not complete them', {
+        pins: moved,
+      })
+  }
+
+  /** By CID. */
+  async #survey(signal: AbortSignal): Promise<ReadonlyMap<string, readonly StuckPin[]>> {
+    const stuck = await this.#stuck.survey(this.#reports.peersWith(STUCK_STATUSES), signal)
+    return Map.groupBy(stuck, ({ record }) => cidKey(record.pin.cid))
+  }
+
+  /** These stuck peers, and those that have failed on this pin before. */
+  #avoided({ cid, allocations }: Pin, stuck: readonly StuckPin[] = []): readonly PeerId[] {
+    const former = this.#stuck.failedPeers(cid).filter((peerId) => !allocations.includes(peerId))
+    return [...former, ...stuck.map(({ peerId }) => peerId)]
   }
 
   async #lostPeers(): Promise<readonly LostPeer[]> {
@@ -244,8 +289,9 @@ export class Allocator {
    * Reallocates some pins.
    *
    * @param peerId - only pins of this peer. Null: all pins.
+   * @param moveOf - returns null if the pin stays.
    */
-  async #movePins(peerId: PeerId | null, needsMove: (pin: Pin) => boolean, signal: AbortSignal): Promise<MoveResult> {
+  async #movePins(peerId: PeerId | null, moveOf: (pin: Pin) => Move | null, signal: AbortSignal): Promise<MoveResult> {
     const { clock, logger } = this.#components
     this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
     let problem = ''
@@ -258,7 +304,10 @@ export class Allocator {
       if (last === undefined) break
       after = last.pin.cid
       const sinceMs = clock.nowMs()
-      const moves = page.filter(({ pin }) => needsMove(pin)).map((record) => this.#move(record, signal))
+      const moves = page.flatMap((record) => {
+        const move = moveOf(record.pin)
+        return move === null ? [] : this.#move(record, move, signal)
+      })
       for (const failure of await Promise.all(moves)) {
         if (failure === '') {
           moved += 1
@@ -290,14 +339,17 @@ export class Allocator {
     return records
   }
 
-  #lacksCopies({ allocations, replicationFactorMin }: Pin): boolean {
-    return allocations.filter((peerId) => !this.#isGone(peerId)).length < replicationFactorMin
+  #lacksCopies({ allocations, replicationFactorMin }: Pin, stuck: readonly PeerId[] = []): boolean {
+    return (
+      allocations.filter((peerId) => !this.#isGone(peerId) && !stuck.includes(peerId)).length < replicationFactorMin
+    )
   }
 
   /** Pins the CID again, so that the leader allocates it again. Returns why this failed, or an empty text. */
-  async #move({ pin, modifiedIndex }: PinRecord, signal: AbortSignal): Promise<string> {
+  async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string> {
     const { allocations: _, timestampMs: _time, ...request } = pin
     const { consensus, clock } = this.#components
+    this.#moves.set(cidKey(pin.cid), move)
     try {
       for (;;) {
         try {
@@ -315,14 +367,24 @@ export class Allocator {
         }
       }
     } finally {
-      this.#afresh.delete(cidKey(pin.cid))
+      this.#moves.delete(cidKey(pin.cid))
     }
   }
 }
 
-/** The allocations that this pin would get now if it was new. The present ones if too few peers can hold it. */
-function newAllocationsOf(pin: Pin, candidates: readonly Candidate[]): readonly PeerId[] {
-  const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations } = pin
-  const healthy = candidates.filter(({ problem }) => problem === null)
-  return healthy.length < min ? allocations : allocate({ cid, min, max, userAllocations, present: [] }, healthy)
+function reallocate(request: AllocationRequest, candidates: readonly Candidate[], move: Move): readonly PeerId[] {
+  const { isAfresh = false, avoided = [] } = move
+  const fit = candidates.filter(({ peerId, problem }) => !avoided.includes(peerId) && (!isAfresh || problem === null))
+  return allocate(isAfresh ? { ...request, present: [] } : request, fit)
+}
+
+/** The present allocations if too few peers can hold the pin. */
+function allocationsAfter(pin: Pin, candidates: readonly Candidate[], move: Move): readonly PeerId[] {
+  const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
+  try {
+    return reallocate({ cid, min, max, userAllocations, present }, candidates, move)
+  } catch (error) {
+    if (error instanceof RefusedError) return present
+    throw error
+  }
 }

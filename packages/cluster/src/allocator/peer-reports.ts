@@ -1,6 +1,6 @@
 /** Runs on the leader: asks all members again and again, so that it knows at any time which of them can hold pins. */
 import { type Clock, delay } from '@pinset/consensus'
-import { type Consensus, type IpfsStorage, type PeerId, type Rpc } from '@pinset/interface'
+import { type Consensus, type IpfsStorage, type PeerId, type PinStatus, type Rpc } from '@pinset/interface'
 import { mayBeAway } from '@pinset/model'
 
 import { INFO, type PeerResponse } from '../rpc/methods.ts'
@@ -82,9 +82,10 @@ export class PeerReports {
     return [...this.#reports.values()].flatMap(({ response }) => response ?? [])
   }
 
-  get fullPeers(): readonly PeerId[] {
-    return [...this.#reports].flatMap(([peerId, { response }]) =>
-      response?.storage && isFull(response.storage) ? peerId : [],
+  /** The members with a working IPFS node that have pins with one of these statuses. */
+  peersWith(statuses: readonly PinStatus[]): readonly PeerId[] {
+    return [...this.#reports].flatMap(([peerId, { response, failures }]) =>
+      failures === 0 && response?.ipfs && statuses.some((status) => response.pins.byStatus[status]) ? peerId : [],
     )
   }
 
@@ -142,12 +143,15 @@ export class PeerReports {
     if (this.#isSilent(report, nowMs)) return `no answer for ${ageText(nowMs - respondedMs)}`
     if (response === null) return null
     if (response.ipfs === null) return 'its IPFS node does not answer'
-    return response.storage !== null && isFull(response.storage) ? 'its disk is full' : null
+    const { storage } = response
+    if (storage === null || !isFull(storage)) return null
+    return storage.limit === undefined ? 'its disk is full' : `it has reached ${storage.limit}`
   }
 }
 
-function isFull({ usedBytes, freeBytes }: IpfsStorage): boolean {
-  return freeBytes < Math.max(MIN_FREE_BYTES, MIN_FREE_SHARE * (usedBytes + freeBytes))
+/** The free space of a disk includes the reserve that content must not use.  */
+function isFull({ usedBytes, freeBytes, limit }: IpfsStorage): boolean {
+  return freeBytes < Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * (usedBytes + freeBytes))
 }
 
 /** `45 s`, `3 min`, `5 h` */

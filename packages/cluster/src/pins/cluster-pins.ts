@@ -19,11 +19,13 @@ import { askMembers } from '../rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
 import { countCopies } from '../status/count-copies.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
+import { LogReserve } from './log-reserve.ts'
 import { pinMany } from './pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
 
 export function clusterPins(components: ClusterComponents, init: ClusterInit, statuses: PinStatusReader): ClusterPins {
   const { consensus, counters, ipfs, tracker } = components
+  const reserve = new LogReserve(components, init.peerId)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
   return {
@@ -40,13 +42,17 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     },
     async pin(given, options) {
       const request = validatePinRequest(given)
+      await reserve.check(options)
       const date = (await joinsVersions(consensus, request, options)) ? { timestampMs: Date.now() } : {}
       return await counters.write(consensus.logPin({ ...request, ...date }, options))
     },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
         find: (...query) => consensus.find(...query),
-        logPins: (...operation) => counters.write(consensus.logPins(...operation)),
+        logPins: async (...operation) => {
+          await reserve.check(options)
+          return await counters.write(consensus.logPins(...operation))
+        },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
         status: () => consensus.status(),

@@ -7,6 +7,7 @@ import { countPins } from '../status/count-pins.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
+  FREE_SPACE,
   INFO,
   LEAVE,
   LINKS,
@@ -28,6 +29,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   const { allocator, consensus, ipfs, rpc, tracker } = components
   const ends = [
     rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
+    rpc.handle(FREE_SPACE, () => components.freeLogBytes()),
     rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, false, signal)),
     rpc.handle(CHECK, (cids, { signal }) => statusesOf(components, cids, true, signal)),

@@ -91,6 +91,7 @@ const infoMessage = createCodec(
     arrivingTotalBytes: count.nullable(),
     usedBytes: count.nullable(),
     freeBytes: count.nullable(),
+    storageLimit: note,
     // A newer version may allow more than `config.json` does now.
     tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
     revision: count,
@@ -112,14 +113,25 @@ const peerResponse: Codec<PeerResponse> = {
       arrivingTotalBytes: claimedBytes(pins.arrivingTotalBytes),
       usedBytes: storage?.usedBytes ?? null,
       freeBytes: storage?.freeBytes ?? null,
+      storageLimit: storage?.limit ?? '',
     }),
   decode: (bytes) => {
-    const { ipfsId, ipfsAddresses, pins, arrivingBytes, arrivingTotalBytes, usedBytes, freeBytes, ...reply } =
-      infoMessage.decode(bytes)
+    const {
+      ipfsId,
+      ipfsAddresses,
+      pins,
+      arrivingBytes,
+      arrivingTotalBytes,
+      usedBytes,
+      freeBytes,
+      storageLimit: limit,
+      ...reply
+    } = infoMessage.decode(bytes)
     return {
       ...reply,
       ipfs: ipfsId === '' ? null : { id: ipfsId, addresses: ipfsAddresses },
-      storage: usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes },
+      storage:
+        usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes, ...(limit !== '' && { limit }) },
       pins: {
         byStatus: Object.fromEntries(pins.map(({ status, count }) => [status, count])),
         arrivingBytes,
@@ -203,6 +215,13 @@ const DAY_MS = 24 * 3_600_000
 
 export const INFO = call('peer.info', empty, peerResponse)
 
+/** The free bytes on the disk of the log. */
+export const FREE_SPACE = call(
+  'peer.free-space',
+  empty,
+  createCodec('peer.free-space', pb.FreeSpaceResponse, field.single('bytes', count)),
+)
+
 const linksResponse = createCodec(
   'peer.links',
   pb.LinksResponse,
@@ -271,7 +290,7 @@ export const REBALANCE = call(
   'allocation.rebalance',
   createCodec('allocation.rebalance', pb.RebalanceRequest, z.object({ dryRun: z.boolean() })),
   rebalancePlan,
-  600_000,
+  DAY_MS,
 )
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */

@@ -7,6 +7,7 @@ import { CHECK_THE_CID, type IpfsConnector, type Logger, type PinProgress } from
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type Job, type JobQueue, LINE_NAMES } from './job-queue.ts'
 import type { Jobs } from './jobs.ts'
+import { fetchIfItMayFit } from './needed-space.ts'
 import type { Work } from './work-table.ts'
 
 export interface JobRunnerComponents {
@@ -110,7 +111,9 @@ export class JobRunner {
       }
       const onSearch = (found: string): void => void (attempt !== null && (attempt.searched = found))
       jobs.searchBegins(work)
-      await ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch })
+      await fetchIfItMayFit(this.#components, work, () =>
+        ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch }),
+      )
     } catch (error) {
       if (!signal.aborted) await watch.check()
       throw error

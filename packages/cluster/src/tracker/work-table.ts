@@ -35,6 +35,8 @@ export interface Work {
   readonly dueMs: number
   /** It outlasts changes of the pin, and changes while an attempt runs. Undefined: the row on disk has it, and is not read yet. */
   search?: Search | undefined
+  /** The pin did not fit, so it waits for this much free space. Missing or 0: it does not wait. */
+  neededBytes?: number
 }
 
 /**
@@ -64,6 +66,7 @@ const { encode: encodeWork, decode: decodeWork } = createCodec(
     error: field.note(4096),
     dueMs: field.int(),
     search: field.word(pb.Work.Search),
+    neededBytes: field.int(),
   }),
 )
 
@@ -171,7 +174,7 @@ export class WorkTable {
         operations.push({
           kind: 'put',
           key: rowKey(to, after.cid),
-          value: encodeWork({ ...after, search: after.search ?? 'unknown' }),
+          value: encodeWork({ ...after, search: after.search ?? 'unknown', neededBytes: after.neededBytes ?? 0 }),
         })
         counts[to] = (counts[to] ?? 0) + 1
       }

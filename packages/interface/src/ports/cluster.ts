@@ -212,7 +212,7 @@ export interface ClusterPeers {
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
   /** As `Consensus.changeVote`. */
   changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, the leader begins to do it. */
+  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
    * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows it.

@@ -234,11 +234,16 @@ export const MAX_NEIGHBOURS_LISTED = 1000
 /** The advice in the error of a pin whose content does not arrive. */
 export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
 
+/** The error of a pin begins with this text if the peer has no space for it. */
+export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
+
 /** The disk usage of an IPFS node. */
 export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */
   readonly freeBytes: number
+  /** Names the setting that limits `freeBytes`, for people. Missing if the disk does. */
+  readonly limit?: string
 }
 
 /** Reads content, checks its hashes, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */

@@ -8,6 +8,7 @@
  */
 import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
@@ -93,8 +94,6 @@ export class BlockStore {
   #lastBatch = Promise.resolve()
   /** Bytes that may be written before the next check of the free space. */
   #freeBytes = 0
-  /** A transfer has failed for lack of space, and no collection has seen its blocks yet. */
-  #isNewGarbage = false
 
   /** Opens the store. After a crash, or without an index, this reads the packs that the index does not know. */
   static async open(init: BlockStoreInit): Promise<BlockStore> {
@@ -172,6 +171,11 @@ export class BlockStore {
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
       end: () => void this.#transfers.delete(transfer),
     }
+  }
+
+  /** Resolves when the waiting blocks are written, or their failed transfers are collected. */
+  async settled(): Promise<void> {
+    await this.#lastBatch
   }
 
   /** Whether a running transfer needs this row. */
@@ -260,14 +264,15 @@ export class BlockStore {
     for (;;) {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
       if (await this.#writeIfItFits(batch)) return
-      const hasFreed = await freeUpSpace(this.#isNewGarbage)
-      this.#isNewGarbage = !hasFreed
-      if (hasFreed) continue
+      if (await freeUpSpace(false)) continue
+      const cause = await this.#noSpace()
       const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
         .filter(({ failure }) => failure === undefined)
         .reduce((a, b) => (b.bytes > a.bytes ? b : a))
-      largest.failure = { cause: this.#noSpace() }
+      largest.failure = { cause }
       largest.held.clear()
+      // Otherwise the node would look full, and get no small pins.
+      for (let isNew = true; await freeUpSpace(isNew);) isNew = false
     }
   }
 
@@ -294,9 +299,13 @@ export class BlockStore {
     return true
   }
 
-  #noSpace(): NodeError {
-    const advice = this.#init.maxBytes === undefined ? 'free some disk space' : 'raise its storage limit'
-    return new NodeError(`no space left on the disk of the IPFS node; remove pins or ${advice}`)
+  async #noSpace(): Promise<NodeError> {
+    const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
+    if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes)
+      return new NodeError(
+        `no space left below the storage limit of ${bytesText(maxBytes)}; remove pins or raise the limit`,
+      )
+    return new NodeError('no space left on the disk of the IPFS node; remove pins or free some disk space')
   }
 
   async #diskBytes(): Promise<number> {

@@ -93,6 +93,10 @@ export class Pins {
         throw new NodeError(`pin: ${cid.toString()} already pinned recursively`)
       this.table.put(pin)
       this.#onPin(cid)
+    } catch (err) {
+      // After a pin that does not fit, the caller measures the free space.
+      if (!signal.aborted) await store.settled()
+      throw err
     } finally {
       transfer.end()
     }

@@ -44,12 +44,16 @@ export function waitForFreeSpace(
   })
 }
 
+export async function freeBytesOf(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path)
+  return Math.min(bavail * bsize, Number.MAX_SAFE_INTEGER)
+}
+
 /** Also writes a file, because a quota, or a file system without free inodes, can refuse new files although there are free bytes. */
 export async function hasCapacity(path: string): Promise<boolean> {
   const file = join(path, 'free-space-test')
   try {
-    const { bavail, bsize } = await statfs(path)
-    if (bavail * bsize < FREE_SPACE_BYTES) return false
+    if ((await freeBytesOf(path)) < FREE_SPACE_BYTES) return false
     await writeFile(file, randomBytes(FREE_SPACE_BYTES / 2), { flush: true })
     return true
   } catch {

@@ -1,0 +1,103 @@
+/**
+ * Runs on the leader: finds peers that respond, but cannot fetch or repair a pin.
+ *
+ * A peer is stuck only if the pin does not fit there, or if another member has a complete copy. So content that nobody
+ * has stays where it is.
+ */
+import type { Clock } from '@pinset/consensus'
+import { type Consensus, DOES_NOT_FIT, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
+import { hasCopy } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { cidKey } from '../cid-key.ts'
+import { askMembers } from '../rpc/ask-members.ts'
+import { MAX_CIDS_PER_REQUEST, MAX_UNFINISHED, STATUS, UNFINISHED } from '../rpc/methods.ts'
+
+export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
+const MAX_PINS = 100_000
+/** The failures of a pin are forgotten when no peer was stuck on it for this time. Until then, it does not return to these peers. */
+const FORGET_MS = 3_600_000
+
+export interface StuckPinsComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'peers'>
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly clock: Clock
+}
+
+export interface StuckPin {
+  readonly record: PinRecord
+  readonly peerId: PeerId
+  /** How long no data has come, as far as this leader knows. Infinity if the pin does not fit. */
+  readonly stuckMs: number
+}
+
+interface Failures {
+  seenMs: number
+  readonly peers: Map<PeerId, { readonly sinceMs: number; readonly bytes: number }>
+}
+
+export class StuckPins {
+  readonly #components: StuckPinsComponents
+  readonly #failures = new Map<string, Failures>()
+  /** Where the next survey continues in the list of each peer. */
+  readonly #cursors = new Map<PeerId, CID>()
+
+  constructor(components: StuckPinsComponents) {
+    this.#components = components
+  }
+
+  /** The peers that are stuck on this pin, or were replaced for that reason. */
+  failedPeers(cid: CID): readonly PeerId[] {
+    return this.#failures.size === 0 ? [] : [...(this.#failures.get(cidKey(cid))?.peers.keys() ?? [])]
+  }
+
+  /** Looks at the next page of unfinished pins of each of these peers. */
+  async survey(peerIds: readonly PeerId[], signal: AbortSignal): Promise<readonly StuckPin[]> {
+    const { clock, consensus, rpc } = this.#components
+    for (const [key, { seenMs }] of this.#failures) if (clock.nowMs() - seenMs > FORGET_MS) this.#failures.delete(key)
+    const stuck: StuckPin[] = []
+    for (const peerId of peerIds) {
+      const request = { statuses: STUCK_STATUSES, after: this.#cursors.get(peerId) ?? null }
+      const cids = await rpc.call(peerId, UNFINISHED, request, { signal }).catch(() => [])
+      const last = cids[MAX_UNFINISHED - 1]
+      if (last === undefined) this.#cursors.delete(peerId)
+      else this.#cursors.set(peerId, last)
+      const { records } = await consensus.find(cids, { signal })
+      const allocated = records.filter(
+        (record): record is PinRecord => record?.pin.allocations.includes(peerId) === true,
+      )
+      for (let at = 0; at < allocated.length; at += MAX_CIDS_PER_REQUEST)
+        stuck.push(...(await this.#stuckAmong(allocated.slice(at, at + MAX_CIDS_PER_REQUEST), peerId, signal)))
+    }
+    return stuck
+  }
+
+  async #stuckAmong(records: readonly PinRecord[], peerId: PeerId, signal: AbortSignal): Promise<readonly StuckPin[]> {
+    const { clock, consensus, rpc } = this.#components
+    const members = consensus.peers().membership.members
+    const cids = records.map(({ pin }) => pin.cid)
+    const responses = await askMembers(rpc, members, STATUS, cids, { signal })
+    const own = responses.find((each) => each.peerId === peerId)?.response
+    const nowMs = clock.nowMs()
+    return records.flatMap((record, at) => {
+      const info = own?.[at]
+      if (info === undefined) return []
+      const key = cidKey(record.pin.cid)
+      const failures: Failures = this.#failures.get(key) ?? { seenMs: nowMs, peers: new Map() }
+      const known = failures.peers.get(peerId)
+      const bytes = info.progress?.bytes ?? 0
+      const doesNotFit = info.error.includes(DOES_NOT_FIT)
+      const hasSource = responses.some(({ response }) => response?.[at] !== undefined && hasCopy(response[at]))
+      if (info.error === '' || !(doesNotFit || hasSource)) {
+        failures.peers.delete(peerId)
+        return []
+      }
+      // Each attempt counts its bytes from 0, so only a new maximum is progress.
+      const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
+      failures.peers.set(peerId, failure)
+      failures.seenMs = nowMs
+      if (this.#failures.size < MAX_PINS) this.#failures.set(key, failures)
+      return { record, peerId, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
+    })
+  }
+}

@@ -1,0 +1,118 @@
+/**
+ * Keeps a Kubo below its storage limit. Kubo itself uses `Datastore.StorageMax` only to start garbage collection.
+ *
+ * The size that content declares may be false, or count shared blocks. So only the measured size of the repository
+ * stops a pin. The blocks of a stopped pin stay until a garbage collection, because the node may have other users.
+ */
+import { type AbortOptions, type AddEntry, type IpfsStorage, NoSpaceError } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+/** A measurement is valid until a download at this speed could have used the free space. */
+const MAX_BYTES_PER_MS = 1e6
+const MIN_VALID_MS = 100
+const MAX_VALID_MS = 5_000
+
+/** One pin that may fetch blocks. */
+export interface LimitedPin<Result> {
+  readonly run: (signal: AbortSignal) => Promise<Result>
+  /** Pins the content without fetching. Rejects if blocks are missing. */
+  readonly pinStored: () => Promise<unknown>
+  readonly isPinned: () => Promise<boolean>
+  readonly undo: () => Promise<void>
+  readonly declaredBytes: (signal: AbortSignal) => Promise<number>
+}
+
+export class StorageLimit {
+  readonly #measure: () => Promise<IpfsStorage>
+  #last: { readonly storage: Promise<IpfsStorage>; untilMs: number } | undefined
+
+  constructor(measure: () => Promise<IpfsStorage>) {
+    this.#measure = measure
+  }
+
+  /** @throws {NoSpaceError} when the pin does not fit. */
+  async pin<Result>(pin: LimitedPin<Result>, { signal }: AbortOptions): Promise<Result> {
+    const before = await this.#storage()
+    const ended = new AbortController()
+    const running = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
+    // Far from the limit, small pins need no further calls.
+    const isNear = validMs(before) < MAX_VALID_MS
+    if (isNear && (await pin.isPinned())) return await pin.run(running)
+    if (before.freeBytes === 0) {
+      await pin.pinStored().catch(() => Promise.reject(noSpace(before)))
+      return await pin.run(running)
+    }
+    this.#watch(pin, before, running).then(
+      (error) => ended.abort(error),
+      () => {}, // the pin has ended, or reports the failure of the node itself
+    )
+    try {
+      const result = await pin.run(running)
+      const after = isNear ? await this.#measure() : before
+      if (after.freeBytes > 0) return result
+      await pin.undo()
+      throw noSpace(after)
+    } catch (error) {
+      throw ended.signal.aborted ? ended.signal.reason : error
+    } finally {
+      ended.abort()
+    }
+  }
+
+  /** Passes the entries on. @throws {NoSpaceError} while they are read, when their bytes exceed the free space. */
+  async *upload(entries: AsyncIterable<AddEntry>): AsyncGenerator<AddEntry> {
+    const before = await this.#measure()
+    const storage = (): Promise<IpfsStorage> => this.#storage()
+    let bytes = 0
+    async function* counted(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for await (const chunk of content) {
+        bytes += chunk.byteLength
+        if (bytes > before.freeBytes || (await storage()).freeBytes === 0) throw noSpace(before)
+        yield chunk
+      }
+    }
+    for await (const entry of entries)
+      yield entry.content === undefined ? entry : { ...entry, content: counted(entry.content) }
+  }
+
+  /** Resolves when the pin has to stop. A pin that declares more than the free space leaves half of it to others. */
+  async #watch(pin: LimitedPin<unknown>, before: IpfsStorage, signal: AbortSignal): Promise<NoSpaceError> {
+    let declared: Promise<number> | undefined
+    for (let now = before; ;) {
+      await sleep(validMs(now), undefined, { signal })
+      now = await this.#storage()
+      if (now.freeBytes === 0) return noSpace(now)
+      if (now.freeBytes > before.freeBytes / 2) continue
+      declared ??= pin.declaredBytes(signal).catch(() => 0)
+      if ((await declared) > before.freeBytes) return noSpace(now)
+    }
+  }
+
+  async #storage(): Promise<IpfsStorage> {
+    if (this.#last === undefined || performance.now() >= this.#last.untilMs) {
+      const last = { storage: this.#measure(), untilMs: Infinity }
+      this.#last = last
+      last.storage.then(
+        (storage) => (last.untilMs = performance.now() + validMs(storage)),
+        () => (last.untilMs = 0),
+      )
+    }
+    return await this.#last.storage
+  }
+}
+
+/** Names a limit for people. */
+export function limitText(bytes: number, setting: string): string {
+  return `the storage limit of ${bytesText(bytes)} (${setting})`
+}
+
+function validMs({ freeBytes }: IpfsStorage): number {
+  return Math.max(MIN_VALID_MS, Math.min(freeBytes / MAX_BYTES_PER_MS, MAX_VALID_MS))
+}
+
+function noSpace({ limit = 'its storage limit' }: IpfsStorage): NoSpaceError {
+  return new NoSpaceError(
+    `The IPFS node would exceed ${limit}. Raise the limit, or remove pins and run \`pinset ipfs gc\`.`,
+  )
+}

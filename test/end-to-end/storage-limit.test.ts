@@ -1,0 +1,86 @@
+import { randomBytes } from 'node:crypto'
+import { statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { packFiles } from '../pack-files.ts'
+import { TestCluster, type TestPeer, until } from './harness.ts'
+
+function fileOf(cluster: TestCluster, name: string, content: number | Uint8Array): string {
+  const path = join(cluster.directory, name)
+  writeFileSync(path, typeof content === 'number' ? randomBytes(content) : content)
+  return path
+}
+
+async function infoOf(peer: TestPeer, cid: string): Promise<{ status: string; error: string; attempt_count: number }> {
+  const info = (await (await peer.fetch(`/pins/${cid}`)).json()) as { peer_map: Record<string, never> }
+  return info.peer_map[peer.runFile.peerId] as never
+}
+
+async function add(peer: TestPeer, path: string, ...flags: string[]): Promise<string> {
+  return (await peer.must('add', '--quieter', path, ...flags)).trim()
+}
+
+const becomes = (peer: TestPeer, cid: string, status: string): Promise<unknown> =>
+  until(`${peer.name} reports ${status}`, async () => (await infoOf(peer, cid)).status === status, {
+    timeoutMs: 30_000,
+  })
+
+it('the built-in node keeps its limit, and fetches a pin that does not fit only once', async () => {
+  await using cluster = await TestCluster.of(2)
+  const [large, small] = [cluster.peer(1), cluster.peer(2)]
+  await small.stop()
+  await small.start({ PINSET_IPFS_STORAGE_MAX: '10MB' })
+  await cluster.leader()
+  const packs = (): string[] => packFiles(join(small.directory, 'ipfs'))
+
+  const refused = await small.cli('add', fileOf(cluster, 'upload', 12e6))
+  expect(refused.stderr).toMatch(/storage limit of 10\.0 MB.*ipfs\.storageMax/u)
+  const film = await add(large, fileOf(cluster, 'film', 20e6))
+  await becomes(small, film, 'pin_error')
+  expect((await infoOf(small, film)).error).toMatch(/does not fit.*ipfs\.storageMax/u)
+
+  // The declared size of this file is 40 MB, but all its chunks are equal.
+  const zeros = await add(large, fileOf(cluster, 'zeros', new Uint8Array(40e6)))
+  const note = await add(large, fileOf(cluster, 'note', 1e6), '--replication', '2')
+  for (const cid of [zeros, note]) await becomes(small, cid, 'pinned')
+  const before = packs()
+  const attempts = (await infoOf(small, film)).attempt_count
+  await until('the peer has looked again', async () => (await infoOf(small, film)).attempt_count > attempts)
+  expect(packs()).toEqual(before)
+  expect(before.reduce((sum, file) => sum + statSync(file).size, 0)).toBeLessThan(3e6)
+  expect(small.log.match(/Cannot pin/gu)).toHaveLength(1)
+
+  await small.stop()
+  await small.start({ PINSET_IPFS_STORAGE_MAX: '50MB' })
+  await becomes(small, film, 'pinned')
+})
+
+it.skipIf(!hasKubo)("a Kubo keeps its own limit and Pinset's, also for pins of all peers", async () => {
+  await using kubo = await TestKubo.start()
+  await kubo.call('config?arg=Datastore.StorageMax&arg=4MB')
+  await using cluster = await TestCluster.of(1)
+  const large = cluster.peer(1)
+  const small = await cluster.add(['--join', (await large.must('invite')).trim(), '--ipfs', kubo.socket])
+  await cluster.allVoters(2)
+
+  const refused = await small.cli('add', fileOf(cluster, 'upload', 5e6))
+  expect(refused.stderr).toMatch(/storage limit of 4\.0 MB.*Datastore\.StorageMax/u)
+  const film = await add(large, fileOf(cluster, 'film', 20e6))
+  await becomes(small, film, 'pin_error')
+  expect((await infoOf(small, film)).error).toMatch(/does not fit.*Datastore\.StorageMax.*pinset ipfs gc/u)
+  expect(await kubo.call('pin/ls?type=recursive')).not.toContain(film)
+
+  await kubo.call('repo/gc')
+  const zeros = await add(large, fileOf(cluster, 'zeros', new Uint8Array(40e6)))
+  await becomes(small, zeros, 'pinned')
+
+  await kubo.call('config?arg=Datastore.StorageMax&arg=1GB')
+  await becomes(small, film, 'pinned')
+  await small.stop()
+  await small.start({ PINSET_IPFS_STORAGE_MAX: '10MB' })
+  await cluster.leader()
+  expect((await small.cli('add', fileOf(cluster, 'more', 1e6))).stderr).toMatch(/10\.0 MB.*ipfs\.storageMax/u)
+  await becomes(small, film, 'pinned')
+})
