@@ -117,7 +117,7 @@ describe('commands/pin.ts', () => {
 
     expect(ran.code).toBe(0)
     expect(ran.stderr).toBe(
-      `new: pinned on 3 of 3 peers\nthe old version is still pinned; to remove it: \`pinset rm ${text}\`\n`,
+      `new: pinned on 3 of 3 peers\nthe old version is still pinned; to remove it: \`pinset rm ${text} --successor ${next.toString()}\`\n`,
     )
     expect(cluster.records.get(next.toString())?.pin).toMatchObject({ pinUpdate: cid, name: 'new' })
   })

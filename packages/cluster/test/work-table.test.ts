@@ -15,6 +15,7 @@ function workOf(name: string, change: Partial<Work> = {}): Work {
     error: '',
     dueMs: 0,
     search: 'unknown',
+    neededBytes: 0,
   } as const
   return { ...work, ...change }
 }

@@ -248,9 +248,9 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- the node ----
 
   async storage(options: AbortOptions = {}): Promise<IpfsStorage> {
-    const { RepoSize: usedBytes, StorageMax } = await this.#respond<{
-      readonly RepoSize: number
-      readonly StorageMax: number
+    const { RepoSize: usedBytes = 0, StorageMax = Infinity } = await this.#respond<{
+      readonly RepoSize?: number
+      readonly StorageMax?: number
     }>('repo/stat', { 'size-only': true }, options)
     const maxBytes = Math.min(StorageMax, this.#maxBytes, Number.MAX_SAFE_INTEGER)
     const setting = maxBytes === this.#maxBytes ? 'the setting ipfs.storageMax' : "Kubo's setting Datastore.StorageMax"

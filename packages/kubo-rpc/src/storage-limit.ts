@@ -7,6 +7,7 @@
 import { type AbortOptions, type AddEntry, type IpfsStorage, NoSpaceError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 
 /** A measurement is valid until a download at this speed could have used the free space. */
 const MAX_BYTES_PER_MS = 1e6
@@ -28,12 +29,13 @@ export class StorageLimit {
   #last: { readonly storage: Promise<IpfsStorage>; untilMs: number } | undefined
 
   constructor(measure: () => Promise<IpfsStorage>) {
-    this.#measure = measure
+    // A node that does not tell its size has no limit.
+    this.#measure = () => measure().catch(() => ({ usedBytes: 0, freeBytes: Infinity }))
   }
 
   /** @throws {NoSpaceError} when the pin does not fit. */
   async pin<Result>(pin: LimitedPin<Result>, { signal }: AbortOptions): Promise<Result> {
-    const before = await this.#storage()
+    const before = await raceSignal(this.#storage(), signal)
     const ended = new AbortController()
     const running = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])
     // Far from the limit, small pins need no further calls.
@@ -50,7 +52,7 @@ export class StorageLimit {
     try {
       const result = await pin.run(running)
       const after = isNear ? await this.#measure() : before
-      if (after.freeBytes > 0) return result
+      if (after.freeBytes !== 0) return result
       await pin.undo()
       throw noSpace(after)
     } catch (error) {
@@ -93,10 +95,7 @@ export class StorageLimit {
     if (this.#last === undefined || performance.now() >= this.#last.untilMs) {
       const last = { storage: this.#measure(), untilMs: Infinity }
       this.#last = last
-      last.storage.then(
-        (storage) => (last.untilMs = performance.now() + validMs(storage)),
-        () => (last.untilMs = 0),
-      )
+      void last.storage.then((storage) => (last.untilMs = performance.now() + validMs(storage)))
     }
     return await this.#last.storage
   }
