@@ -32,7 +32,7 @@ it('a peer is removed only when another peer has the content of its pins', async
   writeFileSync(path, 'only here')
   const node = ipfsNodeOf(staying)
   process.kill(node, 'SIGSTOP')
-  const cid = (await leaving.must('add', '--quieter', path)).trim()
+  const cid = (await leaving.must('add', '--quieter', '--no-wait', path)).trim()
   const removal = await staying.fetch(`/peers/${leaving.runFile.peerId}?progress=true`, { method: 'DELETE' })
   const progress = removal.body?.pipeThrough(new TextDecoderStream()).getReader()
   const first = await progress?.read()
@@ -55,7 +55,7 @@ it('a dead peer is removed although nobody has some pins, but not if a file was 
   const stopped = [one, two].map(ipfsNodeOf)
   for (const node of stopped) process.kill(node, 'SIGSTOP')
   try {
-    await dead.must('add', '--quieter', path)
+    await dead.must('add', '--quieter', '--no-wait', path)
     process.kill(ipfsNodeOf(dead), 'SIGKILL')
     await dead.kill()
   } finally {

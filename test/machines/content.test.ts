@@ -39,7 +39,9 @@ describe.skipIf(!canMakeMachines())('two servers that have only public addresses
       (await (await peer.fetch('/health/alerts')).json()) as unknown[]
     expect(await alerts(oak)).toEqual([])
     writeFileSync(join(cluster.directoryOf(oak.name), 'letter.txt'), 'Dear all')
-    const { cid } = JSON.parse(await oak.must('add', 'letter.txt', '--json')) as { cid: string }
+    const added = await oak.cli('add', 'letter.txt', '--json')
+    expect(added).toMatchObject({ code: 62, stderr: expect.stringMatching(/only 1 peer has it.*elm: /u) })
+    const { cid } = JSON.parse(added.stdout) as { cid: string }
     for (const peer of cluster.peers)
       await until('there is an alert', async () => (await alerts(peer)).length > 0, { timeoutMs: 60_000 })
     expect(await alerts(oak)).toMatchObject([{ name: 'ipfs_connection', message: expect.stringMatching(problem) }])
