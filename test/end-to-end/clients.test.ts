@@ -1,12 +1,15 @@
 /** Programs that were written for IPFS Cluster and for Kubo use a cluster of three peers. They are unchanged. */
 import { Cluster } from '@nftstorage/ipfs-cluster'
+import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
-import { mkdirSync, utimesSync, writeFileSync } from 'node:fs'
+import { chmodSync, mkdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { hasKubo, ipfs } from '../kubo/test-kubo.ts'
+import type { Block } from '../../packages/dag/src/index.ts'
+import { carOf } from '../../packages/kubo-rpc/test/samples.ts'
+import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
 import { bytesOf, cidOf, TestCluster, until } from './harness.ts'
 
 let cluster: TestCluster
@@ -136,6 +139,43 @@ describe.skipIf(!hasKubo)('ipfs --api', () => {
     const data = (await runWith(`{"hello":{"/":"${HELLO}"}}`, 'dag', 'put', '--pin')).output.trim()
     expect(await must('dag', 'get', data)).toBe(`{"hello":{"/":"${HELLO}"}}`)
     expect([...(await cluster.peer(1).pins())]).toEqual(expect.arrayContaining([block, data]))
+  })
+
+  it('adds links, odd names, dates and permissions with the CID of Kubo, and makes one pin', async () => {
+    await using kubo = await TestKubo.start()
+    const folder = join(cluster.directory, 'odd')
+    for (const name of ['back\\', 'empty']) mkdirSync(join(folder, name), { recursive: true })
+    chmodSync(file('odd/back\\/f', bytesOf('f', 1000)), 0o4755)
+    writeFileSync(Buffer.from(`${folder}/M\xfcller`, 'latin1'), 'Latin-1')
+    symlinkSync('back\\/f', join(folder, 'link'))
+    for (const options of [
+      ['--preserve-mode', '--preserve-mtime'],
+      ['--empty-dirs=false'],
+      ['--chunker=size-99', '--max-file-links=3', '--max-directory-links=2', '--max-hamt-fanout=8'],
+    ]) {
+      const add = ['add', '-rQ', ...options, folder]
+      const [expected, before] = [await kubo.run(...add), await cluster.peer(1).pins()]
+      expect(await must(...add, '--only-hash')).toBe(expected)
+      expect(await cluster.peer(1).pins()).toEqual(before)
+      expect(await must(...add)).toBe(expected)
+      expect([...(await cluster.peer(1).pins()).difference(before)]).toEqual([expected.trim()])
+    }
+  })
+
+  it('imports CAR files in parts, names a missing block, and reports figures', async () => {
+    const [one, two] = ['part one', 'part two'].map((text) => ({
+      cid: CID.parse(cidOf(text)),
+      bytes: Buffer.from(text),
+    })) as [Block, Block]
+    const first = file('first.car', carOf([one, two], [one]))
+    const before = await cluster.peer(1).pins()
+    await must('dag', 'import', '--local-only', first)
+    expect((await runWith('', 'dag', 'import', first)).error).toContain(`block ${two.cid.toString()} is missing`)
+    expect(await cluster.peer(1).pins()).toEqual(before)
+    expect(await must('dag', 'import', '--stats', first, file('second.car', carOf([], [two])))).toMatch(
+      /success\n.*success\nImported 2 blocks \(16 bytes\)/,
+    )
+    expect((await cluster.peer(1).pins()).difference(before)).toEqual(new Set([one.cid.toString(), two.cid.toString()]))
   })
 
   it('ends an upload with Ctrl-C, and pins nothing', async () => {

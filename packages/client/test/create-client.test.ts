@@ -241,6 +241,33 @@ describe('create-client.ts', () => {
     expect(cluster.calls[0]?.options).toMatchObject({ cidVersion: 1, chunker: 'size-1024' })
   })
 
+  it('add() sends symbolic links, names that are not UTF-8, and the options of a profile', async () => {
+    const attributes = { mtimeMs: 1000, mtimeNanoseconds: 5, mode: 0o4755 }
+    const sent = [{ path: 'M\udcfcller', linkTarget: '../\udcff', attributes }]
+    const options = {
+      profile: 'unixfs-v1-2025',
+      maxFileLinks: 3,
+      maxDirectoryLinks: 4,
+      maxHamtFanout: 8,
+      emptyDirectories: false,
+    } as const
+    using createImportStream = vi.spyOn(cluster, 'createImportStream').mockImplementation(async function* (source) {
+      expect(await Array.fromAsync(source)).toEqual(sent)
+      yield* []
+    })
+    await client.add(sent, options)
+    await client.add(entries(...sent), options)
+    expect(createImportStream.mock.calls.map((call) => call[1])).toMatchObject([options, options])
+  })
+
+  it('addCar() sends the bytes of one CAR file without multipart', async () => {
+    const bytes = randomBytes(200_000)
+    const [added] = await client.addCar([bytes.subarray(0, 5), bytes.subarray(5)], { pin: { name: 'car' } })
+    expect(added).toMatchObject({ path: '', contentBytes: bytes.length })
+    expect(cluster.calls[0]?.options).toMatchObject({ format: 'car' })
+    expect(await all(client.pins())).toMatchObject([{ name: 'car' }])
+  })
+
   it('add() takes strings, bytes and arrays as well as streams', async () => {
     const bytes = Buffer.from('ü')
     const added = await all(
