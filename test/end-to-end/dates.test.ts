@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { cidOf, TestCluster, type TestPeer } from './harness.ts'
+import { inlineCidOf, TestCluster, type TestPeer } from './harness.ts'
 
 /** The date of each pin in a list, in Unix milliseconds, by CID. */
 function datesIn(text: string): Record<string, number> {
@@ -91,7 +91,7 @@ describe('the dates of pins (N=1)', () => {
 
   it('never put a listed pin with an impossible date ahead of later versions', async () => {
     const listed = ['2999-01-01T00:00:00Z', '2998-01-01T00:00:00Z', '1960-01-01T00:00:00Z', '0001-01-01T00:00:00Z']
-    const lines = listed.map((timestamp) => JSON.stringify({ cid: cidOf(timestamp), name: 'odd', timestamp }))
+    const lines = listed.map((timestamp) => JSON.stringify({ cid: inlineCidOf(timestamp), name: 'odd', timestamp }))
     const file = join(cluster.directory, 'odd.ndjson')
     writeFileSync(file, `${lines.join('\n')}\n`)
     await peer.must('state', 'import', file)
@@ -100,7 +100,7 @@ describe('the dates of pins (N=1)', () => {
     // Nobody knows which of the two future dates is the newer one.
     expect((await peer.cli('rm', 'odd', '--old')).stderr).toContain('2 pins with the name "odd" have the newest date')
     const pins = await peer.pins()
-    expect(listed.map((timestamp) => pins.has(cidOf(timestamp)))).toEqual([true, true, false, false])
+    expect(listed.map((timestamp) => pins.has(inlineCidOf(timestamp)))).toEqual([true, true, false, false])
     await add('odd', 'added later')
     expect(await peer.must('cat', 'odd')).toBe('added later')
   })

@@ -91,10 +91,7 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
     }
 
     // Another program fills the whole disk, and later frees it again.
-    const filler = `/proc/${peer.pid}/root${join(peer.directory, 'ipfs', 'filler')}`
-    expect(() => {
-      for (;;) appendFileSync(filler, Buffer.alloc(4096))
-    }).toThrow(/ENOSPC/)
+    fill(peer)
     const note = join(cluster.directory, 'note')
     const addNote = async (): Promise<string | undefined> => {
       writeFileSync(note, randomBytes(5000))
@@ -102,9 +99,14 @@ describe.skipIf(!canMount)('a peer whose disk is full', () => {
       return code === 0 ? stdout.trim() : undefined
     }
     await until('the disk is full', async () => (await addNote()) === undefined)
-    await until('the peer has halted', async () => (await peer.cluster()).role === 'halted')
+    await until('the peer has halted', async () => {
+      // The IPFS node gives up its ballast. The peer refuses new pins, but still tries to record removals.
+      fill(peer)
+      await (await peer.fetch(`/pins/${inlineCidOf('nothing')}`, { method: 'DELETE' })).text()
+      return (await peer.cluster()).role === 'halted'
+    })
     expect((await peer.cli('pin', 'rm', 'two')).stderr).toMatch(/No space left on device.*Free some disk space/u)
-    rmSync(filler)
+    rmSync(onDisk(peer, 'filler'))
     const cid = await until('the peer takes part again, without a restart by hand', addNote)
     process.kill(ipfsNodeOf(peer), 'SIGKILL')
     const back = await until('the IPFS node is back', async () => {
@@ -123,6 +125,15 @@ function onDisk(peer: TestPeer, ...names: string[]): string {
 function freeBytes(peer: TestPeer): number {
   const { bavail, bsize } = statfsSync(onDisk(peer))
   return bavail * bsize
+}
+
+/** Uses the last byte of the disk, as another program may. */
+function fill(peer: TestPeer): void {
+  const filler = onDisk(peer, 'filler')
+  expect(() => {
+    while (freeBytes(peer) >= MEGABYTE) appendFileSync(filler, Buffer.alloc(MEGABYTE))
+    for (;;) appendFileSync(filler, Buffer.alloc(4096))
+  }).toThrow(/ENOSPC/u)
 }
 
 describe.skipIf(!canMount)('full disks', () => {
@@ -172,17 +183,11 @@ describe.skipIf(!canMount)('full disks', () => {
       writeFileSync(join(cluster.directory, 'file'), content)
       cids.push((await peer.must('add', '--quieter', '--wait', join(cluster.directory, 'file'))).trim())
     }
-    const fill = (): void =>
-      expect(() => {
-        for (const bytes of [MEGABYTE, 4096])
-          while (freeBytes(peer) >= bytes) appendFileSync(onDisk(peer, 'filler'), Buffer.alloc(bytes))
-        for (;;) appendFileSync(onDisk(peer, 'filler'), Buffer.alloc(1))
-      }).toThrow(/ENOSPC/u)
     const socketPath = onDisk(peer, 'api')
     const call = (command: string): Promise<string> =>
       until(command, () => callIpfsNode(peer, command, socketPath), { timeoutMs: 20_000 })
     const node = ipfsNodeOf(peer)
-    fill()
+    fill(peer)
     if (life === 'restarts') {
       process.kill(node, 'SIGKILL')
       await until('another process runs', async () => ipfsNodeOf(peer) > 0 && ipfsNodeOf(peer) !== node)

@@ -19,7 +19,7 @@ async function infoOf(peer: TestPeer, cid: string): Promise<{ status: string; er
 }
 
 async function add(peer: TestPeer, path: string, ...flags: string[]): Promise<string> {
-  return (await peer.must('add', '--quieter', path, ...flags)).trim()
+  return (await peer.must('add', '--quieter', '--no-wait', path, ...flags)).trim()
 }
 
 const becomes = (peer: TestPeer, cid: string, status: string): Promise<unknown> =>
