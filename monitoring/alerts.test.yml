@@ -118,14 +118,18 @@ tests:
       - { series: 'pinset_ipfs_used_bytes{job="pinset", instance="ivan"}', values: '99e9x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_error"}', values: '4x420' }
       - { series: 'pinset_peer_pins{job="pinset", instance="ivan", status="pin_queued"}', values: '3x420' }
+      - { series: 'pinset_copies{job="pinset", instance="ivan", state="damaged"}', values: '1x420' }
+      - { series: 'pinset_damaged_blocks_total{job="pinset", instance="ivan"}', values: '0x100 2x320' }
     promql_expr_test:
       - expr: count by (alertname, instance, member) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples:
           - { labels: '{alertname="PinsetBackupFailed", instance="heidi"}', value: 1 }
           - { labels: '{alertname="PinsetClockWrong", instance="grace"}', value: 1 }
+          - { labels: '{alertname="PinsetCopiesDamaged", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetCopiesMissing", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetDataDiskNearlyFull", instance="frank"}', value: 1 }
+          - { labels: '{alertname="PinsetDiskLosesData", instance="ivan"}', value: 1 }
           - { labels: '{alertname="PinsetFewFilesLeft", instance="grace"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDisconnected", instance="ivan", member="bob"}', value: 1 }
           - { labels: '{alertname="PinsetIpfsDiskNearlyFull", instance="ivan"}', value: 1 }

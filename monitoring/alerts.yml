@@ -185,6 +185,25 @@ groups:
           summary: >-
             {{ $labels.instance }} cannot write backups of the pinset. `pinset cluster status` on this machine gives the reason.
 
+      - alert: PinsetCopiesDamaged
+        expr: sum by (job, instance) (pinset_copies{state=~"damaged|missing"}) > 0
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has not repaired {{ $value }} damaged or missing copies yet. `pinset status --filter error` shows which. If no peer has
+            the content, add the same files again.
+
+      - alert: PinsetDiskLosesData
+        expr: increase(pinset_damaged_blocks_total[1d]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has found damaged or missing blocks in the last day. It repairs them from other peers. Check its disk, and run
+            `pinset verify --content`.
+
       - alert: PinsetPinErrors
         expr: pinset_peer_pins{status="pin_error"} > 0
         for: 30m

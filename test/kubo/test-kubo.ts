@@ -43,11 +43,7 @@ export class TestKubo implements AsyncDisposable {
   ): Promise<TestKubo> {
     const directory = await mkdtemp(join(tmpdir(), 'pinset-kubo-'))
     const kubo = new TestKubo(directory, options.dht === undefined ? 'none' : 'dhtserver')
-    await kubo.run('init', '--profile', ['test', options.profile ?? []].flat().join(), '--empty-repo')
-    const path = join(kubo.#directory, 'config')
-    const config = JSON.parse(await readFile(path, 'utf8')) as { Addresses: { API: unknown } }
-    config.Addresses.API = ['/ip4/127.0.0.1/tcp/0', `/unix${kubo.socket}`]
-    await writeFile(path, JSON.stringify(config))
+    await kubo.#createRepository(options.profile)
     await kubo.resume()
     if (options.dht) await kubo.call(`swarm/connect?arg=${options.dht}`)
     return kubo
@@ -113,6 +109,14 @@ export class TestKubo implements AsyncDisposable {
     await ended
   }
 
+  /** Restarts the daemon with an empty repository, and so with a new id. */
+  async replaceRepository(): Promise<void> {
+    await this.stop()
+    await rm(this.#directory, { recursive: true })
+    await this.#createRepository()
+    await this.resume()
+  }
+
   /** Freezes the process, as a disk that hangs does. `thaw` or `stop` ends that. */
   freeze(): void {
     this.#daemon?.kill('SIGSTOP')
@@ -125,6 +129,14 @@ export class TestKubo implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop()
     await rm(this.#directory, { recursive: true, force: true })
+  }
+
+  async #createRepository(profile?: string): Promise<void> {
+    await this.run('init', '--profile', ['test', profile ?? []].flat().join(), '--empty-repo')
+    const path = join(this.#directory, 'config')
+    const config = JSON.parse(await readFile(path, 'utf8')) as { Addresses: { API: unknown } }
+    config.Addresses.API = ['/ip4/127.0.0.1/tcp/0', `/unix${this.socket}`]
+    await writeFile(path, JSON.stringify(config))
   }
 
   #environment(): NodeJS.ProcessEnv {

@@ -309,7 +309,7 @@ export class FakeCluster extends FakeContent implements Cluster {
     await this.enter('verifyContent', { cids })
     const lost = [await cidOf('lost')]
     return this.peerIds.map((peerId, index) => {
-      const peer = { peerId, peerName: `p${index}`, blocks: 1200, repaired: 0, lost: [], error: '' }
+      const peer = { peerId, peerName: `p${index}`, blocks: 1200, repaired: 0, lost: [], missing: 0, error: '' }
       if (this.peersDown.includes(peerId)) return { ...peer, blocks: 0, error: 'the peer does not answer' }
       return index === 1 ? { ...peer, repaired: 2, lost } : peer
     })

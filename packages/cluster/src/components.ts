@@ -16,6 +16,7 @@ import type { Transport } from '@pinset/transport'
 
 import type { Allocator } from './allocator/allocator.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
+import type { IpfsProblems } from './monitor/ipfs-problems.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 
@@ -30,6 +31,7 @@ export interface ClusterComponents {
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
+  readonly ipfsProblems: IpfsProblems
   readonly counters: {
     /** Counts the result of a write when it is known, and passes it on. */
     write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>

@@ -17,7 +17,7 @@ import { PinStatusReader } from './status/pin-status.ts'
  * members with data of the tracker.
  */
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
-  const { backups, consensus, dialer, invitations, ipfsConnections, secret, users } = components
+  const { backups, consensus, dialer, invitations, ipfsConnections, ipfsProblems, secret, users } = components
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
   const feed = new EventFeed(components)
   const alerts = new Alerts()
@@ -29,6 +29,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
+      ends.push(ipfsProblems.onAlert((alert) => alerts.add(alert)))
     },
     async stop() {
       await feed.stop()
@@ -46,6 +47,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       ...consensus.status(),
       ...(backups.status && { backup: backups.status }),
       ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
+      ...(ipfsProblems.all.length > 0 && { ipfsProblems: ipfsProblems.all }),
     }),
     metrics: components.metrics,
     watch: (options) => feed.watch(options),

@@ -114,7 +114,7 @@ describe('PinTracker: hand-over', () => {
     const { records } = await consensus.find([cid])
     const { signal } = new AbortController()
     const responses = await tracker.check([{ cid, record: records[0] }], signal)
-    expect(responses).toMatchObject([{ status: 'pin_queued' }])
+    expect(responses).toMatchObject([{ status: 'pin_error', copy: { state: 'missing' } }])
     await eventually(() => expect(ipfs.pinned.size).toBe(1))
   })
 

@@ -25,7 +25,7 @@ it('does not begin a job again that is written to disk while a comparison looks 
   await jobs.open(environment)
   onTestFinished(() => jobs.close(true))
   const pin = pinOf('a')
-  jobs.change(pin.cid, 'pin', pin, Date.now() + 60_000)
+  jobs.change(pin.cid, 'pin', pin, { dueMs: Date.now() + 60_000 })
   const reading = vi.spyOn(WorkTable.prototype, 'get').mockImplementationOnce(async () => {
     await jobs.write()
     return [undefined]

@@ -104,7 +104,7 @@ describe('PinTracker.neverFound', () => {
     ipfs.fetching.get(key)?.finish()
     await becomes(pin, 'pinned')
     ipfs.pinned.clear()
-    tracker.recover(pin.cid)
+    await tracker.recover(pin.cid)
     expect(await isNeverFound()).toBe(false)
   })
 

@@ -148,7 +148,7 @@ describe('PinTracker: reports', () => {
       ipfs.fetching.get(pin.cid.toString())?.fail(new Error('nobody has it'))
       await becomes(pin, 'pin_error')
       ipfs.immediate = true
-      tracker.recover(pin.cid)
+      await tracker.recover(pin.cid)
       await becomes(pin, 'pinned')
     })
 

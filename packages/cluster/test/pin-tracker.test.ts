@@ -177,7 +177,7 @@ describe('PinTracker', () => {
       consensus.put(pin)
       await becomes(pin, 'pinned')
       ipfs.pinned.clear()
-      tracker.recover(pin.cid)
+      await tracker.recover(pin.cid)
       await becomes(pin, 'pinned')
       expect(ipfs.pinned.size).toBe(1)
     })

@@ -16,6 +16,7 @@ function workOf(name: string, change: Partial<Work> = {}): Work {
     dueMs: 0,
     search: 'unknown',
     neededBytes: 0,
+    damage: 'none',
   } as const
   return { ...work, ...change }
 }
@@ -62,7 +63,7 @@ describe('WorkTable', () => {
       7,
     )
     expect(textsOf(await table.page(['pin_error'], null, 10))).toEqual(textsOf(all.slice(500, 501)))
-    expect(await table.page(['unpin_error', 'pinning'], null, 10)).toEqual([])
+    expect(await table.page(['unpin_error', 'damaged'], null, 10)).toEqual([])
     expect(counted.rows).toBe(1)
   })
 
@@ -80,6 +81,20 @@ describe('WorkTable', () => {
     expect(textsOf(await table.page(['pin_queued', 'pin_error'], null, 10))).toEqual([...textsOf([failed, b])].sort())
     await table.write([{ before: failed, after: null }], 3)
     expect(await table.get([a.cid, b.cid])).toEqual([undefined, b])
+  })
+
+  it('reads a row without the newer fields', async () => {
+    const environment = new MemoryDisk().mount()
+    const table = await WorkTable.open(environment)
+    const work = workOf('a', { search: 'not-found', damage: 'none' })
+    await table.write([{ before: null, after: work }], 1)
+    await table.close()
+    const store = await environment.open('tracker', { create: false })
+    // `wanted` is 1, `revision` is 1, and `since_ms` is 1.
+    const value = Uint8Array.of(0x08, 1, 0x10, 1, 0x18, 1)
+    await store.batch([{ kind: 'put', key: Uint8Array.of(1, ...work.cid.bytes), value }], { sync: false })
+    await store.close()
+    expect(await (await WorkTable.open(environment)).get([work.cid])).toEqual([workOf('a')])
   })
 
   it('lists a row also while its status changes', async () => {

@@ -43,6 +43,10 @@ const SIZE = text('a size from 1MB to 1PB', (value) => parseBytes(value) >= 1e6 
 const FILE = text('the path of a file', () => true)
 const HTTP_API = text('an address HOST:PORT', isApiAddress)
 const HTTP_API_OR_OFF = text(`an address HOST:PORT, or ${OFF}`, (value) => value === OFF || isApiAddress(value))
+const DURATION_OR_OFF = text(
+  `a duration from 1s to 3650d, or ${OFF}`,
+  (value) => value === OFF || duration('1s', '3650d').schema.safeParse(value).success,
+)
 const IPFS_API = text('a URL, or the path of a Unix socket', (value) =>
   value.startsWith('/') ? !/^\/(?:ip[46]|dns[46]?)\//u.test(value) : isUrl(value),
 )
@@ -195,6 +199,18 @@ export const CONFIG = z.strictObject({
       about: 'How many pins the IPFS node fetches at the same time.',
       default: 8,
       example: '32',
+    }),
+  }),
+  scrub: group({
+    every: setting(DURATION_OR_OFF, {
+      about: 'Read all content this often, compare it with its hashes, and get damaged blocks from other peers.',
+      default: '30d',
+      example: '7d',
+    }),
+    bytesPerSecond: setting(integer(1_000, 10_000_000_000), {
+      about: 'The scrub reads at most this fast. The default is enough for 50 TB in 30 days.',
+      default: 20_000_000,
+      example: '5000000',
     }),
   }),
   log: group({

@@ -4,6 +4,7 @@
  */
 import {
   type AddedEntry,
+  COPY_STATES,
   type GlobalPinInfo,
   type IpfsLink,
   type PeerGarbage,
@@ -119,6 +120,11 @@ function byPeer<Value extends object>(
   )
 }
 
+const COPY = renamed(
+  { state: fallback(z.enum(COPY_STATES), 'fetching'), size: optional(integer), checked: optional(unixTime) },
+  { size: 'bytes', checked: 'checkedMs' },
+)
+
 const STATUS_ON_PEER = renamed(
   {
     peername: text,
@@ -131,6 +137,8 @@ const STATUS_ON_PEER = renamed(
     priority_pin: z.prefault(z.boolean(), false),
     /** Addition: only while content is being fetched. */
     progress: optional(PROGRESS.schema),
+    /** Addition: whether the content is on the peer. */
+    copy: optional(COPY),
   },
   {
     peername: 'peerName',
@@ -219,7 +227,15 @@ export const GARBAGE = format<readonly PeerGarbage[]>(
 export const VERIFICATION = format<readonly PeerVerification[]>(
   byPeer(
     renamed(
-      { peer: peerId, peername: text, blocks: integer, repaired: integer, lost: z.array(cid), error: text },
+      {
+        peer: peerId,
+        peername: text,
+        blocks: integer,
+        repaired: integer,
+        lost: z.array(cid),
+        missing: integer,
+        error: text,
+      },
       PEER_NAMES,
     ),
   ),

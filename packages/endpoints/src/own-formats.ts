@@ -118,6 +118,7 @@ export const CLUSTER_STATUS = format<ClusterStatus>(
     haltedReason: omitEmpty(z.nullable(text), null),
     backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
     ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
+    ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
   }),
   'ClusterStatus',
 )

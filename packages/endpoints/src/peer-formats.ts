@@ -29,6 +29,9 @@ const PEER_FIELDS = renamed(
     tags: omitEmpty(textRecord, {}),
     /** Addition: the number of pins with each status on this peer. Missing if the peer does not respond. */
     pins: optional(z.record(text, integer)),
+    /** Addition: of the pins with `pin_error`, those with a damaged copy and those with a missing copy. */
+    damaged_copies: optional(integer),
+    missing_copies: optional(integer),
     /** Addition: bytes fetched so far of the pins that are being fetched. */
     arriving_bytes: optional(integer),
     arriving_total_bytes: optional(claimedBytes),
@@ -38,6 +41,8 @@ const PEER_FIELDS = renamed(
     cluster_peers_addresses: 'clusterPeersAddresses',
     rpc_protocol_version: 'rpcProtocol',
     peername: 'name',
+    damaged_copies: 'damaged',
+    missing_copies: 'missing',
     arriving_bytes: 'arrivingBytes',
     arriving_total_bytes: 'arrivingTotalBytes',
   },
@@ -48,7 +53,7 @@ const PEER_FIELDS = renamed(
 export const PEER = format<PeerInfo>(
   convert(
     PEER_FIELDS,
-    ({ ipfs, storage, pins, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
+    ({ ipfs, storage, pins, damaged, missing, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
       ...peer,
       ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses },
       ipfsError: ipfs.error,
@@ -61,6 +66,8 @@ export const PEER = format<PeerInfo>(
               byStatus: Object.fromEntries(
                 Object.entries(pins).filter(([name]) => PIN_STATUSES.some((known) => known === name)),
               ),
+              ...(damaged === undefined ? {} : { damaged }),
+              ...(missing === undefined ? {} : { missing }),
               arrivingBytes,
               ...(arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes }),
             },
@@ -73,6 +80,8 @@ export const PEER = format<PeerInfo>(
         ? {}
         : {
             pins: pins.byStatus,
+            ...(pins.damaged === undefined ? {} : { damaged: pins.damaged }),
+            ...(pins.missing === undefined ? {} : { missing: pins.missing }),
             arrivingBytes: pins.arrivingBytes,
             ...(pins.arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes: pins.arrivingTotalBytes }),
           }),

@@ -30,6 +30,31 @@ export const PIN_STATUSES = [
  */
 export type PinStatus = (typeof PIN_STATUSES)[number]
 
+/** All blocks of a pin on one peer. */
+export interface CompleteCopy {
+  /** The size of the blocks. A block counts once for each block that links to it. */
+  readonly bytes: number
+  /** Every block matched its hash at this time or later, in Unix milliseconds. */
+  readonly checkedMs: number
+}
+
+/** The states of a copy. See `Copy`. */
+export const COPY_STATES = ['complete', 'fetching', 'damaged', 'missing'] as const
+
+/**
+ * Whether the content of a pin is on a peer.
+ *
+ * - `complete`: all blocks matched their hashes, and no damage is known. Lists of all pins leave out the size and the time.
+ * - `fetching`: the peer has not had all blocks yet.
+ * - `damaged`: some blocks are lost or do not match their hashes.
+ * - `missing`: the IPFS node has lost the pin.
+ *
+ * The peer repairs a damaged or missing copy by itself. Until then, its `PinStatus` is `pin_error`.
+ */
+export interface Copy extends Partial<CompleteCopy> {
+  readonly state: (typeof COPY_STATES)[number]
+}
+
 /** The progress of fetching one pin. */
 export interface PinProgress {
   readonly blocks: number
@@ -41,6 +66,9 @@ export interface PinProgress {
 /** The number of pins with each status on a peer. A missing status means 0. */
 export interface PinCounts {
   readonly byStatus: { readonly [Status in PinStatus]?: number }
+  /** Of the pins with `pin_error`: those with a damaged copy, and those with a missing copy. Left out if 0. */
+  readonly damaged?: number
+  readonly missing?: number
   /** Bytes fetched so far of all pins that are being fetched. */
   readonly arrivingBytes: number
   /** The total size of these pins, if it is known. */
@@ -76,6 +104,8 @@ export interface PinInfo {
   readonly priorityPin: boolean
   /** Only while the content is being fetched. */
   readonly progress?: PinProgress
+  /** Missing if the peer keeps no copy, or cannot tell. */
+  readonly copy?: Copy
 }
 
 /** The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. */

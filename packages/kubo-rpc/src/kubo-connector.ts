@@ -22,17 +22,19 @@ import {
   type IpfsRpc,
   type IpfsStat,
   type IpfsStorage,
-  type IpfsVerification,
+  type CompleteCopy,
+  type IpfsCopies,
   type Logger,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
-  messageOf,
   type MultiaddrText,
   NotFoundError,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
+import { BuiltInCopies } from './built-in-copies.ts'
 import { KuboContent } from './kubo-content.ts'
+import { KuboCopies } from './kubo-copies.ts'
 import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
 import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
@@ -72,6 +74,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly #pins: KuboPins
   readonly #uploads: KuboUploads
   readonly #content: KuboContent
+  readonly #kuboCopies: KuboCopies
+  readonly #builtInCopies: BuiltInCopies
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
   readonly #maxBytes: number
@@ -79,6 +83,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   #siblings: ReadonlySet<string> = new Set()
   /** The program that answers, with its version. */
   #agent = ''
+  /** The id of the node. Empty if the node did not respond to the last request for it. */
+  #nodeId = ''
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
   constructor({
@@ -93,15 +99,18 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#logger = logger
     this.#maxBytes = maxBytes
     this.#rpc = new RpcClient(api)
-    this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
+    this.#pins = new KuboPins(this.#rpc, { clusterId, isBuiltIn: () => this.#hasBatches, responseTimeoutMs, stallMs })
+    const parts = { rpc: this.#rpc, pins: this.#pins, node: this, logger }
+    this.#kuboCopies = new KuboCopies(parts, responseTimeoutMs)
+    this.#builtInCopies = new BuiltInCopies(parts, responseTimeoutMs)
     this.#uploads = new KuboUploads(
       { rpc: this.#rpc, pins: this.#pins, isBuiltIn: (options) => this.#isBuiltIn(options) },
       { responseTimeoutMs, stallMs },
     )
     this.#content = new KuboContent(this.#rpc, {
       isBuiltIn: (options) => this.#isBuiltIn(options),
-      onDamage(block, pin) {
-        logger.error('Kubo has sent a damaged block; check its disk', { cid: block.toString() })
+      onDamage: (block, pin) => {
+        this.#kuboCopies.damagedOnRead(block, pin)
         if (pin !== undefined) onDamage?.(pin)
       },
       responseTimeoutMs,
@@ -120,14 +129,19 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       readonly ID: string
       readonly Addresses: readonly string[] | null
       readonly AgentVersion: string
-    }>('id', {}, options)
+    }>('id', {}, options).catch((err: unknown) => {
+      this.#nodeId = ''
+      throw err
+    })
+    if (ID !== this.#nodeId) this.#kuboCopies.reset()
+    this.#nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
     return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)) }
   }
 
   async #isBuiltIn(options: AbortOptions): Promise<boolean> {
     if (this.#agent === '') await this.id(options)
-    return this.#agent.startsWith('pinset-ipfs-node/')
+    return this.#hasBatches
   }
 
   #greet(agent: string): void {
@@ -140,11 +154,27 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       )
   }
 
+  /** Known after the first `id`. Until then, the connector uses only the commands of Kubo. */
+  get #hasBatches(): boolean {
+    return this.#agent.startsWith('pinset-ipfs-node/')
+  }
+
+  get #copies(): IpfsCopies & Pick<IpfsConnector, 'pin'> {
+    return this.#hasBatches ? this.#builtInCopies : this.#kuboCopies
+  }
+
   // ---- pins ----
 
-  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
-    await this.#withinLimit(cid, options, (signal) => this.#pins.pin(cid, { ...options, signal }, this))
+  async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
+    const copy = await this.#withinLimit(cid, options, (signal) => this.#copies.pin(cid, { ...options, signal }))
     await this.#uploads.end(cid.toString())
+    return copy
+  }
+
+  readonly pinPresent: IpfsCopies['pinPresent'] = async (pins, options) => {
+    const copies = await this.#copies.pinPresent(pins, options)
+    await Promise.all(pins.flatMap(({ cid }, at) => (copies[at] ? this.#uploads.end(cid.toString()) : [])))
+    return copies
   }
 
   /** The built-in node keeps its limit by itself. */
@@ -178,8 +208,16 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   }
 
   async unpin(cid: CID, options?: AbortOptions): Promise<void> {
+    this.#kuboCopies.forget(cid)
     await this.#pins.unpin(cid, options)
   }
+
+  readonly unpinMany: IpfsCopies['unpinMany'] = (cids, options) => this.#copies.unpinMany(cids, options)
+  readonly storeHealth: IpfsCopies['storeHealth'] = (options) => this.#copies.storeHealth(options)
+  readonly copies: IpfsCopies['copies'] = (pins, options) => this.#copies.copies(pins, options)
+  readonly verify: IpfsCopies['verify'] = (pin, options) => this.#copies.verify(pin, options)
+  readonly restorePins: IpfsCopies['restorePins'] = (pins, options) => this.#copies.restorePins(pins, options)
+  readonly reconciled: IpfsCopies['reconciled'] = (instance, options) => this.#copies.reconciled(instance, options)
 
   async statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]> {
     return await this.#pins.statuses(cids, options)
@@ -287,32 +325,6 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
     // Uploads during the collection make this number too small.
     return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
-  }
-
-  async verify(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<IpfsVerification> {
-    const lost: CID[] = []
-    let blocks = 0
-    let repaired = 0
-    let isComplete = false
-    const lines = this.#rpc.values<{ readonly Msg?: string; readonly Progress?: number }>('repo/verify', {
-      query: { arg: cids.map(String), heal: true },
-      idleTimeoutMs: this.#stallMs,
-      signal,
-    })
-    try {
-      for await (const { Msg = '', Progress = 0 } of lines) {
-        blocks = Math.max(blocks, Progress)
-        isComplete ||= Msg.startsWith('verify complete')
-        const [, cid = '', result = ''] = /^block (\S+) was corrupt.*, (healed|failed to .*)$/su.exec(Msg) ?? []
-        if (result === 'healed') repaired += 1
-        else if (cid !== '' && lost.length < MAX_GARBAGE_LISTED) lost.push(CID.parse(cid))
-      }
-    } catch (err) {
-      // Kubo ends with an error if some blocks are lost.
-      if (!/verify complete/u.test(messageOf(err))) throw err
-    }
-    if (!isComplete && lost.length === 0) throw this.#rpc.incomplete('repo/verify')
-    return { blocks, repaired, lost }
   }
 
   async neighbours(options: AbortOptions = {}): Promise<readonly string[]> {

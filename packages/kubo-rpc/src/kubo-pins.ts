@@ -8,6 +8,7 @@
 import {
   type AbortOptions,
   CHECK_THE_CID,
+  type CompleteCopy,
   type IpfsConnector,
   IpfsError,
   type IpfsPin,
@@ -17,6 +18,7 @@ import {
   type PinMode,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
+import { Readable } from 'node:stream'
 import { raceSignal } from 'race-signal'
 
 import type { RpcClient } from './rpc-client.ts'
@@ -31,7 +33,21 @@ interface Lookup {
   pin?: NamedPin
 }
 
+/** Connects to origins, and finds the size of content. */
+export type FetchingNode = Pick<IpfsConnector, 'connect' | 'stat'>
+
+/** A copy in the responses of the built-in node. Null: it is not complete. */
+export type CopyJson = { readonly Bytes: number; readonly CheckedMs: number } | null
+
+/** An item of `pinset/copies`. */
+export interface StoredJson {
+  readonly Pin: { readonly Recursive: boolean; readonly Name: string } | null
+  readonly Copy: CopyJson
+}
+
 export interface KuboPinsInit {
+  /** Whether the node has the `pinset/*` commands. */
+  readonly isBuiltIn: () => boolean
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   readonly responseTimeoutMs: number
@@ -50,48 +66,52 @@ export const ADDED = 'added'
 export class KuboPins {
   readonly #rpc: RpcClient
   readonly #clusterId: () => string | null
+  readonly #isBuiltIn: () => boolean
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
   /** Removals that the node has not finished, by CID. */
   readonly #removals = new Map<string, Promise<void>>()
 
-  constructor(rpc: RpcClient, { clusterId, responseTimeoutMs, stallMs }: KuboPinsInit) {
+  constructor(rpc: RpcClient, { clusterId, isBuiltIn, responseTimeoutMs, stallMs }: KuboPinsInit) {
+    this.#isBuiltIn = isBuiltIn
     this.#rpc = rpc
     this.#clusterId = clusterId
     this.#responseTimeoutMs = responseTimeoutMs
     this.#stallMs = stallMs
   }
 
-  /**
-   * See `IpfsConnector.pin`.
-   *
-   * @param node - connects to origins, and finds the size of the content.
-   */
-  async pin(cid: CID, options: IpfsPinOptions, node: Pick<IpfsConnector, 'connect' | 'stat'>): Promise<void> {
-    const { mode, name = '', origins = [], oldVersion = null, onProgress, onSearch } = options
+  /** Pins a CID, but does not check its blocks. @returns true if the node had the pin already. */
+  async pin(cid: CID, options: IpfsPinOptions, node: FetchingNode): Promise<boolean> {
+    const { mode, name = '', oldVersion = null } = options
     const ownName = this.ownName(name)
-    await raceSignal(this.removed(cid.toString()), options.signal)
+    await this.removed([cid], options)
     const [present] = await this.lookUp([cid], options)
-    if (present !== undefined && (present.mode === mode || present.mode === 'recursive')) return
-    const unreachable: string[] = []
-    for (const origin of origins) {
-      node.connect(origin, options).catch((err: unknown) => unreachable.push(messageOf(err)))
-    }
-    if (
-      mode === 'recursive' &&
-      present === undefined &&
-      oldVersion !== null &&
-      (await this.#update(oldVersion, cid, options))
-    )
-      return
+    if (present !== undefined && (present.mode === mode || present.mode === 'recursive')) return true
+    const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
+    if (isUpdate) connectToOrigins(node, options)
+    if (!isUpdate || !(await this.#update(oldVersion, cid, options)))
+      await this.fetch('pin/add', cid, { ...options, name: present?.name ?? ownName }, node)
+    return false
+  }
+
+  /** Fetches and pins content, and reports the progress. @returns the copy, if the node tells it. */
+  async fetch(
+    command: 'pin/add' | 'pinset/fetch',
+    cid: CID,
+    options: IpfsPinOptions & { readonly name: string },
+    node: FetchingNode,
+  ): Promise<CompleteCopy | undefined> {
+    const { mode, name, onProgress, onSearch } = options
+    const unreachable = connectToOrigins(node, options)
     const lines = this.#rpc.values<{
       readonly Pins?: readonly string[]
       readonly Progress?: number
       readonly Bytes?: number
-      /** Only the built-in node sends this field. */
+      /** Only the built-in node sends these two fields. */
       readonly Searched?: string
-    }>('pin/add', {
-      query: { arg: cid.toString(), recursive: mode === 'recursive', name: present?.name ?? ownName, progress: true },
+      readonly Copy?: CopyJson
+    }>(command, {
+      query: { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true },
       idleTimeoutMs: this.#responseTimeoutMs,
       signal: options.signal,
     })
@@ -99,8 +119,8 @@ export class KuboPins {
     let totalBytes: number | undefined
     let isAsked = false
     let sinceMs = performance.now()
-    for await (const { Pins, Progress = 0, Bytes = 0, Searched } of lines) {
-      if (Pins !== undefined) return
+    for await (const { Pins, Progress = 0, Bytes = 0, Searched, Copy = null } of lines) {
+      if (Pins !== undefined) return copyFromJson(Copy)
       if (Searched !== undefined) onSearch?.(Searched)
       if (Progress !== blocks) {
         // Ask for the size when the second block arrives. Pins that are complete at once do not need it.
@@ -147,6 +167,7 @@ export class KuboPins {
   }
 
   async unpin(cid: CID, options: AbortOptions = {}): Promise<void> {
+    if (this.#isBuiltIn()) return await this.unpinMany([cid], options)
     const [present] = await this.lookUp([cid], options)
     if (present === undefined || !this.#ownership()(present.name)) return
     options.signal?.throwIfAborted()
@@ -156,9 +177,32 @@ export class KuboPins {
     await raceSignal(removal, options.signal)
   }
 
-  /** Resolves when no removal of this pin is running. Never rejects. */
-  async removed(key: string): Promise<void> {
-    await this.#removals.get(key)?.catch(() => {})
+  /** Removes those of the pins that this cluster made. Only for the built-in node. */
+  async unpinMany(cids: readonly CID[], options: AbortOptions): Promise<void> {
+    const clusterId = this.#clusterId()
+    if (clusterId === null) return
+    await this.removed(cids, options)
+    const keys = cids.map(String)
+    const items = keys.map((Cid) => ({ Cid, Owner: prefixOf(clusterId) }))
+    const removal = this.batch('pinset/unpin', items, {})
+      .then(() => {})
+      .finally(() => keys.forEach((key) => this.#removals.get(key) === removal && this.#removals.delete(key)))
+    for (const key of keys) this.#removals.set(key, removal)
+    await raceSignal(removal, options.signal)
+  }
+
+  /** Resolves when no removal of these pins is running. Rejects only if the signal is aborted. */
+  async removed(cids: readonly (CID | string)[], { signal }: AbortOptions = {}): Promise<void> {
+    signal?.throwIfAborted()
+    if (this.#removals.size === 0) return
+    await raceSignal(Promise.allSettled(cids.flatMap((cid) => this.#removals.get(cid.toString()) ?? [])), signal)
+  }
+
+  /** Calls a command of the built-in node that responds with one value for each item. */
+  async batch<Value>(command: string, items: readonly unknown[], { signal }: AbortOptions): Promise<readonly Value[]> {
+    if (items.length === 0) return []
+    const body = { contentType: 'application/json', bytes: Readable.from(Buffer.from(JSON.stringify(items))) }
+    return await this.#rpc.value(command, { body, idleTimeoutMs: this.#responseTimeoutMs, signal })
   }
 
   async #remove(arg: string): Promise<void> {
@@ -185,6 +229,12 @@ export class KuboPins {
   }
 
   async lookUp(cids: readonly CID[], options: AbortOptions): Promise<readonly (NamedPin | undefined)[]> {
+    if (this.#isBuiltIn()) {
+      const stored = await this.batch<StoredJson>('pinset/copies', cids.map(String), options)
+      return stored.map(({ Pin }) =>
+        Pin ? { mode: Pin.Recursive ? 'recursive' : 'direct', name: Pin.Name } : undefined,
+      )
+    }
     const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
     const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_CALL) }, (_, part) =>
       responses.slice(part * CIDS_PER_CALL, (part + 1) * CIDS_PER_CALL),
@@ -240,6 +290,18 @@ export class KuboPins {
     // If the limit cuts a character in two, its first half is left out.
     return new TextDecoder().decode(text.subarray(0, MAX_PIN_NAME_BYTES), { stream: true })
   }
+}
+
+export function copyFromJson(copy: CopyJson): CompleteCopy | undefined {
+  return copy === null ? undefined : { bytes: copy.Bytes, checkedMs: copy.CheckedMs }
+}
+
+/** @returns a list that receives the errors of the connections later. */
+function connectToOrigins(node: FetchingNode, options: IpfsPinOptions): readonly string[] {
+  const errors: string[] = []
+  for (const origin of options.origins ?? [])
+    node.connect(origin, options).catch((err: unknown) => errors.push(messageOf(err)))
+  return errors
 }
 
 function prefixOf(clusterId: string): string {

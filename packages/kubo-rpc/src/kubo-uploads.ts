@@ -93,7 +93,7 @@ export class KuboUploads {
       if (this.#uploads.size <= MAX_UPLOADS) break
       this.#uploads.delete(oldest)
     }
-    await Promise.all([...ended, ...roots.map((root) => pins.removed(root))])
+    await Promise.all([...ended, pins.removed(roots)])
     const present = await pins.lookUp(cids, options)
     await Promise.all(roots.filter((_, index) => present[index]?.mode === 'recursive').map((root) => this.end(root)))
   }

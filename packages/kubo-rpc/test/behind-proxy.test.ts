@@ -49,6 +49,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
     resources.defer(() => ipfs.stop())
     folder = must((await collect(ipfs.add(files(), { chunker: 'size-1024' }))).at(-1)).cid
+    await ipfs.id()
     await ipfs.pin(folder, { mode: 'recursive' })
   })
   afterAll(() => resources.disposeAsync())
@@ -68,13 +69,15 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     }
     return starts
   }
+  const verify = () =>
+    ipfs.verify({ cid: folder, mode: 'recursive', name: '' }, { sinceMs: Date.now(), repairTimeoutMs: 1 })
   const blocks = kind === 'Kubo' ? 'block/get' : 'pinset/blocks'
   const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
     ['dag/export', () => collect(ipfs.get(folder, { format: 'car' })), sectionStarts],
     [blocks, () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
     [blocks, () => collect(ipfs.cat(folder, { path: 'z' })), everyStep(4)],
     [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
-    ['repo/verify', () => ipfs.verify([]), (body) => [0, ...lineStarts(body).slice(-2)]],
+    ...(kind === 'Kubo' ? [] : [['pinset/verify', verify, lineStarts] as (typeof cases)[number]]),
   ]
 
   it.each(cases)('fails when the response to %s is incomplete', async (command, call, positions) => {

@@ -37,6 +37,8 @@ describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo
 
   it('fails to read a damaged file in every format, and reports its pin', async () => {
     const root = must((await collect(ipfs.add(streamOf([file('d/film', FILM), file('d/good', 'good')])))).at(-1)).cid
+    // The tracker repairs a pin. Without a pin, the first read would let Kubo drop the block.
+    await ipfs.pin(root, { mode: 'recursive' })
     flip(FILM.subarray(800_000, 800_032))
 
     for (const chunks of [ipfs.cat(root, { path: 'film' }), ipfs.get(root), ipfs.get(root, { format: 'car' })]) {
@@ -48,6 +50,7 @@ describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo
 
   it('does not take another file for a name in a damaged directory', async () => {
     const root = must((await collect(ipfs.add(streamOf([file('d/b-name', 'b'), file('d/c-name', 'c')])))).at(-1)).cid
+    await ipfs.pin(root, { mode: 'recursive' })
     flip(Buffer.from('b-name'))
     await expect(collect(ipfs.cat(root, { path: 'c-name' }))).rejects.toThrow(/is damaged/u)
     await expect(collect(ipfs.list(root))).rejects.toThrow(/is damaged/u)

@@ -3,11 +3,9 @@ import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -54,6 +52,7 @@ function describeNode(name: string, start: () => Promise<Node>): void {
   describePins(name, async () => {
     const node = await start()
     const connector = connect(node.api)
+    await connector.id()
     return {
       connector,
       missing: MISSING,
@@ -88,6 +87,7 @@ function describeNode(name: string, start: () => Promise<Node>): void {
     const nodes = await Promise.all([start(), start()])
     const [first, second] = [connect(nodes[0].api), connect(nodes[1].api)]
     const impatient = connect(nodes[0].api, { stallMs: 500 })
+    await Promise.all([first.id(), second.id(), impatient.id()])
     return {
       connectors: [first, second],
       impatient,
@@ -137,21 +137,6 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await ipfs.pin(next, { mode: 'recursive', name: 'site 2', oldVersion: old })
       expect(await kubo.call(`pin/ls?arg=${next.toString()}&names=true`)).toContain('"pinset-01234567/site 1"')
       expect(await ipfs.statuses([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
-    })
-
-    it('replaces damaged blocks with those of other nodes', async () => {
-      await using second = await TestKubo.start()
-      const other = connect(second.socket)
-      const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', bytesOf(1000, 7))])))) as [AddedEntry]
-      await other.connect(must((await ipfs.id()).addresses[0]))
-      await other.pin(cid, { mode: 'recursive' })
-      const blocks = join(dirname(kubo.socket), 'blocks')
-      for (const name of await readdir(blocks, { recursive: true }))
-        if (name.endsWith('.data') && (await readFile(join(blocks, name))).includes(bytesOf(1000, 7)))
-          await writeFile(join(blocks, name), 'not the content')
-      expect(await ipfs.verify([])).toMatchObject({ repaired: 1, lost: [] })
-      expect(Buffer.concat(await collect(ipfs.cat(cid))).equals(bytesOf(1000, 7))).toBe(true)
-      await other.stop()
     })
 
     it('ends a call to a node that hangs, and continues when the node does', async () => {
@@ -232,6 +217,7 @@ describe('KuboConnector with a node that misbehaves', () => {
         await removal
       }
       if (command === 'pin/add') pins.add(cid)
+      if (command === 'block/get') return void res.end('x')
       if (command === 'id') return void res.end('{"AgentVersion":"kubo/0.43.0/"}')
       if (command === 'dag/import') return void res.end('{"Stats":{"BlockCount":2,"BlockBytesCount":200}}')
       if (command === 'pin/ls' && !pins.has(cid)) {
@@ -245,15 +231,16 @@ describe('KuboConnector with a node that misbehaves', () => {
   }
 
   it('pin() after an aborted unpin(): the CID is pinned in the end', async () => {
-    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
+    const cid = rawCid('x')
+    const { ipfs, pins, removing, removed } = await slowNode(cid)
     const giveUp = new AbortController()
-    const unpinning = ipfs.unpin(MISSING, { signal: giveUp.signal })
+    const unpinning = ipfs.unpin(cid, { signal: giveUp.signal })
     await removing
     giveUp.abort(new Error('wanted again'))
     await expect(unpinning).rejects.toThrow('wanted again')
-    await ipfs.pin(MISSING, { mode: 'recursive' })
+    await ipfs.pin(cid, { mode: 'recursive' })
     await removed()
-    expect([...pins]).toEqual([MISSING.toString()])
+    expect([...pins]).toEqual([cid.toString()])
   })
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
@@ -268,32 +255,33 @@ describe('KuboConnector with a node that misbehaves', () => {
 
   it('add() while an older upload of the content ends: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode()
-    const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')])))) as [AddedEntry]
+    const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))) as [AddedEntry]
     const pinning = ipfs.pin(cid, { mode: 'recursive' })
     await removing
     pins.delete(cid.toString())
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
     await pinning
     await removed()
     expect(pins.size).toBe(1)
   })
 
   it('pin() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
-    const [own, foreign] = ['own', 'foreign'].map(rawCid) as [CID, CID]
+    const [own, foreign, next] = ['own', 'foreign', 'next'].map(rawCid) as [CID, CID, CID]
     const calls: string[] = []
     const ipfs = await nodeThat((request, res) => {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
       const command = pathname.slice('/api/v0/'.length)
       const arg = searchParams.get('arg')
+      if (command === 'block/get') return void res.end('next')
       if (command !== 'pin/ls') calls.push(command)
-      if (command === 'pin/update' || (command === 'pin/ls' && arg === MISSING.toString())) {
+      if (command === 'pin/update' || (command === 'pin/ls' && arg === next.toString())) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
       }
       res.end(`{"Cid":"${arg}","Name":"${arg === own.toString() ? 'pinset-01234567' : ''}","Pins":[]}\n`)
     })
-    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: own })
-    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: foreign })
+    await ipfs.pin(next, { mode: 'recursive', oldVersion: own })
+    await ipfs.pin(next, { mode: 'recursive', oldVersion: foreign })
     expect(calls).toEqual(['pin/update', 'pin/add', 'pin/add'])
   })
 

@@ -29,3 +29,17 @@ export function parseBytes(text: string): number {
   const power = prefix === '' ? 0 : 'kmgtp'.indexOf(prefix.toLowerCase()) + 1
   return Math.round(Number(value) * (binary === undefined ? 1000 : 1024) ** power)
 }
+
+/** For example `2 damaged copies and 1 missing copy`. Empty if there are none. */
+export function damageText({
+  damaged = 0,
+  missing = 0,
+}: {
+  readonly damaged?: number
+  readonly missing?: number
+}): string {
+  return Object.entries({ damaged, missing })
+    .filter(([, count]) => count > 0)
+    .map(([state, count]) => `${numberText(count)} ${state} ${count === 1 ? 'copy' : 'copies'}`)
+    .join(' and ')
+}

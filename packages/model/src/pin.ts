@@ -43,6 +43,13 @@ function areEqual(a: readonly string[], b: readonly string[]): boolean {
 }
 
 /** Whether a peer has a complete copy: it has pinned the content, or it has found its old copy and waits to hand it over. */
-export function hasCopy({ status, attemptCount, error }: Pick<PinInfo, 'status' | 'attemptCount' | 'error'>): boolean {
+export function hasCopy({
+  status,
+  attemptCount,
+  error,
+  copy,
+}: Pick<PinInfo, 'status' | 'attemptCount' | 'error' | 'copy'>): boolean {
+  if (copy !== undefined) return copy.state === 'complete'
+  // Peers of IPFS Cluster send only the status.
   return status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')
 }

@@ -7,11 +7,12 @@ import {
   createCluster,
   followSiblings,
   IpfsConnections,
+  IpfsProblems,
   IpfsWatch,
   PinTracker,
   releaseOldVersions,
 } from '@pinset/cluster'
-import type { Config } from '@pinset/config'
+import { type Config, OFF } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import {
   type Cluster,
@@ -212,7 +213,7 @@ async function startAboveConsensus(
     api: ipfsApi,
     clusterId: () => consensus.status().clusterId,
     logger,
-    onDamage: (cid): void => tracker.recover(cid),
+    onDamage: (): void => void watch.check(),
     maxBytes: maxBytesOf(config),
   })
   owned.push(() => ipfs.stop())
@@ -228,8 +229,13 @@ async function startAboveConsensus(
       environment: new LevelEnvironment(directory.path),
       logger,
     },
-    { concurrency: config.ipfs.concurrentPins, isAllocatedHere: (pin) => isAllocatedTo(pin, peerId) },
+    {
+      concurrency: config.ipfs.concurrentPins,
+      isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
+      scrub: scrubSettings(config),
+    },
   )
+  const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
   const users = new ClusterUsers(consensus, await localToken(directory))
   const clusterSecret = new ClusterSecret({ consensus, directory, logger })
   const { every, keep } = config.backups
@@ -250,6 +256,7 @@ async function startAboveConsensus(
       ipfs,
       watch,
       ipfsConnections,
+      ipfsProblems,
       counters,
       metrics: (options) =>
         metricsText(
@@ -263,7 +270,10 @@ async function startAboveConsensus(
     },
     { peerId, name: config.name, tags: config.tags, version: VERSION },
   )
-  const siblings = followSiblings({ consensus, rpc: transport, ipfs, ipfsConnections, logger }, { ownPeerId: peerId })
+  const siblings = followSiblings(
+    { consensus, rpc: transport, ipfs, ipfsConnections, ipfsProblems, logger },
+    { ownPeerId: peerId },
+  )
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
@@ -275,6 +285,12 @@ async function startAboveConsensus(
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
   return { cluster, ipfs, tracker }
+}
+
+function scrubSettings({
+  scrub: { every, bytesPerSecond },
+}: Config): { intervalMs: number; bytesPerSecond: number } | null {
+  return every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond }
 }
 
 /** Starts the built-in IPFS node, unless the operator uses another one. @returns the address of the RPC API, even if the node cannot start. */
@@ -300,6 +316,7 @@ async function startIpfsNode(
       dht,
       announcePins,
       maxBytes: maxBytesOf(config),
+      awaitReconciliation: true,
     },
   )
   owned.push(() => node.stop())

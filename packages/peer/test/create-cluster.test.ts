@@ -19,6 +19,7 @@ import { Allocator } from '../../cluster/src/allocator/allocator.ts'
 import type { ClusterComponents } from '../../cluster/src/components.ts'
 import { createCluster } from '../../cluster/src/create-cluster.ts'
 import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
+import { IpfsProblems } from '../../cluster/src/monitor/ipfs-problems.ts'
 import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
@@ -82,6 +83,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         ipfs,
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, logger: silentLogger }, init),
+        ipfsProblems: new IpfsProblems({ watch, tracker }, init),
         counters: new Counters(),
         metrics: async () => '',
         backups: { status: undefined },

@@ -110,8 +110,12 @@ describe('metricsText()', () => {
     }
   }
 
-  const tracker = { counts: (held: number) => ({ byStatus: { pinned: held }, arrivingBytes: 0 }) }
-  const watch = { health: async () => ({ identity: null, error: 'no answer' }) as const, storage: null }
+  const tracker = { counts: (held: number) => ({ byStatus: { pinned: held }, arrivingBytes: 0 }), oldestCheckMs: null }
+  const watch = {
+    health: async () => ({ identity: null, error: 'no answer' }) as const,
+    storage: null,
+    damagedBlocks: 0,
+  }
   const read = async (consensus: FakeConsensus): Promise<Record<string, number>> => {
     const allocator = { unplacedCopies: 0 }
     const components = {

@@ -117,13 +117,15 @@ type KebabCase<Name> = Name extends `${infer A}_${infer B}` ? `${A}-${KebabCase<
 type Word<Name, Start extends string> = Name extends `${Start}${infer Rest}` ? KebabCase<Lowercase<Rest>> : never
 type WordOf<Enum> = Exclude<Word<keyof Enum, Prefix<keyof Enum>>, 'unspecified'>
 
-/** An enum of `pb` as words: `OUTCOME_KIND_NOT_PINNED` is `not-pinned`. 0 and unknown numbers are refused. */
-export function word<Enum extends object>(values: Enum): z.ZodType<WordOf<Enum>, number> {
+/** An enum of `pb` as words: `OUTCOME_KIND_NOT_PINNED` is `not-pinned`. Unknown numbers are refused, and 0 unless `unspecified` is given. */
+export function word<Enum extends object>(values: Enum, unspecified?: WordOf<Enum>): z.ZodType<WordOf<Enum>, number> {
   const [[zero], ...others] = Object.entries(values) as [[string, 0], ...[string, number][]]
   const toWord = (name: string): WordOf<Enum> =>
     name.slice(zero.indexOf('UNSPECIFIED')).toLowerCase().replaceAll('_', '-') as WordOf<Enum>
   const words = new Map(others.map(([name, number]) => [number, toWord(name)]))
   const numbers = new Map(others.map(([name, number]) => [toWord(name), number]))
+  // Older messages lack the field.
+  if (unspecified !== undefined) words.set(0, unspecified)
   const known = checked<number>(
     (number) => words.has(number),
     (number) => `${number} is not the number of ${[...numbers.keys()].join(', ')}`,

@@ -30,8 +30,13 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   },
 
   alerts(_call, { cluster }) {
-    const alerts = cluster.alerts().map(({ peerId, ...alert }) => ({
-      ...metricOf(alert.message === undefined ? 'ping' : 'ipfs_connection', peerId, null, alert.triggeredMs),
+    const alerts = cluster.alerts().map(({ peerId, isDamage, ...alert }) => ({
+      ...metricOf(
+        alert.message === undefined ? 'ping' : isDamage ? 'copies' : 'ipfs_connection',
+        peerId,
+        null,
+        alert.triggeredMs,
+      ),
       ...alert,
     }))
     return { kind: 'json', value: alerts }

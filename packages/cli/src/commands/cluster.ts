@@ -145,6 +145,7 @@ function sentencesOf(status: ClusterStatus): string[] {
     ...(replication.max === -1 ? [] : [`new pins are kept on ${replicationText(replication)}`]),
     ...(status.secretIsChanging ? [secretText(status)] : []),
     ...(status.ipfsDisconnections ?? []).map(({ message }) => visible(message)),
+    ...(status.ipfsProblems ?? []).map(({ message }) => visible(message)),
     ...backupText(status),
     ...(leader === null && quorum.reachable >= quorum.size ? ['there is no leader yet; wait a few seconds'] : []),
   ]

@@ -63,6 +63,10 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
       'some content is damaged and no other peer has it; add the same files again with `pinset add`, or unpin them',
       { exitCode: EXIT.refused },
     )
+  if (peers.some(({ missing }) => missing > 0))
+    throw new CommandError('some peers have lost pins, and fetch them again; `pinset status` shows the progress', {
+      exitCode: EXIT.refused,
+    })
   if (peers.some(({ error }) => error !== ''))
     throw new CommandError('some peers could not check their content; the lines above show the reasons', {
       exitCode: EXIT.refused,
@@ -73,11 +77,12 @@ function contentText(peers: readonly PeerVerification[]): string {
   return peers
     .map((peer) => ({ ...peer, name: nameOf(peer) }))
     .sort(byName)
-    .map(({ name, blocks, repaired, lost, error }) => {
+    .map(({ name, blocks, repaired, lost, missing, error }) => {
       if (error !== '') return visible(`${name}: ERROR: ${error}`)
       const parts = [
         `${name}: checked ${countText(blocks, 'block')}`,
-        ...(repaired === 0 && lost.length === 0 ? ['none is damaged'] : []),
+        ...(repaired === 0 && lost.length === 0 && missing === 0 ? ['none is damaged'] : []),
+        ...(missing === 0 ? [] : [`its IPFS node has lost ${countText(missing, 'pin')}`]),
         ...(repaired === 0 ? [] : [`${countText(repaired, 'damaged block')} came again from other peers`]),
         ...(lost.length === 0
           ? []

@@ -115,7 +115,9 @@ export function clusterText(status: ClusterStatus): string {
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
-    ...(status.ipfsDisconnections ?? []).map(({ message }) => `ipfs    ${message}`),
+    ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
+      ({ message }) => `ipfs    ${message}`,
+    ),
     'members',
     ...status.members.map((member) => {
       const match = member.matchIndex === null ? '' : ` | match ${member.matchIndex}`
@@ -152,7 +154,13 @@ export function arrivedText({ bytes, totalBytes }: { bytes: number; totalBytes?:
 }
 
 /** `12,340 pinned, 3 fetching (1.2 GB so far), 2 failed` */
-export function pinCountsText({ byStatus, arrivingBytes, arrivingTotalBytes: total }: PinCounts): string {
+export function pinCountsText({
+  byStatus,
+  arrivingBytes,
+  arrivingTotalBytes: total,
+  damaged = 0,
+  missing = 0,
+}: PinCounts): string {
   const { pinned = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
   const { unpinning = 0, unpin_queued: leaving = 0, unpin_error: stuck = 0 } = byStatus
   const soFar =
@@ -162,7 +170,9 @@ export function pinCountsText({ byStatus, arrivingBytes, arrivingTotalBytes: tot
   const parts: readonly (readonly [number, string])[] = [
     [pinning, `fetching${soFar}`],
     [queued, 'waiting'],
-    [failed, 'failed'],
+    [failed - damaged - missing, 'failed'],
+    [damaged, 'damaged'],
+    [missing, 'missing'],
     [unpinning + leaving + stuck, 'to be removed'],
   ]
   const others = parts.filter(([count]) => count > 0).map(([count, what]) => `${numberText(count)} ${what}`)

@@ -1,7 +1,7 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
-import { hasCopy, isAllocatedTo, nameOf } from '@pinset/model'
+import { bytesText, hasCopy, isAllocatedTo, nameOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
@@ -67,7 +67,7 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   const cid = info.cid.toString()
   await context.write(`${info.name === '' ? cid : `${visible(info.name)} (${cid})`}\n`)
   const rows = concerned.map((peer) => ({ name: nameOf(peer), peer })).sort(byName)
-  const cells = rows.map(({ name, peer }) => [name, stateText(peer), dateText(peer.timestampMs), fetchedText([peer])])
+  const cells = rows.map(({ name, peer }) => [name, stateText(peer), dateText(peer.timestampMs), copyText(peer)])
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, cells)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
@@ -76,7 +76,16 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
     if (error !== '') context.note(`${peers.map(({ name }) => name).join(', ')}: ${error}`)
 }
 
-function stateText({ status }: PinInfo): string {
+/** For example `12.3 MB, checked 2026-05-01 12:00:00`. */
+function copyText(peer: PinInfo): string {
+  const { bytes, checkedMs } = peer.copy ?? {}
+  return bytes === undefined || checkedMs === undefined
+    ? fetchedText([peer])
+    : `${bytesText(bytes)}, checked ${dateText(checkedMs)}`
+}
+
+function stateText({ status, copy }: PinInfo): string {
+  if (copy?.state === 'damaged' || copy?.state === 'missing') return copy.state
   return status === 'cluster_error' ? 'does not answer' : FAILED.has(status) ? 'failed' : status.replaceAll('_', ' ')
 }
 

@@ -6,6 +6,7 @@ import { Pause } from '../pause.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { INFO } from '../rpc/methods.ts'
 import type { IpfsConnections } from './ipfs-connections.ts'
+import type { IpfsProblems } from './ipfs-problems.ts'
 
 /** Pause between two rounds after all members have answered. */
 const SETTLED_INTERVAL_MS = 10_000
@@ -17,6 +18,7 @@ export interface IpfsSiblingsComponents {
   readonly rpc: Rpc
   readonly ipfs: IpfsConnector
   readonly ipfsConnections: Pick<IpfsConnections, 'check'>
+  readonly ipfsProblems?: Pick<IpfsProblems, 'update'>
   readonly logger: Logger
 }
 
@@ -30,7 +32,7 @@ export interface IpfsSiblings extends Background {
  * peer. Runs until `stop()`.
  */
 export function followSiblings(
-  { consensus, rpc, ipfs, ipfsConnections, logger }: IpfsSiblingsComponents,
+  { consensus, rpc, ipfs, ipfsConnections, ipfsProblems, logger }: IpfsSiblingsComponents,
   { ownPeerId }: { readonly ownPeerId: PeerId },
 ): IpfsSiblings {
   const pause = new Pause()
@@ -40,6 +42,7 @@ export function followSiblings(
   const ask = async (signal: AbortSignal): Promise<boolean> => {
     const others = consensus.peers().membership.members.filter(({ peerId }) => peerId !== ownPeerId)
     const responses = await askMembers(rpc, others, INFO, null, { signal })
+    ipfsProblems?.update(responses)
     // A member that does not answer now keeps its addresses.
     known = new Map(
       responses.map(({ peerId, response }) => [peerId, response?.ipfs?.addresses ?? known.get(peerId) ?? []]),

@@ -1,9 +1,10 @@
-/** Checks regularly whether the IPFS node of this peer answers, and how much it stores, so that no caller has to wait to find out. */
+/** Checks regularly whether the IPFS node of this peer answers, whether it has lost blocks, and how much it stores, so that no caller has to wait to find out. */
 import {
   type AbortOptions,
   type IpfsConnector,
   type IpfsIdentity,
   type IpfsStorage,
+  type IpfsStoreHealth,
   type Logger,
   messageOf,
   type Startable,
@@ -26,20 +27,24 @@ export type IpfsHealth =
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
-  readonly #ipfs: Pick<IpfsConnector, 'id' | 'storage'>
+  readonly #ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>
   readonly #logger: Logger
   readonly #intervalMs: number
   readonly #responseTimeoutMs: number
   readonly #storageMs: number
   readonly #stopped = new AbortController()
   readonly #listeners = new Set<() => void>()
+  readonly #checkListeners = new Set<() => void>()
   #health: IpfsHealth | null = null
+  #store: IpfsStoreHealth | null = null
+  /** Damaged blocks that earlier instances of the node have found. */
+  #earlierDamage = 0
   #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
   #checking: Promise<IpfsHealth> | null = null
   #rounds: Promise<void> | null = null
 
   constructor(
-    { ipfs, logger }: { readonly ipfs: Pick<IpfsConnector, 'id' | 'storage'>; readonly logger: Logger },
+    { ipfs, logger }: { readonly ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>; readonly logger: Logger },
     { intervalMs = 5_000, responseTimeoutMs = 5_000, storageMs = 30_000 }: IpfsWatchInit = {},
   ) {
     this.#ipfs = ipfs
@@ -68,6 +73,16 @@ export class IpfsWatch implements Startable {
     return this.#health ?? (await this.check())
   }
 
+  /** The health of the blocks. Null unless the node has passed the last check. */
+  get store(): IpfsStoreHealth | null {
+    return this.#health?.error === '' ? this.#store : null
+  }
+
+  /** Blocks that were found damaged or missing since this peer has started, even if they were repaired at once. */
+  get damagedBlocks(): number {
+    return this.#earlierDamage + (this.#store?.damagedBlocks ?? 0)
+  }
+
   /** Null if the node has not told it for a while. */
   get storage(): IpfsStorage | null {
     const last = this.#storage
@@ -86,6 +101,12 @@ export class IpfsWatch implements Startable {
     return () => this.#listeners.delete(listener)
   }
 
+  /** Called after every check. */
+  onCheck(listener: () => void): () => void {
+    this.#checkListeners.add(listener)
+    return () => this.#checkListeners.delete(listener)
+  }
+
   async #run(): Promise<void> {
     const { signal } = this.#stopped
     while (!signal.aborted) {
@@ -98,6 +119,7 @@ export class IpfsWatch implements Startable {
     const before = this.error
     this.#health = await this.#respond()
     const { error } = this
+    for (const listener of this.#checkListeners) listener()
     if (this.#stopped.signal.aborted || (before === null) === (error === null)) return this.#health
     if (error === null) this.#logger.info('The IPFS node answers again')
     else this.#logger.warn('The IPFS node does not answer; its pins wait', { error })
@@ -119,7 +141,11 @@ export class IpfsWatch implements Startable {
     const limit = AbortSignal.timeout(this.#responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
     try {
-      return { identity: await this.#ipfs.id(options), error: '' }
+      const identity = await this.#ipfs.id(options)
+      const store = await this.#ipfs.storeHealth(options)
+      if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
+      this.#store = store
+      return { identity, error: '' }
     } catch (error) {
       const reason = limit.aborted ? `no answer within ${this.#responseTimeoutMs / 1000} s` : messageOf(error)
       return { identity: null, error: `the IPFS node does not answer: ${reason}` }

@@ -93,7 +93,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     collectGarbage: (options) =>
       askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
     verifyContent: (cids, options) =>
-      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [] }, options),
+      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
     copies: (options) => countCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }

@@ -36,11 +36,14 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     rpc.handle(RECOVER, async (cid) => {
-      tracker.recover(cid)
+      await tracker.recover(cid)
       return null
     }),
-    rpc.handle(COLLECT_GARBAGE, (_, { signal }) => ipfs.collectGarbage({ signal })),
-    rpc.handle(VERIFY, (cids, { signal }) => ipfs.verify(cids, { signal })),
+    rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
+      await tracker.reconciled(signal)
+      return await ipfs.collectGarbage({ signal })
+    }),
+    rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
     rpc.handle(TRANSFER, async ({ to }) => ({ leader: await consensus.transferLeadership(to) })),
@@ -88,7 +91,7 @@ async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: A
   }
 }
 
-/** @param isChecked - ask the IPFS node whether it still has the pins. */
+/** @param isChecked - see `PinTracker.check`. */
 async function statusesOf(
   { consensus, tracker, watch }: ClusterComponents,
   cids: readonly CID[],

@@ -1,6 +1,8 @@
 /** Calls between peers that do not belong to consensus: information about a peer, and the status of its pins. */
 import {
   type Codec,
+  COPY_STATES,
+  MAX_DAMAGED_LISTED,
   type IpfsGarbage,
   type IpfsIdentity,
   type IpfsStorage,
@@ -87,6 +89,8 @@ const infoMessage = createCodec(
     ipfsAddresses: addresses,
     ipfsError: note,
     pins: field.list(z.object({ status, count }), PIN_STATUSES.length),
+    damaged: count,
+    missing: count,
     arrivingBytes: count,
     arrivingTotalBytes: count.nullable(),
     usedBytes: count.nullable(),
@@ -109,6 +113,8 @@ const peerResponse: Codec<PeerResponse> = {
       pins: PIN_STATUSES.map((status) => ({ status, count: pins.byStatus[status] ?? 0 })).filter(
         (each) => each.count > 0,
       ),
+      damaged: pins.damaged ?? 0,
+      missing: pins.missing ?? 0,
       arrivingBytes: pins.arrivingBytes,
       arrivingTotalBytes: claimedBytes(pins.arrivingTotalBytes),
       usedBytes: storage?.usedBytes ?? null,
@@ -120,6 +126,8 @@ const peerResponse: Codec<PeerResponse> = {
       ipfsId,
       ipfsAddresses,
       pins,
+      damaged,
+      missing,
       arrivingBytes,
       arrivingTotalBytes,
       usedBytes,
@@ -134,6 +142,8 @@ const peerResponse: Codec<PeerResponse> = {
         usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes, ...(limit !== '' && { limit }) },
       pins: {
         byStatus: Object.fromEntries(pins.map(({ status, count }) => [status, count])),
+        ...(damaged === 0 ? {} : { damaged }),
+        ...(missing === 0 ? {} : { missing }),
         arrivingBytes,
         ...(arrivingTotalBytes === null ? {} : { arrivingTotalBytes }),
       },
@@ -153,16 +163,38 @@ const pinInfo = z.object({
   ipfsPeerId: text,
   ipfsAddresses: addresses,
   totalBytes: count.nullable(),
+  copyState: text,
+  copyBytes: count.nullable(),
+  checkedMs: count.nullable(),
 })
 type InfoRow = ValueOf<typeof pinInfo>
 
-function infoToRow({ progress, ...info }: PinInfoResponse): InfoRow {
-  return { blocks: null, bytes: null, ...info, ...progress, totalBytes: claimedBytes(progress?.totalBytes) }
+function infoToRow({ progress, copy, ...info }: PinInfoResponse): InfoRow {
+  const copyFields = {
+    copyState: copy?.state ?? '',
+    copyBytes: claimedBytes(copy?.bytes),
+    checkedMs: copy?.checkedMs ?? null,
+  }
+  return {
+    blocks: null,
+    bytes: null,
+    ...info,
+    ...progress,
+    totalBytes: claimedBytes(progress?.totalBytes),
+    ...copyFields,
+  }
 }
 
-function rowToInfo({ blocks, bytes, totalBytes, ...info }: InfoRow): PinInfoResponse {
-  if (blocks === null) return info
-  return { ...info, progress: { blocks, bytes: bytes ?? 0, ...(totalBytes === null ? {} : { totalBytes }) } }
+function rowToInfo({ blocks, bytes, totalBytes, copyState, copyBytes, checkedMs, ...info }: InfoRow): PinInfoResponse {
+  // A newer version may have other states.
+  const state = COPY_STATES.find((known) => known === copyState)
+  return {
+    ...info,
+    ...(blocks !== null && { progress: { blocks, bytes: bytes ?? 0, ...(totalBytes !== null && { totalBytes }) } }),
+    ...(state && {
+      copy: { state, ...(copyBytes !== null && { bytes: copyBytes }), ...(checkedMs !== null && { checkedMs }) },
+    }),
+  }
 }
 
 const info = field.mapped(pinInfo, { decode: rowToInfo, encode: infoToRow })
@@ -245,7 +277,7 @@ const infos = createCodec(
 /** One response for each CID of the request, in the same order. */
 export const STATUS = call('tracker.status', cids, infos)
 
-/** Does the same as `STATUS`, but asks the IPFS node whether it still has each pin. */
+/** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed lately. See `PinTracker.check`. */
 export const CHECK = call('tracker.check', cids, infos, 15_000)
 
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
@@ -304,10 +336,10 @@ export const TRANSFER = call(
 /** Deletes unpinned content. */
 export const COLLECT_GARBAGE = call('ipfs.collectGarbage', empty, garbage, DAY_MS)
 
-const verification: Codec<IpfsVerification> = createCodec(
+const verification: Codec<IpfsVerification & { readonly missing: number }> = createCodec(
   'ipfs.verify',
   pb.VerifyResponse,
-  z.object({ blocks: count, repaired: count, lost: field.list(cid, MAX_GARBAGE_LISTED) }),
+  z.object({ blocks: count, repaired: count, lost: field.list(cid, MAX_DAMAGED_LISTED), missing: count }),
 )
 
 /** Checks the content of these pins, or of all pins. */

@@ -266,7 +266,7 @@ function completeResponse(
   if (record === undefined || record.modifiedIndex > revision || unfinished.has(cidKey(record.pin.cid)))
     return undefined
   return {
-    status: isAllocatedTo(record.pin, peerId) ? 'pinned' : 'remote',
+    ...(isAllocatedTo(record.pin, peerId) ? { status: 'pinned', copy: { state: 'complete' } } : { status: 'remote' }),
     timestampMs: record.pin.timestampMs,
     error: '',
     attemptCount: 0,

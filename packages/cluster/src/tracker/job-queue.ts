@@ -4,7 +4,7 @@
 import type { Pin, PinProgress, PinStatus } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { statusOf, type StoredStatus, type Work } from './work-table.ts'
+import { hasFailed, type Section, sectionOf, statusOfSection, type Work } from './work-table.ts'
 
 export const LINE_NAMES = ['new', 'arriving', 'silent', 'unpin', 'hand-over'] as const
 export type QueueName = (typeof LINE_NAMES)[number]
@@ -33,13 +33,15 @@ export interface Job {
   attempt: Attempt | null
   /** How often the job was preempted although data arrived. Each turn is longer than the one before, or a huge pin would never be complete. */
   turns: number
+  /** A batch could not finish the job, so it needs a call of its own. */
+  wasInBatch: boolean
   /** The row in the table. Null: no row. Undefined: not read yet. */
   stored: Work | null | undefined
 }
 
 /** The status of unfinished work. A new attempt does not hide the error of the last one. */
 export function currentStatus(work: Work, attempt: Attempt | null): PinStatus {
-  const status = statusOf(work)
+  const status = statusOfSection(sectionOf(work))
   if (attempt === null) return status
   if (status === 'pin_queued') return 'pinning'
   return status === 'unpin_queued' ? 'unpinning' : status
@@ -48,14 +50,14 @@ export function currentStatus(work: Work, attempt: Attempt | null): PinStatus {
 /** The line in which this work waits for its next attempt. */
 export function queueOf(work: Work): QueueName {
   if (work.wanted !== 'pin') return work.wanted
-  return statusOf(work) === 'pin_queued' ? 'new' : 'silent'
+  return hasFailed(work) ? 'silent' : 'new'
 }
 
-/** The statuses of the rows that wait for each line. */
-export const STATUSES_OF_LINE: Readonly<Record<QueueName, readonly StoredStatus[]>> = {
-  new: ['pin_queued'],
+/** The sections of the table with the rows that wait for each queue. */
+export const SECTIONS_OF_QUEUE: Readonly<Record<QueueName, readonly Section[]>> = {
+  new: ['pin_queued', 'damaged', 'missing'],
   arriving: [],
-  silent: ['pin_error'],
+  silent: ['pin_error', 'damaged', 'missing'],
   unpin: ['unpin_queued', 'unpin_error'],
   'hand-over': ['unpin_queued', 'unpin_error'],
 }
@@ -75,6 +77,8 @@ export interface QueueInit {
   readonly sliceMs: number
   /** Limit of waiting jobs in memory. */
   readonly capacity: number
+  /** Each job is part of a batch before it gets a slot. */
+  readonly hasBatches?: boolean
 }
 
 /** The pause after a round is this many times as long as its reading. Time in which the memory was full does not count. */
@@ -84,7 +88,7 @@ export class JobQueue {
   readonly running = new Set<Job>()
   readonly #init: QueueInit
   /** The last element is the next job. */
-  readonly #waiting: { readonly job: Job; readonly order: number }[] = []
+  #waiting: { readonly job: Job; readonly order: number }[] = []
   #readUpTo: CID | null = null
   #storedDueMs = 0
   #readingSinceMs = 0
@@ -130,7 +134,17 @@ export class JobQueue {
 
   /** The next job, if the line may run one more. */
   take(): Job | undefined {
-    return this.hasSlot ? this.#waiting.pop()?.job : undefined
+    if (!this.hasSlot) return undefined
+    const at = this.#waiting.findLastIndex(({ job }) => job.wasInBatch || this.#init.hasBatches !== true)
+    return at < 0 ? undefined : this.#waiting.splice(at, 1)[0]?.job
+  }
+
+  /** The next jobs that were not in a batch yet. They need no slot. */
+  takeBatch(limit: number): readonly Job[] {
+    const batch = this.#waiting.filter(({ job }) => !job.wasInBatch).slice(-limit)
+    const taken = new Set(batch)
+    if (taken.size > 0) this.#waiting = this.#waiting.filter((entry) => !taken.has(entry))
+    return batch.map(({ job }) => job).toReversed()
   }
 
   get hasWaiting(): boolean {

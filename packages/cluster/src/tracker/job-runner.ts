@@ -1,8 +1,17 @@
 /**
  * Runs jobs on the IPFS node. Each queue has its own slots. A long job is preempted by the next job of its queue and continues later,
  * so slow or missing content never delays other pins.
+ *
+ * New pins and unpins first go to the node in batches. One batch runs at a time, so the calls for one CID keep their order.
  */
-import { CHECK_THE_CID, type IpfsConnector, type Logger, type PinProgress } from '@pinset/interface'
+import {
+  CHECK_THE_CID,
+  type CompleteCopy,
+  type IpfsConnector,
+  type Logger,
+  type Pin,
+  type PinProgress,
+} from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { type Job, type JobQueue, LINE_NAMES } from './job-queue.ts'
@@ -15,6 +24,8 @@ export interface JobRunnerComponents {
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
   readonly logger: Logger
+  /** Called when the next batch can begin. */
+  readonly onFree: () => void
 }
 
 const GIVE_WAY = new Error('others wait for this slot')
@@ -22,10 +33,13 @@ const GIVE_WAY = new Error('others wait for this slot')
 /** In one hour, the log names at most so many failed pins. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
+const BATCH_JOBS = 512
 
 export class JobRunner {
   readonly #components: JobRunnerComponents
   #isStopped = false
+  #batch: { readonly abort: AbortController; readonly done: Promise<void> } | null = null
+  #lastBatchQueue: 'new' | 'unpin' = 'unpin'
   /** How many failed pins the log has named in this hour. */
   #named = { hour: 0, count: 0 }
 
@@ -37,7 +51,8 @@ export class JobRunner {
   fillSlots({ mayUnpin }: { readonly mayUnpin: boolean }): number {
     const { jobs, watch } = this.#components
     let nextMs = Infinity
-    if (watch.error !== null) return nextMs
+    if (watch.store === null) return nextMs
+    this.#startBatch(mayUnpin)
     for (const name of LINE_NAMES) {
       const queue = jobs.queues[name]
       if (name === 'unpin' && !mayUnpin) continue
@@ -60,13 +75,60 @@ export class JobRunner {
     const attempts = Object.values(this.#components.jobs.queues).flatMap(({ running }) =>
       [...running].flatMap(({ attempt }) => attempt ?? []),
     )
-    for (const { abort } of attempts) abort.abort(reason)
-    await Promise.all(attempts.map(({ done }) => done))
+    const calls = this.#batch === null ? attempts : [...attempts, this.#batch]
+    for (const { abort } of calls) abort.abort(reason)
+    await Promise.all(calls.map(({ done }) => done))
   }
 
   async stop(reason: Error): Promise<void> {
     this.#isStopped = true
     await this.abort(reason)
+  }
+
+  /** Pins and unpins take turns. */
+  #startBatch(mayUnpin: boolean): void {
+    const { jobs } = this.#components
+    for (const name of this.#lastBatchQueue === 'new' ? (['unpin', 'new'] as const) : (['new', 'unpin'] as const)) {
+      if (this.#batch !== null || (name === 'unpin' && !mayUnpin)) continue
+      const batch = jobs.queues[name].takeBatch(BATCH_JOBS)
+      if (batch.length === 0) continue
+      const abort = new AbortController()
+      this.#lastBatchQueue = name
+      this.#batch = { abort, done: this.#runBatch(batch, name, abort.signal) }
+    }
+  }
+
+  async #runBatch(batch: readonly Job[], name: 'new' | 'unpin', signal: AbortSignal): Promise<void> {
+    const { ipfs, jobs } = this.#components
+    const works = batch.map(({ work }) => work)
+    for (const job of batch) job.state = 'running'
+    // After an error, each job gets a call of its own, which reports the reason.
+    const [copies, areUnpinned] = await Promise.all([
+      name === 'new'
+        ? ipfs
+            .pinPresent(
+              batch.map(({ pin }) => pin as Pin),
+              { signal },
+            )
+            .catch(() => [])
+        : [],
+      name === 'unpin' &&
+        ipfs
+          .unpinMany(
+            works.map(({ cid }) => cid),
+            { signal },
+          )
+          .catch(() => false),
+    ])
+    this.#batch = null
+    if (this.#isStopped) return
+    for (const [at, job] of batch.entries()) {
+      if (job.work !== works[at]) continue // a change of the pinset has queued the job again
+      job.wasInBatch = true
+      if (areUnpinned || copies[at] !== undefined) jobs.done(job, copies[at])
+      else jobs.queue(job)
+    }
+    this.#components.onFree()
   }
 
   /** The job continues in another queue if a slot is free. Otherwise its attempt ends. */
@@ -90,17 +152,17 @@ export class JobRunner {
     const done = Promise.resolve()
       .then(() => this.#callIpfs(job, abort.signal))
       .then(
-        () => this.#ended(job, work, null),
+        (copy) => this.#ended(job, work, null, copy),
         (error: unknown) => this.#ended(job, work, error instanceof Error ? error : new Error(String(error))),
       )
     job.attempt = { abort, done, untilMs: 0, progress: undefined, searched: '' }
     queue.begin(job)
   }
 
-  async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<void> {
+  async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<CompleteCopy | undefined> {
     const { ipfs, jobs, watch } = this.#components
     try {
-      if (!pin) return await ipfs.unpin(work.cid, { signal })
+      if (!pin) return void (await ipfs.unpin(work.cid, { signal }))
       const { cid, mode, name, origins, pinUpdate: oldVersion } = pin
       const onProgress = (progress: PinProgress): void => {
         if (attempt === null) return
@@ -111,8 +173,10 @@ export class JobRunner {
       }
       const onSearch = (found: string): void => void (attempt !== null && (attempt.searched = found))
       jobs.searchBegins(work)
-      await fetchIfItMayFit(this.#components, work, () =>
-        ipfs.pin(cid, { mode, name, origins, oldVersion, signal, onProgress, onSearch }),
+      const copy = await jobs.store.copy(cid)
+      const verified = copy?.isDirect === (mode === 'direct') ? copy : undefined
+      return await fetchIfItMayFit(this.#components, work, () =>
+        ipfs.pin(cid, { mode, name, origins, oldVersion, verified, signal, onProgress, onSearch }),
       )
     } catch (error) {
       if (!signal.aborted) await watch.check()
@@ -120,14 +184,14 @@ export class JobRunner {
     }
   }
 
-  #ended(job: Job, work: Work, error: Error | null): void {
+  #ended(job: Job, work: Work, error: Error | null, copy?: CompleteCopy): void {
     const { jobs, watch } = this.#components
     const { attempt, queue } = job
     jobs.queues[queue].running.delete(job)
     job.attempt = null
     if (this.#isStopped) return
     if (job.work !== work) jobs.queue(job)
-    else if (error === null) jobs.done(job)
+    else if (error === null) jobs.done(job, copy)
     // While the IPFS node does not answer, its jobs wait. This is not a failure of the jobs.
     else if (watch.error !== null) jobs.queue(job, queue)
     else if (attempt?.abort.signal.reason !== GIVE_WAY) this.#failed(job, error.message)

@@ -1,8 +1,8 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
 import {
-  CHECK_THE_CID,
   type Consensus,
   type IpfsConnector,
+  type IpfsCopy,
   type Logger,
   messageOf,
   type Pin,
@@ -21,11 +21,12 @@ import { Pause } from '../pause.ts'
 import type { PinInfoResponse } from '../rpc/methods.ts'
 import type { Changes } from '../rpc/methods.ts'
 import { HandOver } from './hand-over.ts'
-import { type Attempt, currentStatus } from './job-queue.ts'
-import { JobRunner, nothingCame } from './job-runner.ts'
+import { JobRunner } from './job-runner.ts'
 import { Jobs } from './jobs.ts'
+import { pinInfoOf, withoutCopy } from './pin-info.ts'
 import { Reconciler } from './reconciler.ts'
-import type { Work } from './work-table.ts'
+import { Scrubber, type ScrubSettings } from './scrubber.ts'
+import { type PeerContentCheck, Verifier } from './verifier.ts'
 
 export interface PinTrackerComponents {
   readonly consensus: Consensus
@@ -58,9 +59,15 @@ export interface PinTrackerInit {
   readonly capacity?: number
   /** The pause between two writes to disk. Most pins are complete before the next write, and need no row. @default 100 */
   readonly writePauseMs?: number
+  /** How long a check of the bytes counts for `check`. @default 600000 */
+  readonly freshMs?: number
+  /** Null: no scrub. @default null */
+  readonly scrub?: ScrubSettings | null
 }
 
 const LONGEST_PAUSE_MS = 60_000
+/** How long a status waits for the IPFS node. Other peers wait five seconds for the status. */
+const NODE_WAIT_MS = 3_000
 
 /** A CID, and its record if it is in the pinset. */
 interface Subject {
@@ -79,6 +86,8 @@ export class PinTracker implements Startable {
   readonly #runner: JobRunner
   readonly #handOver: HandOver
   readonly #reconciler: Reconciler
+  readonly #verifier: Verifier
+  readonly #scrubber: Scrubber
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
   readonly #pause = new Pause()
@@ -99,9 +108,11 @@ export class PinTracker implements Startable {
       silentMs: 10_000,
       capacity: 1_000,
       writePauseMs: 100,
+      freshMs: 600_000,
+      scrub: null,
       ...init,
     }
-    const { isAllocatedHere, reconcileIntervalMs, uploadDelayMs } = this.#init
+    const { isAllocatedHere, reconcileIntervalMs, uploadDelayMs, freshMs, scrub } = this.#init
     this.#jobs = new Jobs(components, {
       ...this.#init,
       isBehind: () => this.#reconciler.isBehind,
@@ -109,19 +120,19 @@ export class PinTracker implements Startable {
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
-    this.#runner = new JobRunner({ ...components, jobs: this.#jobs })
-    this.#handOver = new HandOver(
-      { ...components, jobs: this.#jobs },
-      { signal: this.#stopped.signal, onFree: () => this.#pause.end() },
-    )
-    this.#reconciler = new Reconciler(components, {
+    const parts = { ...components, jobs: this.#jobs }
+    const { signal } = this.#stopped
+    const onFree = (): void => this.#pause.end()
+    this.#runner = new JobRunner({ ...parts, onFree })
+    this.#handOver = new HandOver(parts, { signal, onFree })
+    this.#reconciler = new Reconciler(parts, {
       isAllocatedHere,
       intervalMs: reconcileIntervalMs,
       uploadDelayMs,
-      followed: (revision) => this.#jobs.followed(revision),
-      withoutJob: (cids) => this.#jobs.withoutJob(cids, 'pin'),
-      found: (cids, wanted, dueMs) => this.#jobs.addMissing(cids, wanted, dueMs),
+      onReconciled: onFree,
     })
+    this.#verifier = new Verifier(parts, { freshMs, signal })
+    this.#scrubber = new Scrubber({ ...parts, verifier: this.#verifier }, { settings: scrub, signal })
   }
 
   async start(): Promise<void> {
@@ -147,6 +158,7 @@ export class PinTracker implements Startable {
         jobs.followed(revision)
         this.#reconciler.missed(jobs.writtenRevision, revision)
       }),
+      watch.onCheck(() => this.#pause.end()),
       watch.onChange(() => {
         jobs.changed.addAll()
         if (watch.error !== null) void this.#runner.abort(new Error(watch.error))
@@ -155,7 +167,8 @@ export class PinTracker implements Startable {
     )
     this.#reconciler.missed(jobs.writtenRevision, Infinity)
     this.#reconciler.start()
-    this.#loop = Promise.all([this.#run(), this.#catchUp()])
+    void watch.health()
+    this.#loop = Promise.all([this.#run(), this.#catchUp(), this.#scrubber.run()])
   }
 
   async stop(): Promise<void> {
@@ -164,7 +177,13 @@ export class PinTracker implements Startable {
     const reason = new Error('the pin tracker is stopping')
     this.#stopped.abort(reason)
     this.#pause.end()
-    await Promise.all([this.#reconciler.stop(), this.#loop, this.#runner.stop(reason), this.#handOver.ended()])
+    await Promise.all([
+      this.#reconciler.stop(),
+      this.#loop,
+      this.#runner.stop(reason),
+      this.#handOver.ended(),
+      this.#verifier.ended(),
+    ])
     // The tracker has seen all changes up to here. The newest entries may have changed no pin.
     this.#jobs.followed(appliedIndex)
     await this.#jobs.close(this.#failure === null)
@@ -174,22 +193,39 @@ export class PinTracker implements Startable {
 
   /** The status of these CIDs on this peer. `record` comes from the pinset, and is undefined if the pinset does not have the CID. */
   async statuses(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
-    // The pinset may already show changes that the tracker does not know yet.
-    const asked = subjects.map(({ record }) => ({ record, isNew: record !== undefined && this.#isNew(record) }))
-    const found = await this.#jobs.find(subjects.map(({ cid }) => cid))
-    return asked.map((subject, at) => this.#respond(subject, found[at]?.work, found[at]?.attempt ?? null))
+    const responses = await this.#recorded(subjects)
+    if (this.#reconciler.isCompared) return responses
+    // The node may have lost anything since its start, so it has to confirm each copy.
+    const pins = subjects.flatMap(({ record }, at) =>
+      responses[at]?.copy?.state === 'complete' ? (record?.pin ?? []) : [],
+    )
+    const copies = new Map<Pin | undefined, IpfsCopy | undefined>()
+    if (pins.length > 0 && (await this.#components.watch.health()).error === '') {
+      const found = await this.#components.ipfs
+        .copies(pins, { signal: AbortSignal.timeout(NODE_WAIT_MS) })
+        .catch(() => [])
+      for (const [at, pin] of pins.entries()) copies.set(pin, found[at])
+    }
+    return responses.map((response, at) => {
+      const state = copies.get(subjects[at]?.record?.pin)?.state
+      return response.copy?.state !== 'complete' || state === 'complete' ? response : withoutCopy(response, state)
+    })
   }
 
-  /** Does the same as `statuses`, but asks the IPFS node whether it still has the pins. The tracker repairs pins that are lost. */
+  /**
+   * Does the same as `statuses`, but a pin is `pinned` only if its bytes were read and hashed lately. For other complete
+   * copies, it starts such a check and waits two seconds. Their status is `pinning` until the check has passed.
+   */
   async check(subjects: readonly Subject[], signal: AbortSignal): Promise<readonly PinInfoResponse[]> {
-    const responses = await this.statuses(subjects)
-    const cids = subjects.map(({ cid }) => cid)
-    const states = await this.#components.ipfs.statuses(cids, { signal })
-    return responses.map((response, at) => {
-      if (response.status !== 'pinned' || states[at]?.kind === 'pinned') return response
-      this.recover(cids[at] as CID)
-      return { ...response, status: 'pin_queued' }
-    })
+    await this.#components.watch.health()
+    const before = await this.#recorded(subjects)
+    const pins = subjects.flatMap(({ record }, at) => (before[at]?.status === 'pinned' ? (record?.pin ?? []) : []))
+    const verified = await this.#verifier.check(pins, signal)
+    return (await this.#recorded(subjects)).map((response, at) =>
+      response.status !== 'pinned' || verified.has(subjects[at]?.record?.pin as Pin)
+        ? response
+        : { ...response, status: 'pinning' },
+    )
   }
 
   /**
@@ -199,7 +235,18 @@ export class PinTracker implements Startable {
    * @param remote - the number of pins that only other peers have to hold.
    */
   counts(held: number, remote = 0): PinCounts {
-    return this.#jobs.counts(held, remote)
+    const counts = this.#jobs.store.counts(held, remote, this.#init.isAllocatedHere)
+    const { pinned, ...byStatus } = counts.byStatus
+    if (pinned === undefined || this.#reconciler.isCompared) return counts
+    const status = this.#components.watch.error === null ? 'pin_queued' : 'pin_error'
+    return { ...counts, byStatus: { ...byStatus, [status]: (byStatus[status] ?? 0) + pinned } }
+  }
+
+  /** The numbers of damaged and missing copies, as they are on disk. */
+  get damage(): Pick<PinCounts, 'damaged' | 'missing'> {
+    const { store } = this.#jobs
+    const { damaged = 0, missing = 0 } = store.isOpen ? store.table.counts : {}
+    return { damaged, missing }
   }
 
   /** See `Jobs.addedPins`. */
@@ -214,7 +261,7 @@ export class PinTracker implements Startable {
 
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   unfinished(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
-    return this.#jobs.list(statuses, after, limit)
+    return this.#jobs.store.list(statuses, after, limit)
   }
 
   /** Pins whose status has changed. See `ChangedPins.since`. */
@@ -222,9 +269,9 @@ export class PinTracker implements Startable {
     return this.#jobs.changed.since(number)
   }
 
-  /** The tracker may have missed changes of the pinset. It still searches for them, or has stopped by itself. */
+  /** The tracker may have missed changes of the pinset. It still searches for them or for lost copies, or has stopped by itself. */
   get isBehind(): boolean {
-    return this.#failure !== null || this.#reconciler.isBehind
+    return this.#failure !== null || this.#reconciler.isBehind || !this.#reconciler.isCompared
   }
 
   /** True if the tracker has stopped because the disk was full. When there is free space again, create a new tracker. */
@@ -237,64 +284,67 @@ export class PinTracker implements Startable {
     this.#jobs.added(cid)
   }
 
-  /** Checks this CID again now, even if it seemed complete. */
-  recover(cid: CID): void {
-    this.#jobs.change(cid, 'pin', undefined)
+  /** Retries the job of this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check. */
+  async recover(cid: CID): Promise<void> {
+    const [tracked] = await this.#jobs.store.find([cid])
+    const [record] = (await this.#components.consensus.find([cid], { signal: this.#stopped.signal })).records
+    const isComplete = record !== undefined && tracked?.copy !== undefined
+    if (!isComplete || tracked.work !== undefined) this.#jobs.change(cid, 'pin', undefined)
+    if (isComplete) await this.#verifier.checkNow(record.pin)
+  }
+
+  /** Reads and repairs the copies of these pins, or of all pins. The statuses show the result. May take hours. */
+  async verify(cids: readonly CID[], signal: AbortSignal): Promise<PeerContentCheck> {
+    return await this.#verifier.verifyAll(cids, signal)
+  }
+
+  /** See `Reconciler.reconciled`. */
+  async reconciled(signal: AbortSignal): Promise<void> {
+    await this.#reconciler.reconciled(signal)
+  }
+
+  /** See `Scrubber.oldestCheckMs`. */
+  get oldestCheckMs(): number | null {
+    return this.#scrubber.oldestCheckMs
+  }
+
+  /** The statuses as the tracker has recorded them. */
+  async #recorded(subjects: readonly Subject[]): Promise<readonly PinInfoResponse[]> {
+    const { watch, ipfsConnections } = this.#components
+    // The pinset may already show changes that the tracker does not know yet.
+    const areNew = subjects.map(({ record }) => record !== undefined && this.#isNew(record))
+    const tracked = await this.#jobs.store.find(subjects.map(({ cid }) => cid))
+    const problem = this.#failure ?? watch.error
+    const context = { problem, silentMs: this.#init.silentMs, disconnection: ipfsConnections?.own[0]?.message }
+    return tracked.map((each, at) => {
+      const pin = subjects[at]?.record?.pin
+      const isWanted = pin !== undefined && this.#init.isAllocatedHere(pin)
+      return pinInfoOf({ ...each, pin, isWanted, isNew: areNew[at] === true }, context)
+    })
   }
 
   #isNew(record: PinRecord): boolean {
     return record.modifiedIndex > this.#jobs.revision || this.#reconciler.hasMissed(record)
   }
 
-  #respond(
-    { record, isNew }: { readonly record: PinRecord | undefined; readonly isNew: boolean },
-    work: Work | undefined,
-    attempt: Attempt | null,
-  ): PinInfoResponse {
-    const isWanted = record !== undefined && this.#init.isAllocatedHere(record.pin)
-    const timestampMs = work?.sinceMs ?? record?.pin.timestampMs ?? Date.now()
-    const response = { timestampMs, error: '', attemptCount: work?.attempts ?? 0, ipfsPeerId: '', ipfsAddresses: [] }
-    const problem = this.#failure ?? this.#components.watch.error
-    if (problem !== null && (work !== undefined || isWanted))
-      return { ...response, status: isWanted ? 'pin_error' : 'unpin_error', error: problem }
-    if (work !== undefined) {
-      const current = { ...response, status: currentStatus(work, attempt), error: this.#advise(work.error) }
-      if (attempt === null) return current
-      const { progress, searched } = attempt
-      if (progress !== undefined) return { ...current, progress }
-      const isSilent = work.wanted === 'pin' && Date.now() - work.sinceMs >= this.#init.silentMs
-      const isNews = searched !== '' || (isSilent && work.error === '')
-      return isNews ? { ...current, error: this.#advise(nothingCame(searched)) } : current
-    }
-    if (record === undefined) return { ...response, status: 'unpinned' }
-    if (!isWanted) return { ...response, status: 'remote' }
-    return { ...response, status: isNew ? 'pin_queued' : 'pinned' }
-  }
-
-  /** If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID. */
-  #advise(error: string): string {
-    const [first] = this.#components.ipfsConnections?.own ?? []
-    return first !== undefined && error.includes(CHECK_THE_CID) ? first.message : error
-  }
-
   // ---- the loop ----
 
   async #run(): Promise<void> {
     const jobs = this.#jobs
-    const { watch } = this.#components
     let writeMs = 0
     try {
       while (!this.#stopped.signal.aborted) {
         this.#pause.reset()
         // An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster.
         const slotsMs = this.#runner.fillSlots({ mayUnpin: this.#hasCaughtUp })
-        if (this.#hasCaughtUp && watch.error === null) this.#handOver.decide()
-        if (performance.now() >= writeMs || jobs.hasManyUnwritten) {
+        // Before the reconciliation, the node may lack the pin of a copy that it still stores.
+        if (this.#hasCaughtUp && this.#reconciler.isReconciled) this.#handOver.decide()
+        if (performance.now() >= writeMs || jobs.store.hasManyUnwritten) {
           await jobs.write()
           writeMs = performance.now() + this.#init.writePauseMs
         }
         const readMs = await jobs.read()
-        const restMs = jobs.hasUnwritten ? writeMs - performance.now() : LONGEST_PAUSE_MS
+        const restMs = jobs.store.hasUnwritten ? writeMs - performance.now() : LONGEST_PAUSE_MS
         await this.#pause.wait(Math.min(Math.min(slotsMs, readMs) - performance.now(), restMs))
       }
     } catch (error) {
@@ -305,7 +355,8 @@ export class PinTracker implements Startable {
       this.#components.logger.error(`The pin tracker has stopped; ${advice}`, { err: error })
       // Without the disk, the number of jobs in memory would only grow.
       for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
-      void this.#reconciler.stop()
+      // The reconciler continues, because a full disk needs its garbage collection.
+      jobs.store.halt()
     }
   }
 

@@ -2,37 +2,44 @@
  * Finds differences between the pinset and the IPFS node. Also finds changes of the pinset that came without an event: shortly before a crash, or
  * with a snapshot.
  *
- * It reads everything in pages, so memory does not grow with the pinset. It closes its view of the pinset before it asks the IPFS node. A regular
- * comparison works at most a tenth of the time. Only the search for missed changes runs without pauses.
+ * It reads everything in pages, so memory does not grow with the pinset. It closes its view of the pinset before it asks the IPFS node.
+ *
+ * After a start of the peer or the node, the node may have lost pins or blocks. Then the comparison runs at once and without pauses, pins the stored
+ * content again, and finally allows garbage collection. Other comparisons work at most a tenth of the time.
  */
-import type {
-  Consensus,
-  IpfsConnector,
-  IpfsPin,
-  IpfsPinState,
-  Logger,
-  Pin,
-  PinMode,
-  PinRecord,
+import {
+  type Consensus,
+  type IpfsConnector,
+  IpfsError,
+  type IpfsPin,
+  type Logger,
+  MAX_DAMAGED_LISTED,
+  type Pin,
+  type PinRecord,
 } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { once } from 'node:events'
 
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { Pause } from '../pause.ts'
+import type { Jobs } from './jobs.ts'
+import { isDamaged } from './work-table.ts'
+
+export interface ReconcilerComponents {
+  readonly consensus: Consensus
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly jobs: Jobs
+  readonly logger: Logger
+}
 
 export interface ReconcilerInit {
   readonly isAllocatedHere: (pin: Pin) => boolean
   /** The pause between two comparisons. */
   readonly intervalMs: number
-  /** Those CIDs that the tracker does not pin already. */
-  readonly withoutJob: (cids: readonly CID[]) => Promise<readonly CID[]>
-  /**
-   * Called with CIDs that the IPFS node has to pin or unpin. Resolves when the comparison may continue. @returns the number of CIDs that were new to
-   * the tracker.
-   */
-  readonly found: (cids: readonly CID[], wanted: 'pin' | 'unpin', dueMs?: number) => Promise<number>
-  /** Called when all changes of the pinset up to this revision are found. */
-  readonly followed: (revision: number) => void
+  /** Called when `isReconciled` has become true. */
+  readonly onReconciled: () => void
   /** Time until the temporary pin of an unknown upload is removed. */
   readonly uploadDelayMs: number
 }
@@ -43,10 +50,14 @@ const PAGES_PER_VIEW = 8
 /** The pause after a page is this many times as long as the work on it. */
 const PAUSE = 9
 const RETRY_MS = 5_000
+/** How long a garbage collection waits for the comparison. */
+const WAIT_MS = 60_000
 
 export class Reconciler {
   readonly #consensus: Consensus
   readonly #ipfs: IpfsConnector
+  readonly #watch: IpfsWatch
+  readonly #jobs: Jobs
   readonly #logger: Logger
   readonly #init: ReconcilerInit
   readonly #stopped = new AbortController()
@@ -55,29 +66,34 @@ export class Reconciler {
   #missed: { readonly after: number; readonly upTo: number } | null = null
   #mayRemove = false
   #running: Promise<void> = Promise.resolve()
+  readonly #events = new EventTarget()
+  /** How far the comparison with the present instance of the node has come. Null while the node does not work. */
+  #node: { readonly instance: string; state: 'unknown' | 'compared' | 'reconciled'; damagedBlocks: number } | null =
+    null
+  /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
+  #startRevision = 0
+  #reporting: Promise<unknown> | null = null
 
-  constructor(
-    {
-      consensus,
-      ipfs,
-      logger,
-    }: { readonly consensus: Consensus; readonly ipfs: IpfsConnector; readonly logger: Logger },
-    init: ReconcilerInit,
-  ) {
+  constructor({ consensus, ipfs, watch, jobs, logger }: ReconcilerComponents, init: ReconcilerInit) {
     this.#consensus = consensus
     this.#ipfs = ipfs
+    this.#watch = watch
+    this.#jobs = jobs
     this.#logger = logger
     this.#init = init
   }
 
   start(): void {
-    this.#running = this.#run()
+    this.#startRevision = this.#jobs.writtenRevision
+    const end = this.#watch.onCheck(() => this.#checked())
+    this.#checked()
+    this.#running = this.#run().finally(end)
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the pin tracker is stopping'))
     this.#pause.end()
-    await this.#running
+    await Promise.all([this.#running, this.#reporting])
   }
 
   /** Searches for changes after this revision. `upTo` is Infinity if the pinset has to tell the end. */
@@ -96,8 +112,56 @@ export class Reconciler {
     return this.#missed !== null
   }
 
+  /** Whether a pin without a job is known to be on the node. */
+  get isCompared(): boolean {
+    return this.#node !== null && this.#node.state !== 'unknown'
+  }
+
+  /** Whether the node has pinned all stored content that this peer has to keep. */
+  get isReconciled(): boolean {
+    return this.#node?.state === 'reconciled'
+  }
+
+  /** Resolves when garbage collection is safe. @throws {IpfsError} when the node does not work, or after a minute. */
+  async reconciled(signal: AbortSignal): Promise<void> {
+    const { error } = await this.#watch.check()
+    if (error !== '') throw new IpfsError(error)
+    if (this.isReconciled) return
+    const timeout = AbortSignal.timeout(WAIT_MS)
+    await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, this.#stopped.signal]) }).catch(
+      (err: unknown) => {
+        if (!timeout.aborted) throw err
+        throw new IpfsError(
+          'This peer still compares its pins with its IPFS node, or cannot reach the cluster. Try again later.',
+        )
+      },
+    )
+  }
+
   hasMissed({ modifiedIndex }: PinRecord): boolean {
     return this.#missed !== null && modifiedIndex > this.#missed.after && modifiedIndex <= this.#missed.upTo
+  }
+
+  /** Reads the result of a health check. */
+  #checked(): void {
+    const { store } = this.#watch
+    if (store === null) return void (this.#node = null)
+    const { instance, damagedPins, damagedBlocks } = store
+    // Only a comparison finds the damaged pins that do not fit into the list.
+    const hasUnlisted = damagedPins.length >= MAX_DAMAGED_LISTED && damagedBlocks !== this.#node?.damagedBlocks
+    if (instance !== this.#node?.instance || (hasUnlisted && this.isCompared)) {
+      this.#node = { instance, state: 'unknown', damagedBlocks }
+      this.#pause.end()
+    }
+    if (damagedPins.length === 0 || this.#stopped.signal.aborted) return
+    this.#reporting ??= this.#reportDamage(damagedPins)
+      .catch((err: unknown) => this.#logger.debug('Cannot record the damaged pins; trying again', { err }))
+      .finally(() => (this.#reporting = null))
+  }
+
+  async #reportDamage(cids: readonly CID[]): Promise<void> {
+    const records = await this.#records(cids)
+    await this.#jobs.lost(cids.flatMap((cid, at) => (records[at] === undefined ? [] : { cid, state: 'damaged' })))
   }
 
   async #run(): Promise<void> {
@@ -106,7 +170,7 @@ export class Reconciler {
       let pauseMs = this.#init.intervalMs
       try {
         await this.#findMissed()
-        const found = (await this.#findVanished()) + (this.#mayRemove ? await this.#findSurplus() : 0)
+        const found = (await this.#findLost()) + (this.#mayRemove && this.isReconciled ? await this.#findSurplus() : 0)
         if (found > 0)
           this.#logger.info(`Correcting ${countText(found, 'pin')} of the IPFS node that did not match the pinset`)
       } catch (error) {
@@ -128,7 +192,7 @@ export class Reconciler {
       if (missed.upTo > after) {
         for await (const page of this.#pages()) {
           const changed = page.filter((record) => this.hasMissed(record) && this.#init.isAllocatedHere(record.pin))
-          await this.#init.found(
+          await this.#jobs.addMissing(
             changed.map(({ pin }) => pin.cid),
             'pin',
           )
@@ -136,27 +200,60 @@ export class Reconciler {
       }
       if (this.#missed !== missed) continue
       this.#missed = null
-      this.#init.followed(missed.upTo)
+      this.#jobs.followed(missed.upTo)
     }
   }
 
-  /** Finds pins of the pinset that are missing on the IPFS node. */
-  async #findVanished(): Promise<number> {
+  /** Finds copies that are missing or damaged on the IPFS node. */
+  async #findLost(): Promise<number> {
+    const node = this.#node
+    if (node === null) return 0
+    const isUrgent = node.state !== 'reconciled'
+    // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pinset that it had before is enough.
+    const isCurrent = this.#mayRemove || (this.#startRevision > 0 && (await this.#revision()) >= this.#startRevision)
     let found = 0
     for await (const page of this.#pages()) {
       const sinceMs = performance.now()
-      const modes = new Map(
-        page.flatMap(({ pin }) => (this.#init.isAllocatedHere(pin) ? [[pin.cid, pin.mode] as const] : [])),
-      )
-      // The IPFS node needs a request for each CID that is missing. The tracker already knows most of them.
-      const cids = await this.#init.withoutJob([...modes.keys()])
-      const states = await this.#ipfs.statuses(cids, { signal: this.#stopped.signal })
-      const vanished = cids.filter((cid, at) => !isHeld(states[at], modes.get(cid)))
-      found += await this.#init.found(vanished, 'pin')
-      await this.#rest(sinceMs)
-      if (this.#pause.isOver) break
+      found += await this.#comparePage(page, isUrgent)
+      if (!isUrgent) await this.#rest(sinceMs)
+      if (isUrgent ? node !== this.#node : this.#pause.isOver) return found
     }
+    if (!isUrgent) return found
+    node.state = 'compared'
+    if (!isCurrent || this.isBehind) return found
+    await this.#ipfs.reconciled(node.instance, { signal: this.#stopped.signal })
+    node.state = 'reconciled'
+    if (node === this.#node) this.#events.dispatchEvent(new Event('reconciled'))
+    this.#init.onReconciled()
     return found
+  }
+
+  async #comparePage(page: readonly PinRecord[], isUrgent: boolean): Promise<number> {
+    const options = { signal: this.#stopped.signal }
+    const tracked = await this.#jobs.store.find(page.map(({ pin }) => pin.cid))
+    const pins = page.flatMap(({ pin }, at) => {
+      const { work, copy } = tracked[at] ?? {}
+      const isAllocated = this.#init.isAllocatedHere(pin)
+      const wasComplete = copy !== undefined || (work !== undefined && isDamaged(work))
+      const isHandedOver = !isAllocated && work?.wanted === 'unpin' && work.dueMs === 0
+      // With a new table, any stored content may be a copy that waits for its hand-over.
+      const mayKeep = isAllocated || wasComplete || work !== undefined || this.#startRevision === 0
+      // Kubo needs a request for each CID that is missing. The tracker already knows most of them.
+      const isAsked = isUrgent ? mayKeep && !isHandedOver : isAllocated && work?.wanted !== 'pin'
+      return isAsked ? { ...pin, isAllocated, wasComplete } : []
+    })
+    let copies = await this.#ipfs.copies(pins, options)
+    const unpinned = pins.filter((_, at) => copies[at]?.state === 'missing')
+    if (isUrgent && unpinned.length > 0) {
+      await this.#ipfs.restorePins(unpinned, options)
+      copies = await this.#ipfs.copies(pins, options)
+    }
+    const losses = pins.flatMap(({ cid, isAllocated, wasComplete }, at) => {
+      const state = copies[at]?.state ?? 'missing'
+      return state === 'complete' || !(isAllocated || wasComplete) ? [] : { cid, state, isAllocated }
+    })
+    const wanted = losses.flatMap(({ cid, isAllocated }) => (isAllocated ? cid : []))
+    return (await this.#jobs.lost(losses)) + (await this.#jobs.addMissing(wanted, 'pin'))
   }
 
   /** Finds pins that this cluster has made on the IPFS node, but that do not belong to this peer (any more). */
@@ -172,9 +269,9 @@ export class Reconciler {
       })
       const cidsOf = (uploads: boolean): CID[] =>
         surplus.filter(({ isUpload }) => isUpload === uploads).map(({ cid }) => cid)
-      found += await this.#init.found(cidsOf(false), 'unpin')
+      found += await this.#jobs.addMissing(cidsOf(false), 'unpin')
       // An upload is pinned on the IPFS node before it is in the pinset.
-      found += await this.#init.found(cidsOf(true), 'unpin', Date.now() + this.#init.uploadDelayMs)
+      found += await this.#jobs.addMissing(cidsOf(true), 'unpin', Date.now() + this.#init.uploadDelayMs)
       page = []
       await this.#rest(sinceMs)
     }
@@ -217,8 +314,4 @@ export class Reconciler {
     await this.#pause.wait((performance.now() - sinceMs) * PAUSE)
     this.#stopped.signal.throwIfAborted()
   }
-}
-
-function isHeld(state: IpfsPinState | undefined, mode: PinMode | undefined): boolean {
-  return state?.kind === 'pinned' && (state.mode === mode || state.mode === 'recursive')
 }

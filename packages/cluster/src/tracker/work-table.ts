@@ -1,11 +1,12 @@
 /**
  * The work for the IPFS node, on disk: one row for each CID whose pin on the node may differ from the pinset. A CID without a row is done.
  *
- * The rows are sorted by status, then by CID. So a few failed pins are found at once among a million that wait.
+ * The rows are sorted by section, then by CID. So a few failed pins are found at once among a million that wait.
+ * One more section has the size and the time of the last check of each complete copy.
  *
  * If the table is lost, the pin tracker compares the whole pinset with the IPFS node again.
  */
-import { CorruptError, type PinStatus } from '@pinset/interface'
+import { type CompleteCopy, CorruptError, type PinStatus } from '@pinset/interface'
 import { createCodec, field, pb } from '@pinset/protocol'
 import {
   type BatchOperation,
@@ -37,6 +38,22 @@ export interface Work {
   search?: Search | undefined
   /** The pin did not fit, so it waits for this much free space. Missing or 0: it does not wait. */
   neededBytes?: number
+  /** It stays until the job is done. Undefined: as for `search`. */
+  damage?: Damage | undefined
+}
+
+/** What has happened to a copy that was complete. See `Copy`. */
+export type Damage = 'none' | 'damaged' | 'missing'
+
+/** A complete copy. `isDirect`: only its first block counts. */
+export interface CopyRow extends CompleteCopy {
+  readonly isDirect: boolean
+}
+
+/** Null deletes the row. */
+export interface CopyChange {
+  readonly cid: CID
+  readonly copy: CopyRow | null
 }
 
 /**
@@ -54,7 +71,7 @@ export interface WorkChange {
   readonly after: Work | null
 }
 
-/** A row. Its key is the number of the status, and the CID. */
+/** A row. Its key is the number of the section, and the CID. */
 const { encode: encodeWork, decode: decodeWork } = createCodec(
   'work',
   pb.Work,
@@ -65,35 +82,71 @@ const { encode: encodeWork, decode: decodeWork } = createCodec(
     attempts: field.int(),
     error: field.note(4096),
     dueMs: field.int(),
-    search: field.word(pb.Work.Search),
+    search: field.word(pb.Work.Search, 'unknown'),
+    damage: field.word(pb.Work.Damage, 'none'),
     neededBytes: field.int(),
   }),
 )
 
-/** The status of a CID while no attempt runs. */
-export function statusOf({ wanted, attempts, error }: Work): StoredStatus {
-  const hasFailed = attempts > 0 && error !== ''
-  if (wanted === 'pin') return hasFailed ? 'pin_error' : 'pin_queued'
-  return hasFailed ? 'unpin_error' : 'unpin_queued'
+const { encode: encodeCopy, decode: decodeCopy } = createCodec(
+  'copy',
+  pb.CopyRow,
+  z.object({ bytes: field.int(), checkedMs: field.int(), isDirect: z.boolean() }),
+)
+
+export function hasFailed({ attempts, error }: Work): boolean {
+  return attempts > 0 && error !== ''
 }
 
-/** The statuses that rows can have. These numbers are on disk. */
-const STATUS_NUMBERS = { pin_queued: 1, pin_error: 2, unpin_queued: 3, unpin_error: 4 } as const
-export type StoredStatus = keyof typeof STATUS_NUMBERS
-const STORED_STATUSES = Object.keys(STATUS_NUMBERS) as readonly StoredStatus[]
+export function isDamaged({ damage = 'none' }: Work): boolean {
+  return damage !== 'none'
+}
 
-function rowKey(status: StoredStatus, { bytes }: CID): Uint8Array {
+/** The first byte of the keys in each section. */
+const SECTION_NUMBERS = {
+  pin_queued: 1,
+  pin_error: 2,
+  unpin_queued: 3,
+  unpin_error: 4,
+  damaged: 5,
+  missing: 6,
+} as const
+const COPIES = 16
+export type Section = keyof typeof SECTION_NUMBERS
+const SECTIONS = Object.keys(SECTION_NUMBERS) as readonly Section[]
+
+export function sectionOf(work: Work): Section {
+  const { wanted, damage = 'none' } = work
+  if (wanted !== 'pin') return hasFailed(work) ? 'unpin_error' : 'unpin_queued'
+  if (damage !== 'none') return damage
+  return hasFailed(work) ? 'pin_error' : 'pin_queued'
+}
+
+/** The status of a CID while no attempt runs. */
+export function statusOfSection(section: Section): PinStatus {
+  return section === 'damaged' || section === 'missing' ? 'pin_error' : section
+}
+
+export function sectionsWith(statuses: ReadonlySet<PinStatus>): readonly Section[] {
+  return SECTIONS.filter((section) => statuses.has(statusOfSection(section)))
+}
+
+function keyOf(section: number, { bytes }: CID): Uint8Array {
   const key = Buffer.allocUnsafe(1 + bytes.length)
-  key[0] = STATUS_NUMBERS[status]
+  key[0] = section
   key.set(bytes, 1)
   return key
+}
+
+function rowKey(section: Section, cid: CID): Uint8Array {
+  return keyOf(SECTION_NUMBERS[section], cid)
 }
 
 /** Stored with the rows, so that opening the table does not read all rows. */
 interface Summary {
   readonly revision: number
-  /** The number of rows with each status. A missing status means 0. */
-  readonly counts: { readonly [Status in PinStatus]?: number }
+  /** The number of rows in each section. A missing section means 0. */
+  readonly counts: { readonly [Name in Section]?: number }
 }
 
 const EMPTY: Summary = { revision: 0, counts: {} }
@@ -118,14 +171,9 @@ export class WorkTable {
     return new WorkTable(store, summary === undefined ? EMPTY : (JSON.parse(decoder.decode(summary)) as Summary))
   }
 
-  /** The number of rows with each status. */
+  /** The number of rows in each section. */
   get counts(): Summary['counts'] {
     return this.#summary.counts
-  }
-
-  /** The statuses that some row has. */
-  get #statuses(): readonly StoredStatus[] {
-    return STORED_STATUSES.filter((status) => this.counts[status] !== undefined)
   }
 
   /** All changes of the pinset up to this revision are in the table, or done. */
@@ -135,8 +183,9 @@ export class WorkTable {
 
   async get(cids: readonly CID[]): Promise<readonly (Work | undefined)[]> {
     const found: (Work | undefined)[] = cids.map(() => undefined)
-    // One read for all statuses, because a row may move meanwhile.
-    const values = await this.#store.getMany(this.#statuses.flatMap((status) => cids.map((cid) => rowKey(status, cid))))
+    const sections = SECTIONS.filter((section) => this.counts[section] !== undefined)
+    // One read for all sections, because a row may move meanwhile.
+    const values = await this.#store.getMany(sections.flatMap((section) => cids.map((cid) => rowKey(section, cid))))
     for (let number = 0; number < values.length; number++) {
       const value = values[number]
       const at = number % cids.length
@@ -145,15 +194,24 @@ export class WorkTable {
     return found
   }
 
-  /** Rows with these statuses, in the order of their CIDs. Fewer than `limit` at the end of the table. */
-  async page(statuses: Iterable<PinStatus>, after: CID | null, limit: number): Promise<readonly Work[]> {
-    const wanted = new Set(statuses)
+  async copies(cids: readonly CID[]): Promise<readonly (CopyRow | undefined)[]> {
+    const values = await this.#store.getMany(cids.map((cid) => keyOf(COPIES, cid)))
+    return values.map((value) => value && decodeCopy(value))
+  }
+
+  /** Complete copies, in the order of their CIDs. Fewer than `limit` at the end of the table. */
+  async copyPage(after: CID | null, limit: number): Promise<readonly (CopyRow & { readonly cid: CID })[]> {
+    return await pageOf(this.#store, COPIES, { after, limit, decode: decodeCopy })
+  }
+
+  /** Rows of these sections, in the order of their CIDs. Fewer than `limit` at the end of the table. */
+  async page(sections: readonly Section[], after: CID | null, limit: number): Promise<readonly Work[]> {
     const lists: (readonly Work[])[] = []
-    // A row may move to another status meanwhile.
+    // A row may move to another section meanwhile.
     const snapshot = this.#store.snapshot()
     try {
-      for (const status of STORED_STATUSES)
-        if (wanted.has(status)) lists.push(await pageOf(snapshot, status, after, limit))
+      for (const section of sections)
+        lists.push(await pageOf(snapshot, SECTION_NUMBERS[section], { after, limit, decode: decodeWork }))
     } finally {
       await snapshot.close()
     }
@@ -164,17 +222,25 @@ export class WorkTable {
   }
 
   /** Writes all changes in one step. They survive the end of the process at once, and a power cut a moment later. */
-  async write(changes: readonly WorkChange[], revision: number): Promise<void> {
-    const operations: BatchOperation[] = []
+  async write(changes: readonly WorkChange[], revision: number, copies: readonly CopyChange[] = []): Promise<void> {
+    const operations = copies.map(({ cid, copy }): BatchOperation => {
+      const key = keyOf(COPIES, cid)
+      return copy === null ? { kind: 'delete', key } : { kind: 'put', key, value: encodeCopy(copy) }
+    })
     const counts = { ...this.counts }
     for (const { before, after } of changes) {
-      const from = before && statusOf(before)
-      const to = after && statusOf(after)
+      const from = before && sectionOf(before)
+      const to = after && sectionOf(after)
       if (after && to) {
         operations.push({
           kind: 'put',
           key: rowKey(to, after.cid),
-          value: encodeWork({ ...after, search: after.search ?? 'unknown', neededBytes: after.neededBytes ?? 0 }),
+          value: encodeWork({
+            ...after,
+            search: after.search ?? 'unknown',
+            damage: after.damage ?? 'none',
+            neededBytes: after.neededBytes ?? 0,
+          }),
         })
         counts[to] = (counts[to] ?? 0) + 1
       }
@@ -195,17 +261,19 @@ export class WorkTable {
   }
 }
 
-async function pageOf(
+async function pageOf<Row>(
   reader: KeyValueReader,
-  status: StoredStatus,
-  after: CID | null,
-  limit: number,
-): Promise<readonly Work[]> {
-  const number = STATUS_NUMBERS[status]
-  const gt = after === null ? Uint8Array.of(number) : rowKey(status, after)
-  const rows: Work[] = []
-  for await (const chunk of reader.range({ gt, lt: Uint8Array.of(number + 1), limit, chunkEntries: limit })) {
-    for (const { key, value } of chunk) rows.push({ cid: CID.decode(key.subarray(1)), ...decodeWork(value) })
+  section: number,
+  {
+    after,
+    limit,
+    decode,
+  }: { readonly after: CID | null; readonly limit: number; readonly decode: (value: Uint8Array) => Row },
+): Promise<readonly (Row & { readonly cid: CID })[]> {
+  const gt = after === null ? Uint8Array.of(section) : keyOf(section, after)
+  const rows: (Row & { readonly cid: CID })[] = []
+  for await (const chunk of reader.range({ gt, lt: Uint8Array.of(section + 1), limit, chunkEntries: limit })) {
+    for (const { key, value } of chunk) rows.push({ cid: CID.decode(key.subarray(1)), ...decode(value) })
   }
   return rows
 }

@@ -9,7 +9,10 @@ import type {
   IpfsPinOptions,
   IpfsPinState,
   IpfsStorage,
-  IpfsVerification,
+  IpfsCopy,
+  IpfsStoreHealth,
+  CompleteCopy,
+  WantedPin,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -17,6 +20,10 @@ interface Fetch {
   readonly finish: () => void
   readonly fail: (error: Error) => void
   readonly options: IpfsPinOptions
+}
+
+function completeCopy(): CompleteCopy {
+  return { bytes: 1, checkedMs: Date.now() }
 }
 
 export class FakeIpfs implements IpfsConnector {
@@ -40,12 +47,12 @@ export class FakeIpfs implements IpfsConnector {
     return this.#most
   }
 
-  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
+  async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
     this.calls.push(`pin ${cid.toString()}`)
     if (this.broken !== undefined) throw this.broken
     options.signal?.throwIfAborted()
     const key = cid.toString()
-    if (this.pinned.get(key)?.mode === 'recursive') return
+    if (this.pinned.get(key)?.mode === 'recursive') return completeCopy()
     if (this.failing.delete(key)) throw new Error('it did not work this time')
     if (!this.immediate && !this.local.has(key)) {
       const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -60,6 +67,7 @@ export class FakeIpfs implements IpfsConnector {
     }
     const isOwn = this.pinned.get(key)?.isOwn ?? true
     this.pinned.set(key, { cid, mode: options.mode, isOwn, isUpload: false })
+    return completeCopy()
   }
 
   async unpin(cid: CID): Promise<void> {
@@ -123,7 +131,32 @@ export class FakeIpfs implements IpfsConnector {
     return { blocks: 0, cids: [], freedBytes: 0 }
   }
 
-  async verify(): Promise<IpfsVerification> {
-    return { blocks: 0, repaired: 0, lost: [] }
+  async storeHealth(): Promise<IpfsStoreHealth> {
+    return { instance: 'fake', damagedPins: [], damagedBlocks: 0 }
   }
+
+  async copies(pins: readonly WantedPin[]): Promise<readonly IpfsCopy[]> {
+    const states = await this.statuses(pins.map(({ cid }) => cid))
+    return states.map((state, at) =>
+      state.kind === 'pinned' && (state.mode === 'recursive' || pins[at]?.mode === 'direct')
+        ? { state: 'complete', ...completeCopy() }
+        : { state: 'missing' },
+    )
+  }
+
+  async verify(pin: WantedPin): ReturnType<IpfsConnector['verify']> {
+    const [copy = { state: 'missing' } as const] = await this.copies([pin])
+    return { blocks: 1, repaired: 0, lost: [], copy }
+  }
+
+  async pinPresent(pins: readonly WantedPin[]): Promise<readonly undefined[]> {
+    return pins.map(() => undefined)
+  }
+
+  async unpinMany(): Promise<boolean> {
+    return false
+  }
+
+  async restorePins(): Promise<void> {}
+  async reconciled(): Promise<void> {}
 }

@@ -19,6 +19,8 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
   if (!member.reachable) return plain('off', 'This machine does not answer')
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)
+  if (found?.copy?.state === 'damaged') return plain('failed', 'Damaged', found.error)
+  if (found?.copy?.state === 'missing') return plain('failed', 'Missing', found.error)
   switch (found?.status) {
     case 'pinned':
       return plain('done', 'Complete')

@@ -8,7 +8,7 @@ import {
   type PeerInfo,
   type PinCounts,
 } from '@pinset/interface'
-import { absenceText, bytesText, countText, isSpare, nameOf } from '@pinset/model'
+import { absenceText, bytesText, countText, damageText, isSpare, nameOf } from '@pinset/model'
 
 import { allOf, byName, homeText, oneOf, timeText, sentence } from './text.ts'
 
@@ -43,6 +43,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     (status.leader === null ? ELECTION : null) ??
     silent(status, peers) ??
     disconnected(status) ??
+    damaged(status, peers) ??
     almostFull(status, peers) ??
     (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
     complete(status, held)
@@ -115,6 +116,20 @@ function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | nu
 function disconnected({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summary | null {
   if (first === undefined) return null
   return { tone: 'warning', title: 'Some machines cannot exchange files', detail: `${sentence(first.message)}.` }
+}
+
+function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
+  const texts = members.flatMap((member) => {
+    const text = damageText(peers.get(member.peerId)?.pins ?? {})
+    return text === '' ? [] : `${nameOf(member)} has ${text}`
+  })
+  if (texts.length === 0) return null
+  return {
+    tone: 'problem',
+    title: texts.join('; '),
+    detail: 'The machines repair this by themselves if another machine has the content. Check the disks.',
+    isAboutPins: true,
+  }
 }
 
 /** Copies to a full disk fail, so the person has to know before. */

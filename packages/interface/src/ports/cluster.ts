@@ -10,15 +10,8 @@ import type { PinOptions, PinRequest } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
-import type {
-  AddedEntry,
-  AddOptions,
-  IpfsContent,
-  IpfsGarbage,
-  IpfsIdentity,
-  IpfsStorage,
-  IpfsVerification,
-} from './ipfs-connector.ts'
+import type { AddedEntry, AddOptions, IpfsContent, IpfsGarbage, IpfsIdentity, IpfsStorage } from './ipfs-connector.ts'
+import type { IpfsVerification } from './ipfs-copies.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {
@@ -66,8 +59,10 @@ export interface PeerLinks {
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
-  /** Only for an `IpfsDisconnection`. */
+  /** Only for an `IpfsDisconnection`, and for damage. */
   readonly message?: string
+  /** The member has damaged or missing copies. */
+  readonly isDamage?: true
 }
 
 /** What is left to do before a peer can be removed. */
@@ -100,6 +95,8 @@ export interface PeerGarbage extends IpfsGarbage {
 
 /** The check of the content on one peer. */
 export interface PeerVerification extends IpfsVerification {
+  /** Pins that the IPFS node has lost. The peer fetches them again. */
+  readonly missing: number
   readonly peerId: PeerId
   readonly peerName: string
   /** Why the check failed. Empty if it did not. */
@@ -288,7 +285,7 @@ export interface ClusterPins {
   status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
   /** Like `status`, for all pins that match the filter. */
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
-  /** Lets the members retry a failed pin now. Returns the status without waiting for the content. */
+  /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
 
   /**

@@ -148,6 +148,15 @@ export interface ClusterStatus {
   readonly backup?: BackupStatus
   /** Missing if there are none. */
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
+  /** Missing if there are none. Those of other members may be ten seconds old. */
+  readonly ipfsProblems?: readonly IpfsProblem[]
+}
+
+/** A member whose IPFS node does not work, or has damaged or missing copies. */
+export interface IpfsProblem {
+  readonly peerId: PeerId
+  /** A sentence for people, which says what to do. */
+  readonly message: string
 }
 
 /** Two members whose IPFS nodes run, but cannot connect. So they cannot exchange content. */

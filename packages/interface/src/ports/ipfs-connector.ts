@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { PinMode } from '../pin.ts'
-import type { PinProgress } from '../status.ts'
+import type { CompleteCopy, PinProgress } from '../status.ts'
+import type { IpfsCopies } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
 export interface IpfsIdentity {
@@ -21,6 +22,8 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly origins?: readonly MultiaddrText[]
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. The old pin stays. */
   readonly oldVersion?: CID | null
+  /** The result of an earlier check. If a Kubo still has the pin, its blocks are not read again. */
+  readonly verified?: CompleteCopy | undefined
   /** Called while blocks arrive, with the totals so far. */
   readonly onProgress?: (progress: PinProgress) => void
   /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
@@ -216,18 +219,9 @@ export interface IpfsGarbage {
   readonly freedBytes: number | null
 }
 
-/** The limit for the CIDs in the result of a garbage collection or a verification. */
+/** The limit for the CIDs in the result of a garbage collection. */
 export const MAX_GARBAGE_LISTED = 1000
 
-/** What a check of stored blocks has found. */
-export interface IpfsVerification {
-  /** Blocks that were read. */
-  readonly blocks: number
-  /** Damaged or missing blocks that came again from other nodes. */
-  readonly repaired: number
-  /** Damaged or missing blocks that no other node has, at most `MAX_GARBAGE_LISTED`. */
-  readonly lost: readonly CID[]
-}
 /** The limit for the ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
@@ -302,18 +296,18 @@ export interface IpfsRpc {
  * Every call ends when its signal is aborted, and with an error when the node is silent for too long. Every call may throw `StoppedError`, and
  * `IpfsError` if the node fails, is unreachable or cannot find the content. The message says what to do.
  */
-export interface IpfsConnector extends IpfsContent {
+export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /** Ends all calls. */
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
 
   /**
-   * Resolves when all blocks are on the node and pinned (for `direct`, only the first block).
+   * Resolves when all blocks are on the node, verified and pinned (for `direct`, only the first block). Repairs known damage.
    *
-   * Does nothing if anybody has already pinned the CID in this mode or recursively. A direct pin becomes recursive and keeps its owner.
+   * An existing pin keeps its owner. A direct pin may become recursive, but a recursive pin stays recursive.
    */
-  pin(cid: CID, options: IpfsPinOptions): Promise<void>
+  pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy>
   /** Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin. */
   unpin(cid: CID, options?: AbortOptions): Promise<void>
   /** One state for each CID, in order. Ask for a few hundred at a time. */
@@ -334,12 +328,6 @@ export interface IpfsConnector extends IpfsContent {
   storage(options?: AbortOptions): Promise<IpfsStorage>
   /** Deletes unpinned blocks. May take hours. */
   collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
-  /**
-   * Reads the blocks of these pins again, compares them with their hashes, and fetches damaged ones from other nodes. May take hours.
-   *
-   * @param cids - empty: all pins. Kubo can only check everything that it stores.
-   */
-  verify(cids: readonly CID[], options?: AbortOptions): Promise<IpfsVerification>
 
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>

@@ -21,6 +21,8 @@ const DATE_RESOLUTION_MS = 2_000
 
 export class BlockDisk {
   readonly index: BlockIndex
+  /** Synced blocks whose pack was deleted or cut, since the start. */
+  lostBlocks = 0
   readonly #directory: string
   readonly #db: Database
   readonly #logger: Logger
@@ -200,8 +202,9 @@ export class BlockDisk {
   async #lose({ id, syncedBytes }: Pick<PackRow, 'id' | 'syncedBytes'>, bytes: number): Promise<void> {
     if (id === this.#files.current?.id) await this.#files.close()
     const blocks = this.#db.transaction(() => this.index.truncatePack(id, Math.min(bytes, syncedBytes)))
-    if (blocks > 0 && bytes < syncedBytes)
-      this.#logger.error('A file with blocks is missing or too short; check the disk', { file: `${id}.car`, blocks })
+    if (blocks === 0 || bytes >= syncedBytes) return
+    this.lostBlocks += blocks
+    this.#logger.error('A file with blocks is missing or too short; check the disk', { file: `${id}.car`, blocks })
   }
 
   /** Adds the undamaged blocks of a pack to the index. */

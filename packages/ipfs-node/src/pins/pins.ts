@@ -104,17 +104,20 @@ export class Pins {
 
   /**
    * Pins the CIDs whose blocks are all stored, in one transaction. Existing pins keep their names, and stay recursive.
+   * With `wasComplete`, the first block is enough: this restores the pin of a damaged copy.
    *
    * @returns for each pin its copy, or undefined if blocks are missing.
    */
-  async addPresent(pins: readonly Pin[]): Promise<(Copy | undefined)[]> {
+  async addPresent(pins: readonly (Pin & { readonly wasComplete?: boolean })[]): Promise<(Copy | undefined)[]> {
     const { store } = this.#components
     for (const { name } of pins) checkName(name)
     // Blocks that arrive during the sync are not durable yet.
     const werePresent = pins.map((pin) => this.copy(pin) !== undefined)
-    await store.sync()
+    if (werePresent.includes(true)) await store.sync()
     const copies = pins.map((pin, at) => (werePresent[at] === true ? this.copy(pin) : undefined))
-    const present = pins.filter((_, at) => copies[at] !== undefined)
+    const present = pins.filter(
+      ({ cid, wasComplete }, at) => copies[at] !== undefined || (wasComplete === true && store.size(cid) !== undefined),
+    )
     store.db.transaction(() => {
       for (const pin of present) {
         const known = this.table.get(pin.cid)

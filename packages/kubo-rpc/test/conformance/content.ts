@@ -218,16 +218,6 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       expect(archive.indexOf(bytesOf(300_000, 4))).not.toBe(-1)
     })
 
-    it('checks the content that it stores', async () => {
-      const cid = await addFile(bytesOf(600_000, 9))
-      await ipfs.pin(cid, RECURSIVE)
-      for (const only of [[], [cid]]) {
-        const { blocks, ...damage } = await ipfs.verify(only)
-        expect(blocks).toBeGreaterThan(2)
-        expect(damage).toEqual({ repaired: 0, lost: [] })
-      }
-    })
-
     it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {
       const [kept, dropped] = [await addFile(bytesOf(500_000, 5)), await addFile(bytesOf(500_000, 6))]
       await ipfs.collectGarbage()

@@ -9,6 +9,7 @@ import type {
   BackupStatus,
   ClusterStatus,
   Consensus,
+  Copy,
   IpfsStorage,
   PeerId,
   PinCounts,
@@ -16,7 +17,7 @@ import type {
 } from '@pinset/interface'
 import { isSpare } from '@pinset/model'
 import { statfs } from 'node:fs/promises'
-import { collectDefaultMetrics, Gauge, Registry } from 'prom-client'
+import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
 
 import type { Backups } from '../backups/backups.ts'
 import { VERSION } from '../version.ts'
@@ -24,9 +25,9 @@ import type { Counters } from './counters.ts'
 
 export interface MetricsComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
-  readonly tracker: Pick<PinTracker, 'counts'>
+  readonly tracker: Pick<PinTracker, 'counts' | 'oldestCheckMs'>
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
-  readonly watch: Pick<IpfsWatch, 'health' | 'storage'>
+  readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks'>
   readonly ipfsConnections: Pick<IpfsConnections, 'own'>
   readonly counters: Counters
   readonly backups: Pick<Backups, 'status'>
@@ -47,6 +48,8 @@ interface Reading {
   readonly unplacedCopies: number | null
   readonly backup: BackupStatus | undefined
   readonly isIpfsUp: boolean
+  readonly damagedBlocks: number
+  readonly oldestCheckMs: number | null
   readonly ipfsDisconnected: readonly PeerId[]
   readonly ipfsStorage: IpfsStorage | null
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | null
@@ -106,6 +109,14 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     'Number of pins by their status on this peer. "remote" pins are for other peers to hold.',
     ({ pins }) =>
       pins === null ? null : LOCAL_STATUSES.map((status) => [{ status }, pins.here.byStatus[status] ?? 0]),
+  ],
+  pinset_copies: [
+    'Number of copies that this peer has to keep, by their state. The peer repairs damaged and missing copies from other peers.',
+    ({ pins }) => pins && Object.entries(copiesOf(pins.here)).map(([state, count]) => [{ state }, count]),
+  ],
+  pinset_oldest_check_time_seconds: [
+    'When the copy with the oldest check was read and hashed, in Unix time. The scrub updates it at most every hour. Missing if the scrub is off.',
+    ({ oldestCheckMs }) => oldestCheckMs && oldestCheckMs / 1000,
   ],
   pinset_unplaced_copies: [
     'Copies that a lost peer had to hold and that no other peer can take, although their pins have too few. Only the leader knows.',
@@ -172,6 +183,8 @@ async function read(
     unplacedCopies: status.role === 'leader' ? allocator.unplacedCopies : null,
     backup: backups.status,
     isIpfsUp: identity !== null,
+    damagedBlocks: watch.damagedBlocks,
+    oldestCheckMs: tracker.oldestCheckMs,
     ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds),
     ipfsStorage: watch.storage,
     disk: disk && { freeBytes: disk.bavail * disk.bsize, sizeBytes: disk.blocks * disk.bsize },
@@ -189,7 +202,17 @@ function gaugesText(reading: Reading): Promise<string> {
     const gauge = new Gauge({ name, help, labelNames, registers: [registry] })
     for (const [labels, number] of values) if (number !== null) gauge.set(labels, Number(number))
   }
+  new Counter({
+    name: 'pinset_damaged_blocks_total',
+    help: 'Blocks that were found damaged or missing on the IPFS node, even if they were repaired at once. If this grows, check the disk.',
+    registers: [registry],
+  }).inc(reading.damagedBlocks)
   return registry.metrics()
+}
+
+function copiesOf({ byStatus, damaged = 0, missing = 0 }: PinCounts): Record<Copy['state'], number> {
+  const { pinned = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
+  return { complete: pinned, fetching: pinning + queued + failed - damaged - missing, damaged, missing }
 }
 
 function hasLeader({ status }: Reading): boolean {

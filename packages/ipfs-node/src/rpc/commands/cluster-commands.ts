@@ -9,14 +9,22 @@ import { randomUUID } from 'node:crypto'
 
 import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
-import type { Copy } from '../../pins/pins.ts'
+import type { Copy, PinProgress } from '../../pins/pins.ts'
 import { Verification } from '../../pins/verify.ts'
 import { Reader } from '../../unixfs/reader.ts'
 import type { Call, Command } from '../command.ts'
+import { withProgress } from './pin-commands.ts'
 import { value, values, whileRunning } from './responses.ts'
 
 const MAX_BODY_BYTES = 4 << 20
 const MAX_LISTED = 1000
+
+interface PinItem {
+  readonly Cid: string
+  readonly Recursive: boolean
+  readonly Name: string
+  readonly WasComplete?: boolean
+}
 
 export function clusterCommands(node: IpfsNode): Record<string, Command> {
   const { store, pins, garbage } = node
@@ -30,7 +38,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
           Instance: instance,
           IsReconciled: garbage.isAllowed,
           DamagedPins: pins.table.damaged(MAX_LISTED),
-          DamagedBlocks: store.damagedBlocks,
+          DamagedBlocks: store.damagedBlocks + store.disk.lostBlocks,
         })
       },
     },
@@ -46,7 +54,9 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     // Items: CIDs. `Copy` is for the mode of the pin, or for the whole DAG if there is no pin.
     'pinset/copies': {
       run: async (call) => {
-        const states = (await itemsOf<string>(call)).map((text) => {
+        const items = await itemsOf<string>(call)
+        await store.check()
+        const states = items.map((text) => {
           const cid = CID.parse(text)
           const pin = pins.table.get(cid)
           return {
@@ -86,13 +96,42 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     // See `Pins.addPresent`.
     'pinset/pin': {
       run: async (call) => {
-        const items = await itemsOf<{ readonly Cid: string; readonly Recursive: boolean; readonly Name: string }>(call)
-        const wanted = items.map(({ Cid, Recursive, Name }) => ({
+        const wanted = (await itemsOf<PinItem>(call)).map(({ Cid, Recursive, Name, WasComplete = false }) => ({
           cid: CID.parse(Cid),
           isRecursive: Recursive,
           name: Name,
+          wasComplete: WasComplete,
         }))
+        await store.check()
         return value((await pins.addPresent(wanted)).map(copyToJson))
+      },
+    },
+    // Like `pin/add`, but an existing pin keeps its name and stays recursive. The last line has `Copy`.
+    'pinset/fetch': {
+      argument: { name: 'cid', count: 'one' },
+      options: { recursive: 'bool', name: 'string', progress: 'bool' },
+      run: ({ args: [root = ''], options, signal }) => {
+        const cid = CID.parse(root)
+        const known = pins.table.get(cid)
+        const isRecursive = known?.isRecursive === true || options.bool('recursive', true)
+        const progress: PinProgress = { blocks: 0, bytes: 0 }
+        const adding = pins
+          .add(cid, { isRecursive, name: known?.name ?? options.string('name', ''), signal, progress })
+          .then(() => ({ Pins: [root], Copy: copyToJson(pins.copy({ cid, isRecursive })) }))
+        return values(withProgress(adding, progress))
+      },
+    },
+    // Removes a pin if its name is `Owner`, or begins with `Owner` and a slash. True if the pin was removed.
+    'pinset/unpin': {
+      run: async (call) => {
+        const items = await itemsOf<{ readonly Cid: string; readonly Owner: string }>(call)
+        const remove = ({ Cid, Owner }: (typeof items)[number]): boolean => {
+          const pin = pins.table.get(CID.parse(Cid))
+          const isOwn = pin !== undefined && `${pin.name}/`.startsWith(`${Owner}/`)
+          if (isOwn) pins.remove(pin.cid, true)
+          return isOwn
+        }
+        return value(store.db.transaction(() => items.map(remove)))
       },
     },
     // See `Verification`. `since` is in Unix milliseconds and defaults to now. `rate` is in bytes per second.

@@ -69,7 +69,8 @@ async function addPins(node: IpfsNode, { args, options, signal }: Call): Promise
   return options.bool('progress', false) ? values(withProgress(add(), progress)) : value(await add())
 }
 
-async function* withProgress(adding: Promise<unknown>, progress: Readonly<PinProgress>): AsyncGenerator {
+/** Sends the progress twice a second, and then the result. */
+export async function* withProgress(adding: Promise<unknown>, progress: Readonly<PinProgress>): AsyncGenerator {
   yield* whileRunning(adding, () => {
     const { blocks, bytes, session } = progress
     const searched = session === undefined || session.searched === '' ? {} : { Searched: session.searched }

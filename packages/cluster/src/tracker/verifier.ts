@@ -1,0 +1,191 @@
+/**
+ * Lets the IPFS node read and repair copies, and records the results. Hand-overs, `pinset retry`, `pinset verify --content` and the scrub all use it.
+ */
+import {
+  type Consensus,
+  type IpfsConnector,
+  type IpfsVerification,
+  type Logger,
+  MAX_DAMAGED_LISTED,
+  type Pin,
+  type VerifyOptions,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+
+import { cidKey } from '../cid-key.ts'
+import { byBytes } from '../rpc/methods.ts'
+import type { Jobs } from './jobs.ts'
+
+export interface VerifierComponents {
+  readonly consensus: Pick<Consensus, 'find'>
+  readonly ipfs: Pick<IpfsConnector, 'copies' | 'verify'>
+  readonly jobs: Jobs
+  readonly logger: Logger
+}
+
+export interface VerifierInit {
+  /** How long a check counts for `check`. */
+  readonly freshMs: number
+  readonly signal: AbortSignal
+}
+
+/** The sum of the checks on one peer. `missing` counts the pins that the node has lost. */
+export type PeerContentCheck = IpfsVerification & { readonly missing: number }
+
+/** How long a caller waits for checks that continue in the background. */
+const WAIT_MS = 2_000
+const REPAIR_MS = 10_000
+/** After one block was not found, the next thousand pins should not take hours. */
+const REPAIR_AFTER_LOSS_MS = 1_000
+const CONCURRENT_CHECKS = 4
+/** Limit of waiting checks, and of results in memory. Callers ask again. */
+const MAX_CHECKS = 10_000
+const PAGE_ROWS = 256
+
+export class Verifier {
+  readonly #components: VerifierComponents
+  readonly #init: VerifierInit
+  readonly #limit = pLimit(CONCURRENT_CHECKS)
+  readonly #background = new Map<string, Promise<void>>()
+  /** Until when the last check of a copy counts, as in `performance.now()`. */
+  readonly #passed = new Map<string, number>()
+
+  constructor(components: VerifierComponents, init: VerifierInit) {
+    this.#components = components
+    this.#init = init
+  }
+
+  /** Resolves when no check runs in the background. */
+  async ended(): Promise<void> {
+    await Promise.all(this.#background.values())
+  }
+
+  /** Those of the pins whose bytes were read and hashed lately. Starts checks of the others, and waits briefly for them. */
+  async check(pins: readonly Pin[], signal: AbortSignal): Promise<ReadonlySet<Pin>> {
+    const { ipfs, jobs } = this.#components
+    const { freshMs } = this.#init
+    const copies = await ipfs.copies(pins, { signal })
+    const fresh = new Set<Pin>()
+    const stale: Pin[] = []
+    const losses: Parameters<Jobs['lost']>[0][number][] = []
+    for (const [at, pin] of pins.entries()) {
+      const copy = copies[at] ?? { state: 'missing' }
+      const ageMs = copy.state === 'complete' ? Date.now() - copy.checkedMs : Infinity
+      if (copy.state !== 'complete') losses.push({ cid: pin.cid, state: copy.state })
+      else if ((ageMs >= 0 && ageMs < freshMs) || (copy.checkedMs > 0 && this.#hasPassed(pin))) fresh.add(pin)
+      else stale.push(pin)
+      if (!fresh.has(pin)) this.#passed.delete(keyOf(pin))
+    }
+    await jobs.lost(losses)
+    const passed = (): Pin[] => stale.filter((pin) => this.#hasPassed(pin))
+    await briefly(stale.map((pin) => this.#start(pin, () => Date.now() - freshMs / 10)))
+    return new Set([...fresh, ...passed()])
+  }
+
+  /** Starts a check that reads every block, and waits briefly for it. */
+  async checkNow(pin: Pin): Promise<void> {
+    await briefly([this.#start(pin, Date.now)])
+  }
+
+  /** Checks these pins, or all copies of this peer. Reads shared blocks once. */
+  async verifyAll(cids: readonly CID[], signal: AbortSignal): Promise<PeerContentCheck> {
+    const sum = { blocks: 0, repaired: 0, missing: 0 }
+    const lost = new Map<string, CID>()
+    const options = { sinceMs: Date.now(), signal: AbortSignal.any([signal, this.#init.signal]) }
+    for await (const pin of this.#held(cids, options.signal)) {
+      const result = await this.verify(pin, {
+        ...options,
+        repairTimeoutMs: lost.size === 0 ? REPAIR_MS : REPAIR_AFTER_LOSS_MS,
+      })
+      sum.blocks += result.blocks
+      sum.repaired += result.repaired
+      if (result.copy.state === 'missing') sum.missing += 1
+      for (const block of result.lost) if (lost.size < MAX_DAMAGED_LISTED) lost.set(cidKey(block), block)
+    }
+    return { ...sum, lost: [...lost.values()] }
+  }
+
+  /** Checks one copy, and records the result. */
+  async verify(pin: Pin, options: VerifyOptions): ReturnType<IpfsConnector['verify']> {
+    const { ipfs, jobs, logger } = this.#components
+    const startMs = performance.now()
+    const result = await ipfs.verify(pin, options)
+    const { copy, repaired, lost } = result
+    const nowMs = performance.now()
+    this.#passed.delete(keyOf(pin))
+    if (copy.state === 'complete') {
+      // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on purpose.
+      const isFull = options.maxBytesPerSecond === undefined
+      const leftMs = Math.max(copy.checkedMs + this.#init.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
+      this.#passed.set(keyOf(pin), nowMs + Math.min(leftMs, this.#init.freshMs + nowMs - startMs))
+      if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
+    }
+    if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
+    if (lost.length > 0)
+      logger.error('No peer has sent the damaged blocks of a pin', { cid: pin.cid.toString(), lost: lost.length })
+    await jobs.verified(pin.cid, pin.mode, copy)
+    return result
+  }
+
+  #hasPassed(pin: Pin): boolean {
+    return performance.now() < (this.#passed.get(keyOf(pin)) ?? 0)
+  }
+
+  /** Never rejects. */
+  async #start(pin: Pin, sinceMs: () => number): Promise<void> {
+    const key = keyOf(pin)
+    const { signal } = this.#init
+    if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !signal.aborted) {
+      const check = this.#limit(() => this.verify(pin, { sinceMs: sinceMs(), repairTimeoutMs: REPAIR_MS, signal }))
+        .then(
+          () => {},
+          (err: unknown) => this.#components.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }),
+        )
+        .finally(() => this.#background.delete(key))
+      this.#background.set(key, check)
+    }
+    await this.#background.get(key)
+  }
+
+  /** The pins of which this peer has a copy, or had one until it was damaged. */
+  async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
+    const { consensus, jobs } = this.#components
+    for await (const cids of only.length > 0 ? [only] : this.#pages()) {
+      const [{ records }, tracked] = await Promise.all([consensus.find(cids, { signal }), jobs.store.find(cids)])
+      for (const [at, { copy, work }] of tracked.entries()) {
+        const pin = records[at]?.pin
+        if (pin !== undefined && (copy !== undefined || (work?.damage ?? 'none') !== 'none')) yield pin
+      }
+    }
+  }
+
+  async *#pages(): AsyncGenerator<readonly CID[]> {
+    const { jobs } = this.#components
+    await jobs.store.flushed()
+    const { table } = jobs.store
+    for (let after: CID | null = null; ;) {
+      // A check moves its CID between the two lists, so they are read side by side.
+      const lists = await Promise.all([
+        table.copyPage(after, PAGE_ROWS),
+        table.page(['damaged', 'missing'], after, PAGE_ROWS),
+      ])
+      const cids = new Map(lists.flat().map(({ cid }) => [cidKey(cid), cid]))
+      const page: CID[] = [...cids.values()].toSorted(byBytes).slice(0, PAGE_ROWS)
+      if (page.length === 0) return
+      yield page
+      after = page.at(-1) ?? null
+    }
+  }
+}
+
+function keyOf({ cid, mode }: Pin): string {
+  return `${mode}/${cidKey(cid)}`
+}
+
+async function briefly(checks: readonly Promise<void>[]): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  const timer = setTimeout(resolve, WAIT_MS)
+  await Promise.race([Promise.all(checks), promise])
+  clearTimeout(timer)
+}

@@ -1,0 +1,110 @@
+/**
+ * Reads single blocks of a Kubo and checks their hashes, because Kubo sends what is on its disk.
+ *
+ * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
+ */
+import { checkHash, isBlockOf, storedLinks } from '@pinset/dag'
+import { messageOf } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { buffer } from 'node:stream/consumers'
+import { raceSignal } from 'race-signal'
+
+import type { RpcClient } from './rpc-client.ts'
+
+/** The bytes of a sound block, or why there are none. */
+export type BlockRead = Uint8Array | 'missing' | 'corrupt'
+
+const IS_MISSING = /not found locally|could not find/u
+/** Other errors, such as too many open files, say nothing about the block. */
+const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
+/** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
+const PURGE_PAUSE = 10
+
+export class KuboBlocks {
+  readonly #rpc: RpcClient
+  readonly #idleTimeoutMs: number
+  #purging: Promise<void> | undefined
+  #purgeMs = 0
+  #pausedUntilMs = 0
+
+  constructor(rpc: RpcClient, responseTimeoutMs: number) {
+    this.#rpc = rpc
+    this.#idleTimeoutMs = responseTimeoutMs
+  }
+
+  /** Reads a stored block. Never asks other nodes. */
+  async read(cid: CID, signal: AbortSignal | undefined): Promise<BlockRead> {
+    return await this.#get(cid, true, signal)
+  }
+
+  /** Gets a block again from other nodes. Undefined if none has sent it in time. The pins stay. */
+  async repair(
+    cid: CID,
+    fault: 'missing' | 'corrupt',
+    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
+  ): Promise<Uint8Array | undefined> {
+    if (fault === 'corrupt') {
+      if (performance.now() < this.#pausedUntilMs) return undefined
+      await raceSignal((this.#purging ??= this.#purge().finally(() => (this.#purging = undefined))), signal)
+    }
+    const timeout = AbortSignal.timeout(timeoutMs)
+    try {
+      const block = await this.#get(cid, false, AbortSignal.any([timeout, ...(signal ? [signal] : [])]))
+      if (block === 'corrupt') this.#pausedUntilMs = performance.now() + this.#purgeMs * PURGE_PAUSE
+      return typeof block === 'string' ? undefined : block
+    } catch (err) {
+      if (timeout.aborted) return undefined
+      throw err
+    }
+  }
+
+  /** The blocks that a block links to. Kubo decodes the codecs that Pinset does not know. */
+  async links(cid: CID, bytes: Uint8Array, signal: AbortSignal | undefined): Promise<readonly CID[]> {
+    try {
+      return storedLinks(cid, bytes)
+    } catch {
+      const call = { query: { arg: cid.toString(), offline: true }, idleTimeoutMs: this.#idleTimeoutMs, signal }
+      const links: CID[] = []
+      for await (const { Ref, Err } of this.#rpc.values<{ readonly Ref: string; readonly Err: string }>('refs', call)) {
+        if (Err !== '') throw this.#rpc.incomplete('refs', new Error(Err))
+        links.push(CID.parse(Ref))
+      }
+      return links
+    }
+  }
+
+  async #get(cid: CID, offline: boolean, signal: AbortSignal | undefined): Promise<BlockRead> {
+    const call = { query: { arg: cid.toString(), offline }, idleTimeoutMs: this.#idleTimeoutMs, signal }
+    try {
+      const bytes = await buffer(this.#rpc.bytes('block/get', call))
+      return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
+    } catch (err) {
+      if (IS_MISSING.test(messageOf(err))) return 'missing'
+      if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
+      throw err
+    }
+  }
+
+  /** Deletes all corrupt blocks, and tries briefly to fetch them. It has no signal, because it cannot resume. */
+  async #purge(): Promise<void> {
+    const startMs = performance.now()
+    const call = { query: { heal: true, 'heal-timeout': '1s' }, idleTimeoutMs: this.#idleTimeoutMs }
+    try {
+      for await (const _ of this.#rpc.bytes('repo/verify', call));
+    } catch (err) {
+      // Kubo ends with an error if it could not fetch some blocks.
+      if (!/verify complete/u.test(messageOf(err))) throw err
+    } finally {
+      this.#purgeMs = performance.now() - startMs
+    }
+  }
+}
+
+function canHash(cid: CID): boolean {
+  try {
+    checkHash(cid)
+    return true
+  } catch {
+    return false
+  }
+}
