@@ -45,7 +45,8 @@ try {
   for (let n = 0; n < files; n += 1) writeFileSync(join(directory, 'files', `${n}`), randomBytes(FILE_BYTES))
   await step('pinned', async () => {
     const names = Array.from({ length: files }, (_, n) => join(directory, 'files', `${n}`))
-    for (let at = 0; at < files; at += 1000) await first.must('add', '--quiet', ...names.slice(at, at + 1000))
+    for (let at = 0; at < files; at += 1000)
+      await first.must('add', '--quiet', '--no-wait', ...names.slice(at, at + 1000))
   })
   const dead = cluster.peer(5)
   await step(`${dead.name} killed, and back before ${REPIN_AFTER_MS / 1000} s`, async () => {

@@ -62,7 +62,7 @@ describe('pinset add', () => {
     using stack = new DisposableStack()
     process.kill(hanging.runFile.pid, 'SIGSTOP')
     stack.defer(() => process.kill(hanging.runFile.pid, 'SIGCONT'))
-    await leader.must('add', path)
+    await leader.must('add', '--wait-timeout', '4s', path) // less than the usual time limit for a peer
 
     expect([leader, other, hanging].map((peer) => blocksWith(peer, bytes).length)).toEqual([1, 1, 0])
   })

@@ -21,7 +21,9 @@ export interface WaitOptions {
   readonly limit: number | null
   readonly timeoutMs: number | undefined
   readonly minRevision?: number
-  /** Show the progress only on a terminal, or after some seconds. */
+  /** Let peers whose attempt has failed try again at once. An older pin may have failed because nobody had its content. */
+  readonly retries?: boolean
+  /** For a wait that is usually short: in its first seconds, show progress only on a terminal, and do not wait for slow peers. */
   readonly isQuiet?: boolean
   /** Called after each poll that has not reached the status. Throws to end the wait. */
   readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
@@ -33,6 +35,7 @@ export const SAFE_COPIES = 2
 /** Without a terminal, each report is a line. So only the first polls are all reported. */
 const REPORTED_POLLS = 3
 const QUIET_MS = 5000
+const FIRST_PEER_TIMEOUT_MS = 200
 /** How long the peers get to reconnect or to try again, before `add` reports their problems. */
 const GRACE_MS = 5000
 const FIRST_POLL_MS = 250
@@ -56,14 +59,22 @@ export async function waitForStatus(
   let progress: WaitProgress | null = null
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
-  const { minRevision } = options
+  let { retries = false } = options
+  const read = { signal, ...(options.minRevision === undefined ? {} : { minRevision: options.minRevision }) }
   try {
     for (let polls = 1; ; polls += 1) {
-      const info = await client.status(cid, { signal, ...(minRevision === undefined ? {} : { minRevision }) })
+      // A peer that is switched off must not delay a wait that needs only some peers. The limit grows, for slow networks.
+      const isHurried = options.isQuiet === true && performance.now() - startMs < QUIET_MS
+      const peerTimeoutMs = isHurried ? Math.round(FIRST_PEER_TIMEOUT_MS + performance.now() - startMs) : undefined
+      const info = await client.status(cid, { ...read, peerTimeoutMs })
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
       if (progress.done >= progress.wanted) {
         return { info, summary: `${label}: ${options.target} on ${progress.done} of ${progress.all} peers` }
+      }
+      if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
+        retries = false
+        await client.recover(cid, { signal })
       }
       options.check?.(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
@@ -99,7 +110,6 @@ export async function waitForSecondCopy(
   root: AddedRoot & { readonly name: string },
   timeoutMs: number | undefined,
 ): Promise<void> {
-  await retryIfFailed(context, client, root)
   let arrived = { done: -1, blocks: 0, bytes: 0 }
   let arrivedMs = 0
   let healthyMs = 0
@@ -123,15 +133,14 @@ export async function waitForSecondCopy(
       },
     )
   }
-  await waitForStatus(context, client, root, { target: 'pinned', limit: SAFE_COPIES, timeoutMs, isQuiet: true, check })
-}
-
-/** An older pin may have failed because nobody had its content. Its peers would try again only after a long delay. */
-export async function retryIfFailed({ signal }: Context, client: PinsetClient, root: AddedRoot): Promise<void> {
-  if (root.formerName === undefined) return
-  const { peers } = await client.status(root.cid, { signal })
-  if (peers.some(({ status, error }) => status !== 'cluster_error' && error !== ''))
-    await client.recover(root.cid, { signal })
+  await waitForStatus(context, client, root, {
+    target: 'pinned',
+    limit: SAFE_COPIES,
+    timeoutMs,
+    retries: root.formerName !== undefined,
+    isQuiet: true,
+    check,
+  })
 }
 
 /**

@@ -23,6 +23,7 @@ import type {
   Pin,
   PinListProgress,
   PinOptions,
+  PinStatusOptions,
   PinRecord,
   CopyCounts,
   PinsetAgreement,
@@ -256,7 +257,7 @@ export interface PinCalls {
    * for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
    * ```
    */
-  status(cid: CidInput, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  status(cid: CidInput, options?: PinStatusOptions): Promise<GlobalPinInfo>
   /**
    * Lists the status of many pins on every peer. An unreachable peer gets the status `cluster_error`.
    *

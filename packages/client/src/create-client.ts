@@ -150,8 +150,9 @@ function pinCalls(http: Http): PinCalls {
       const { value: pin, headers } = await http.call(REST.getPin, request)
       return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
     },
-    async status(cid, { local = false, ...options } = {}) {
-      const request = { params: { cid: toCid(cid) }, query: { ...readQuery(options), local }, signal: options.signal }
+    async status(cid, { local = false, peerTimeoutMs, ...options } = {}) {
+      const query = { ...readQuery(options), local, 'peer-timeout': peerTimeoutMs }
+      const request = { params: { cid: toCid(cid) }, query, signal: options.signal }
       return (await http.call(REST.status, request)).value
     },
     async *statusAll({ local = false, filter, cids, limit, ...options } = {}) {

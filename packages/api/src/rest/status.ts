@@ -24,7 +24,8 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
   },
 
   async status(call, { cluster }) {
-    const info = await cluster.status(call.params.cid, { ...readOptions(call), local: call.query.local === true })
+    const { local = false, 'peer-timeout': peerTimeoutMs } = call.query
+    const info = await cluster.status(call.params.cid, { ...readOptions(call), local, peerTimeoutMs })
     return { kind: 'json', headers: revisionHeader(info), value: info }
   },
 

@@ -22,7 +22,7 @@ import { collected, duration, example, pinOptionsOf, withPinFlags } from '../opt
 import { addedText, argumentsText, visibleJson } from '../output/format.ts'
 import { pinnedOn } from '../output/status-list.ts'
 import { wrapped } from '../output/table.ts'
-import { retryIfFailed, SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
+import { SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
 import { limitOf, noteVainAllocations } from './pin.ts'
 
 interface AddFlags extends PinFlags {
@@ -231,9 +231,8 @@ async function waitForRoots(
   for (const { root } of added) {
     const { pin, revision } = await client.get(root.cid, { signal: context.signal })
     const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
-    await retryIfFailed(context, client, root)
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
-    ends.push(await waitForStatus(context, client, pin, wait))
+    ends.push(await waitForStatus(context, client, pin, { ...wait, retries: root.formerName !== undefined }))
   }
   const [first] = ends
   if (first === undefined) return

@@ -15,10 +15,10 @@ import type {
   PinInfo,
   PinRecord,
   PinStatus,
-  ReadOptions,
   Rpc,
   RpcMethod,
   StatusFilter,
+  PinStatusOptions,
 } from '@pinset/interface'
 import { isAllocatedTo, mayBeAway } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -77,7 +77,7 @@ export class PinStatusReader {
   }
 
   /** The status of one CID, even if it is not in the pinset. */
-  async one(cid: CID, options: ReadOptions & { readonly local?: boolean } = {}): Promise<GlobalPinInfo> {
+  async one(cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
     for await (const info of this.all({ ...options, cids: [cid] })) return info
     throw new Error('the status of this CID is missing')
   }
@@ -251,7 +251,8 @@ class Listing {
     members = this.#members,
   ): Promise<ReadonlyMap<PeerId, Reply>> {
     const present = members.filter(({ peerId }) => !this.#failed.has(peerId))
-    const responses = await askMembers(this.#rpc, present, method, request, this.#filter)
+    const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
+    const responses = await askMembers(this.#rpc, present, { ...method, timeoutMs }, request, this.#filter)
     for (const { peerId, response, error } of responses) if (response === null) this.#failed.set(peerId, error)
     return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
   }

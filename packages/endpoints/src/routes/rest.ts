@@ -8,7 +8,7 @@ import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
-import { about, CID_TEXT, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
+import { about, CID_TEXT, DURATION, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
 import { PIN_OPTIONS } from '../pin-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
@@ -166,7 +166,7 @@ export const STATUS = {
     path: '/pins/:cid',
     summary: 'The status of one pin on every peer',
     scope: 'read',
-    query: { ...READ_OPTIONS, ...LOCAL },
+    query: { ...READ_OPTIONS, ...LOCAL, 'peer-timeout': about('Wait at most this long for each peer', DURATION) },
     response: json(PIN_STATUS),
   }),
   recover: post({

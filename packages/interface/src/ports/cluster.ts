@@ -167,10 +167,16 @@ export interface PinListProgress extends Pick<PinManyProgress, 'recorded' | 'cha
   readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]
 }
 
-/** The options of `ClusterPins.statusAll`. */
-export interface StatusFilter extends ReadOptions {
+/** Which peers are asked for a status, and for how long. */
+export interface PinStatusOptions extends ReadOptions {
   /** Ask only this peer. */
   readonly local?: boolean
+  /** A slower member gets the status `cluster_error`. Can only shorten the usual limit of some seconds. */
+  readonly peerTimeoutMs?: number | undefined
+}
+
+/** The options of `ClusterPins.statusAll`. */
+export interface StatusFilter extends PinStatusOptions {
   /** Only pins that have one of these statuses on at least one peer. */
   readonly statuses?: readonly PinStatus[]
   readonly cids?: readonly CID[]
@@ -282,7 +288,7 @@ export interface ClusterPins {
    * Asks every member whether its IPFS node has the content. An unreachable member gets the status `cluster_error`.
    * With `local`, only this peer is asked.
    */
-  status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  status(cid: CID, options?: PinStatusOptions): Promise<GlobalPinInfo>
   /** Like `status`, for all pins that match the filter. */
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
   /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
