@@ -141,6 +141,21 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       await heals(peer, file)
     })
 
+    it('a move to a rotten copy repairs it before the good copies go', async () => {
+      const peer = cluster.peer(number)
+      const file = await add(nameOf('move'))
+      flipBit(peer, file)
+      await peer.must('pin', 'add', file.cid, '--replication', '1', '--allocations', peer.runFile.peerId, '--no-status')
+      for (const other of cluster.peers.filter((each) => each !== peer))
+        await until(
+          `${other.name} has released its copy`,
+          async () => (await statusOn(other, file))?.status === 'remote',
+        )
+      await peer.must('ipfs', 'gc')
+      expect(stores(peer, file)).toBe(true)
+      await peer.must('pin', 'rm', file.cid)
+    })
+
     it('the scrub finds and repairs a block by itself', async () => {
       const peer = cluster.peer(number)
       const file = await add(nameOf('scrub'))
@@ -178,21 +193,6 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       await peer.must('verify', file.cid)
       await peer.must('pin', 'rm', nowhere, file.cid)
     })
-  })
-
-  it('a move to a rotten copy repairs it before the good copies go', async () => {
-    const peer = cluster.peer(3)
-    const file = await add('move')
-    // After a restart, the peer knows no recent check of its Kubo.
-    await peer.stop()
-    flipBit(peer, file)
-    await peer.start()
-    await peer.must('pin', 'add', file.cid, '--replication', '1', '--allocations', peer.runFile.peerId, '--no-status')
-    for (const other of [cluster.peer(1), cluster.peer(2)])
-      await until(`${other.name} has released its copy`, async () => (await statusOn(other, file))?.status === 'remote')
-    await peer.must('ipfs', 'gc')
-    expect(stores(peer, file)).toBe(true)
-    await peer.must('pin', 'rm', file.cid)
   })
 
   it('three copies with different damage repair each other', async () => {

@@ -43,6 +43,26 @@ describe('PinTracker: reports', () => {
     expect(await responseFor(pin)).toMatchObject({ status: 'pin_queued' })
   })
 
+  it('check() says pinned only after an old copy was read again, and does not wait for a long check', async () => {
+    await startTracker()
+    const pin = pinOf('a')
+    consensus.put(pin)
+    await becomes(pin, 'pinned')
+    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now() - 601_000 } as const
+    vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
+    const reading = Promise.withResolvers<void>()
+    const verify = vi.spyOn(ipfs, 'verify').mockImplementation(async () => {
+      await reading.promise
+      return { blocks: 1, repaired: 0, lost: [], copy: { ...copy, checkedMs: Date.now() } }
+    })
+    const [record] = (await consensus.find([pin.cid])).records
+    const check = () => tracker.check([{ cid: pin.cid, record }], new AbortController().signal)
+    expect(await check()).toMatchObject([{ status: 'pinning' }])
+    reading.resolve()
+    expect(await check()).toMatchObject([{ status: 'pinned' }])
+    expect(verify).toHaveBeenCalledOnce()
+  })
+
   it('says what to do if no data arrives for a while, even if the other lines are empty', async () => {
     ipfs.immediate = false
     await startTracker({ silentMs: 50 })

@@ -225,6 +225,18 @@ describe('PinTracker', () => {
       expect(ipfs.mostFetching).toBe(3)
     })
 
+    it('sends pins of stored content, and unpins, in a few batches', async () => {
+      ipfs.hasBatches = true
+      const [pinning, unpinning] = [vi.spyOn(ipfs, 'pinPresent'), vi.spyOn(ipfs, 'unpinMany')]
+      await startTracker()
+      const pins = pinSome(300, 'p')
+      for (const { cid } of pins) ipfs.local.add(cid.toString())
+      await eventually(() => expect(ipfs.pinned.size).toBe(300))
+      for (const { cid } of pins) consensus.remove(cid)
+      await eventually(() => expect(ipfs.pinned.size).toBe(0))
+      expect([pinning.mock.calls.length, unpinning.mock.calls.length]).toEqual([1, 1])
+    })
+
     it('handles more changes than fit into its memory', async () => {
       await startTracker({ capacity: 4, concurrency: 1 })
       const pins = pinSome(300, 'p')
@@ -296,6 +308,8 @@ describe('PinTracker', () => {
       what: fc.constantFrom('put', 'put', 'put', 'remove', 'snapshot', 'break', 'restart', 'wait'),
       name: fc.nat(30),
     })
+    ipfs.hasBatches = true
+    for (let name = 0; name < 15; name++) ipfs.local.add(cidOf(`${name}`).toString())
     await startTracker()
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 20, maxLength: 60 }), async (steps) => {

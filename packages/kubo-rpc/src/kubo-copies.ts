@@ -122,7 +122,7 @@ export class KuboCopies implements IpfsCopies {
     const { pins: kuboPins, node } = this.#components
     for (const { cid, mode, name } of pins) {
       // Without a pin, garbage collection may have deleted blocks since the last check.
-      const init = { sinceMs: Date.now(), repairTimeoutMs: 0, onDamage: () => {}, signal }
+      const init = { sinceMs: Date.now(), repairTimeoutMs: 0, onDamage: () => this.#checked.clear(), signal }
       const copy = await new KuboVerification(this.#blocks, this.#checked, init).run([cid], mode)
       if (copy !== undefined) await kuboPins.pin(cid, { mode, name, signal }, node)
     }
@@ -159,11 +159,7 @@ export class KuboCopies implements IpfsCopies {
     const verification = new KuboVerification(this.#blocks, this.#checked, { ...options, onDamage })
     const copy = await verification.run([cid], mode)
     const { blocks, repaired, lost } = verification
-    if (copy === undefined) {
-      // Other pins may share the lost blocks.
-      this.#checked.clear()
-      return { blocks, repaired, lost, copy: { state: 'damaged' } }
-    }
+    if (copy === undefined) return { blocks, repaired, lost, copy: { state: 'damaged' } }
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
     this.#offerCanary(cid, copy.bytes)
     return { blocks, repaired, lost, copy: { state: 'complete', ...copy } }
@@ -171,9 +167,10 @@ export class KuboCopies implements IpfsCopies {
 
   /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
   #foundDamage(pin: CID, block: CID): void {
-    if (!this.#damaged.has(pin.toString())) this.#checked.clear()
-    if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
     const cid = block.toString()
+    // Other DAGs may share the block. A retry keeps the results, or it would read the whole pin again.
+    if (!this.#damaged.has(pin.toString()) || !this.#reported.has(cid)) this.#checked.clear()
+    if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
     if (this.#reported.has(cid)) return
     if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
     const count = (this.#damagedBlocks += 1)

@@ -236,7 +236,7 @@ export class Jobs {
     if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
     if (this.store.isHalted) return
     const [found] = await this.store.find([cid])
-    this.#setCopy(cid, mode, copy)
+    this.#setCopy(cid, mode, copy, found?.copy?.changedMs ?? 0)
     if (found?.work !== undefined && isDamaged(found.work)) this.change(cid, 'pin', undefined, { damage: 'none' })
   }
 
@@ -282,7 +282,7 @@ export class Jobs {
   done(job: Job, copy?: CompleteCopy): void {
     const { pin, work } = job
     this.#added.delete(job.key)
-    if (pin && copy) this.#setCopy(work.cid, pin.mode, copy)
+    if (pin && copy) this.#setCopy(work.cid, pin.mode, copy, work.sinceMs)
     else this.store.setCopy(work.cid, null)
     if (pin && work.wanted === 'pin' && this.wantedOf(pin) !== 'pin')
       return this.change(work.cid, 'hand-over', pin, { damage: 'none' })
@@ -291,8 +291,8 @@ export class Jobs {
     this.#update(job, work)
   }
 
-  #setCopy(cid: CID, mode: PinMode, { bytes, checkedMs }: CompleteCopy): void {
-    this.store.setCopy(cid, { bytes, checkedMs, isDirect: mode === 'direct' })
+  #setCopy(cid: CID, mode: PinMode, { bytes, checkedMs }: CompleteCopy, changedMs: number): void {
+    this.store.setCopy(cid, { bytes, checkedMs, isDirect: mode === 'direct', changedMs })
     this.#init.onChange()
   }
 

@@ -72,6 +72,8 @@ export class Reconciler {
     null
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
   #startRevision = 0
+  /** The table does not know yet which copies the node has. */
+  #isTableNew = false
   #reporting: Promise<unknown> | null = null
 
   constructor({ consensus, ipfs, watch, jobs, logger }: ReconcilerComponents, init: ReconcilerInit) {
@@ -85,6 +87,7 @@ export class Reconciler {
 
   start(): void {
     this.#startRevision = this.#jobs.writtenRevision
+    this.#isTableNew = this.#startRevision === 0
     const end = this.#watch.onCheck(() => this.#checked())
     this.#checked()
     this.#running = this.#run().finally(end)
@@ -223,6 +226,7 @@ export class Reconciler {
     if (!isCurrent || this.isBehind) return found
     await this.#ipfs.reconciled(node.instance, { signal: this.#stopped.signal })
     node.state = 'reconciled'
+    this.#isTableNew = false
     if (node === this.#node) this.#events.dispatchEvent(new Event('reconciled'))
     this.#init.onReconciled()
     return found
@@ -237,7 +241,7 @@ export class Reconciler {
       const wasComplete = copy !== undefined || (work !== undefined && isDamaged(work))
       const isHandedOver = !isAllocated && work?.wanted === 'unpin' && work.dueMs === 0
       // With a new table, any stored content may be a copy that waits for its hand-over.
-      const mayKeep = isAllocated || wasComplete || work !== undefined || this.#startRevision === 0
+      const mayKeep = isAllocated || wasComplete || work !== undefined || this.#isTableNew
       // Kubo needs a request for each CID that is missing. The tracker already knows most of them.
       const isAsked = isUrgent ? mayKeep && !isHandedOver : isAllocated && work?.wanted !== 'pin'
       return isAsked ? { ...pin, isAllocated, wasComplete } : []
@@ -250,9 +254,12 @@ export class Reconciler {
     }
     const losses = pins.flatMap(({ cid, isAllocated, wasComplete }, at) => {
       const state = copies[at]?.state ?? 'missing'
-      return state === 'complete' || !(isAllocated || wasComplete) ? [] : { cid, state, isAllocated }
+      return state === 'complete' || !(isAllocated || wasComplete) ? [] : { cid, state }
     })
-    const wanted = losses.flatMap(({ cid, isAllocated }) => (isAllocated ? cid : []))
+    // A job also records a complete copy that has no row, so that the scrub finds it.
+    const wanted = pins.flatMap(({ cid, isAllocated, wasComplete }, at) =>
+      isAllocated && !(wasComplete && copies[at]?.state === 'complete') ? cid : [],
+    )
     return (await this.#jobs.lost(losses)) + (await this.#jobs.addMissing(wanted, 'pin'))
   }
 

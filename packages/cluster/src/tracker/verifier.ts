@@ -48,8 +48,8 @@ export class Verifier {
   readonly #init: VerifierInit
   readonly #limit = pLimit(CONCURRENT_CHECKS)
   readonly #background = new Map<string, Promise<void>>()
-  /** Until when the last check of a copy counts, as in `performance.now()`. */
-  readonly #passed = new Map<string, number>()
+  /** The last check of a copy, and until when it counts, as in `performance.now()`. */
+  readonly #passed = new Map<string, { readonly checkedMs: number; readonly untilMs: number }>()
 
   constructor(components: VerifierComponents, init: VerifierInit) {
     this.#components = components
@@ -61,26 +61,37 @@ export class Verifier {
     await Promise.all(this.#background.values())
   }
 
-  /** Those of the pins whose bytes were read and hashed lately. Starts checks of the others, and waits briefly for them. */
+  /**
+   * Those of the pins whose bytes were read and hashed lately, and after the last change of the pin. So a move never
+   * trusts a copy that was there before. Starts checks of the others, and waits briefly for them.
+   */
   async check(pins: readonly Pin[], signal: AbortSignal): Promise<ReadonlySet<Pin>> {
     const { ipfs, jobs } = this.#components
     const { freshMs } = this.#init
-    const copies = await ipfs.copies(pins, { signal })
-    const fresh = new Set<Pin>()
-    const stale: Pin[] = []
+    const [copies, tracked] = await Promise.all([
+      ipfs.copies(pins, { signal }),
+      jobs.store.find(pins.map(({ cid }) => cid)),
+    ])
+    const nowMs = Date.now()
+    const fresh: Pin[] = []
+    const stale: { readonly pin: Pin; readonly changedMs: number }[] = []
     const losses: Parameters<Jobs['lost']>[0][number][] = []
     for (const [at, pin] of pins.entries()) {
       const copy = copies[at] ?? { state: 'missing' }
-      const ageMs = copy.state === 'complete' ? Date.now() - copy.checkedMs : Infinity
+      // A time in the future comes from a clock that was wrong.
+      const recordedMs = tracked[at]?.copy?.changedMs ?? 0
+      const changedMs = recordedMs <= nowMs ? recordedMs : 0
+      if (copy.state !== 'complete' || copy.checkedMs === 0) this.#passed.delete(keyOf(pin))
       if (copy.state !== 'complete') losses.push({ cid: pin.cid, state: copy.state })
-      else if ((ageMs >= 0 && ageMs < freshMs) || (copy.checkedMs > 0 && this.#hasPassed(pin))) fresh.add(pin)
-      else stale.push(pin)
-      if (!fresh.has(pin)) this.#passed.delete(keyOf(pin))
+      else if (copy.checkedMs >= Math.max(changedMs, nowMs - freshMs) && copy.checkedMs <= nowMs) fresh.push(pin)
+      else stale.push({ pin, changedMs })
     }
     await jobs.lost(losses)
-    const passed = (): Pin[] => stale.filter((pin) => this.#hasPassed(pin))
-    await briefly(stale.map((pin) => this.#start(pin, () => Date.now() - freshMs / 10)))
-    return new Set([...fresh, ...passed()])
+    const due = stale.filter((each) => !this.#hasPassed(each))
+    await briefly(
+      due.map(({ pin, changedMs }) => this.#start(pin, () => Math.max(changedMs, Date.now() - freshMs / 10))),
+    )
+    return new Set([...fresh, ...stale.filter((each) => this.#hasPassed(each)).map(({ pin }) => pin)])
   }
 
   /** Starts a check that reads every block, and waits briefly for it. */
@@ -118,7 +129,8 @@ export class Verifier {
       // The check of a huge copy takes longer than `freshMs`. It counts for as long as it took, unless it was slow on purpose.
       const isFull = options.maxBytesPerSecond === undefined
       const leftMs = Math.max(copy.checkedMs + this.#init.freshMs - Date.now(), isFull ? nowMs - startMs : 0)
-      this.#passed.set(keyOf(pin), nowMs + Math.min(leftMs, this.#init.freshMs + nowMs - startMs))
+      const untilMs = nowMs + Math.min(leftMs, this.#init.freshMs + nowMs - startMs)
+      this.#passed.set(keyOf(pin), { checkedMs: copy.checkedMs, untilMs })
       if (this.#passed.size > MAX_CHECKS) this.#passed.delete(this.#passed.keys().next().value as string)
     }
     if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
@@ -128,8 +140,9 @@ export class Verifier {
     return result
   }
 
-  #hasPassed(pin: Pin): boolean {
-    return performance.now() < (this.#passed.get(keyOf(pin)) ?? 0)
+  #hasPassed({ pin, changedMs }: { readonly pin: Pin; readonly changedMs: number }): boolean {
+    const passed = this.#passed.get(keyOf(pin))
+    return passed !== undefined && passed.checkedMs >= changedMs && performance.now() < passed.untilMs
   }
 
   /** Never rejects. */

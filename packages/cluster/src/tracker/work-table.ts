@@ -48,6 +48,8 @@ export type Damage = 'none' | 'damaged' | 'missing'
 /** A complete copy. `isDirect`: only its first block counts. */
 export interface CopyRow extends CompleteCopy {
   readonly isDirect: boolean
+  /** When this peer saw the last change of the pin, in Unix milliseconds. */
+  readonly changedMs: number
 }
 
 /** Null deletes the row. */
@@ -91,7 +93,7 @@ const { encode: encodeWork, decode: decodeWork } = createCodec(
 const { encode: encodeCopy, decode: decodeCopy } = createCodec(
   'copy',
   pb.CopyRow,
-  z.object({ bytes: field.int(), checkedMs: field.int(), isDirect: z.boolean() }),
+  z.object({ bytes: field.int(), checkedMs: field.int(), isDirect: z.boolean(), changedMs: field.int() }),
 )
 
 export function hasFailed({ attempts, error }: Work): boolean {

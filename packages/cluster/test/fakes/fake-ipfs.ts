@@ -39,6 +39,8 @@ export class FakeIpfs implements IpfsConnector {
   broken: Error | undefined
   /** The next attempt to pin one of these CIDs fails. */
   readonly failing = new Set<string>()
+  /** Like the built-in node: `pinPresent` pins the `local` CIDs, and `unpinMany` works. */
+  hasBatches = false
   siblings: readonly string[] = []
   #most = 0
 
@@ -149,12 +151,19 @@ export class FakeIpfs implements IpfsConnector {
     return { blocks: 1, repaired: 0, lost: [], copy }
   }
 
-  async pinPresent(pins: readonly WantedPin[]): Promise<readonly undefined[]> {
-    return pins.map(() => undefined)
+  async pinPresent(pins: readonly WantedPin[]): Promise<readonly (CompleteCopy | undefined)[]> {
+    if (!this.hasBatches) return pins.map(() => undefined)
+    await new Promise(setImmediate)
+    return await Promise.all(
+      pins.map(async (pin) => (this.local.has(pin.cid.toString()) ? await this.pin(pin.cid, pin) : undefined)),
+    )
   }
 
-  async unpinMany(): Promise<boolean> {
-    return false
+  async unpinMany(cids: readonly CID[]): Promise<boolean> {
+    if (!this.hasBatches) return false
+    await new Promise(setImmediate)
+    for (const cid of cids) await this.unpin(cid)
+    return true
   }
 
   async restorePins(): Promise<void> {}

@@ -218,6 +218,24 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       expect(archive.indexOf(bytesOf(300_000, 4))).not.toBe(-1)
     })
 
+    it('checks the content that it stores, skips what was checked lately, and keeps its rate', async () => {
+      const pin = { cid: await addFile(bytesOf(600_000, 9)), mode: 'recursive', name: '' } as const
+      const { bytes } = await ipfs.pin(pin.cid, pin)
+      expect(bytes).toBe((await ipfs.stat(pin.cid)).dagBytes)
+      const options = { sinceMs: Date.now(), repairTimeoutMs: 1, maxBytesPerSecond: 3_000_000 }
+      const startMs = performance.now()
+      expect(await ipfs.verify(pin, options)).toMatchObject({
+        blocks: 4,
+        repaired: 0,
+        lost: [],
+        copy: { state: 'complete', bytes },
+      })
+      expect(performance.now() - startMs).toBeGreaterThan(190)
+      expect(await ipfs.verify(pin, { ...options, sinceMs: options.sinceMs - 1 })).toMatchObject({ blocks: 0 })
+      await ipfs.unpin(pin.cid)
+      expect(await ipfs.verify(pin, options)).toMatchObject({ blocks: 0, copy: { state: 'missing' } })
+    })
+
     it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {
       const [kept, dropped] = [await addFile(bytesOf(500_000, 5)), await addFile(bytesOf(500_000, 6))]
       await ipfs.collectGarbage()

@@ -1,0 +1,84 @@
+/**
+ * The CPU time of one peer and its built-in IPFS node for each pin of stored content, for each unpin, and for each pin whose content another peer has.
+ *
+ *     npm run bench -- tracker
+ *     npm run bench -- tracker --pins 2000 --program OTHER/packages/cli/bin/pinset.js
+ *
+ * Needs Linux.
+ */
+import { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { type IncomingMessage, request } from 'node:http'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { parseArgs } from 'node:util'
+
+import { carHeader, carSection } from '../packages/dag/src/index.ts'
+import { cidOf, ipfsNodeOf, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+
+const { values } = parseArgs({
+  options: { pins: { type: 'string', default: '8000' }, program: { type: 'string', default: PINSET } },
+})
+const count = Number(values.pins)
+/** Linux counts CPU time in hundredths of a second. */
+const TICK_MS = 10
+
+await using cluster = new TestCluster()
+cluster.program = values.program
+const first = await cluster.add()
+const list = join(cluster.directory, 'pins.ndjson')
+const present = await store(first, count)
+await measure('a pin of stored content', first, count, () => setPins(present, first))
+await measure('an unpin', first, count - 1, () => setPins(present.slice(0, 1), first))
+const second = await cluster.add()
+await cluster.allVoters(2)
+const absent = present.slice(0, count / 4)
+await measure('a pin of absent content', second, absent.length, () => setPins(absent, second))
+
+async function measure(what: string, peer: TestPeer, pins: number, work: () => Promise<void>): Promise<void> {
+  const before = cpuMs(peer)
+  await work()
+  const [ofPeer = 0, ofNode = 0] = cpuMs(peer).map((ms, at) => (ms - (before[at] ?? 0)) / pins)
+  process.stdout.write(
+    `${what}: ${(ofPeer + ofNode).toFixed(2)} ms (peer ${ofPeer.toFixed(2)}, node ${ofNode.toFixed(2)})\n`,
+  )
+}
+
+/** Replaces the pinset, and waits until the peer has followed. */
+async function setPins(cids: readonly string[], peer: TestPeer): Promise<void> {
+  writeFileSync(list, cids.map((cid) => `{"cid":"${cid}"}\n`).join(''))
+  await first.must('state', 'import', '--replace', '--yes', list)
+  const hasFollowed = async (): Promise<boolean> => {
+    const { pins } = (await (await peer.fetch('/id')).json()) as { readonly pins: Record<string, number> }
+    return pins['pinned'] === cids.length && Object.keys(pins).length === 1
+  }
+  await until('the peer has followed', hasFollowed, { timeoutMs: 150_000, pauseMs: 250 })
+}
+
+/** Stores small blocks without a pin. */
+async function store(peer: TestPeer, blocks: number): Promise<string[]> {
+  const texts = Array.from({ length: blocks }, (_, number) => `block ${number}`)
+  const cids = texts.map((each) => CID.parse(cidOf(each)))
+  const sections = texts.flatMap((each, at) => carSection({ cid: cids[at] as CID, bytes: Buffer.from(each) }))
+  const form = new FormData()
+  form.append('file', new Blob([Buffer.concat([carHeader(cids.slice(0, 1)), ...sections])]))
+  const body = new Response(form)
+  const headers = { 'content-type': body.headers.get('content-type') ?? '' }
+  const socketPath = join(peer.directory, 'ipfs', 'api')
+  const call = request({ socketPath, path: '/api/v0/dag/import?pin-roots=false', method: 'POST', headers })
+  const [response] = (await once(call.end(Buffer.from(await body.arrayBuffer())), 'response')) as [IncomingMessage]
+  const result = await text(response)
+  if (response.statusCode !== 200) throw new Error(result)
+  return cids.map(String)
+}
+
+function cpuMs(peer: TestPeer): number[] {
+  return [peer.runFile.pid, ipfsNodeOf(peer)].map((pid) => {
+    const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8')
+      .replace(/^.*\) /su, '')
+      .split(' ')
+      .slice(11)
+    return (Number(user) + Number(system)) * TICK_MS
+  })
+}
