@@ -82,4 +82,15 @@ describe('the transfer of a DAG', () => {
     expect(cidsOf(node)).toEqual(all)
     expect(packedBlocks(node.directory)).toHaveLength(all.length)
   })
+
+  it('gives up a member that connects again and again, and sends nothing', async () => {
+    const [node, source] = [await nodes.start(), await nodes.start()]
+    await admit(node, source)
+    const { libp2p } = must(source.running)
+    const address = must(node.running).libp2p.getMultiaddrs()
+    await libp2p.unhandle('/pinset/dag/1.0.0')
+    await libp2p.handle('/pinset/dag/1.0.0', async () => void (await libp2p.dial(address, { force: true })))
+    await node.one(`pin/add?arg=${await add(source, tree(100))}`, { signal: AbortSignal.timeout(10_000) })
+    expect(cidsOf(node)).toEqual(cidsOf(source))
+  })
 })

@@ -29,6 +29,8 @@ const MAX_RESPONSE_BYTES = MAX_BLOCK_BYTES + (64 << 10)
 /** Requests without a response. This limits the memory of both nodes, and allows 40 MB/s at a round trip of 100 ms. */
 const WINDOW = 4
 const MAX_STREAMS = 64
+/** Streams to one member for one DAG. Each new connection of the member ends a stream. */
+const MAX_ATTEMPTS = 3
 /** Field 1 of `DagBlocks`, with a length. */
 const TAG_BLOCK = 0x0a
 /** The stream fails if the other node sends nothing for this time while a response is due. */
@@ -82,7 +84,8 @@ export class DagTransfer {
     if (sources.size > 0 && ![...sources].some(isMember)) return
     const members = new Set([...sources, ...libp2p.getPeers().map(String)].filter(isMember))
     for (const member of members)
-      while (!store.isComplete(root) && (await this.#pullFrom(member, root, options)) === 'interrupted');
+      for (let attempt = 0; attempt < MAX_ATTEMPTS && !store.isComplete(root); attempt += 1)
+        if ((await this.#pullFrom(member, root, options)) === 'ended') break
   }
 
   /** `interrupted`: there is a newer connection. After a change of address, the older ones are dead. */
