@@ -1,8 +1,8 @@
 /**
- * Keeps the pack files and their index equal. One change runs at a time.
+ * Keeps the pack files and their index consistent. One change runs at a time.
  *
  * The index may lose its last commits in a crash, and a pack may lose the bytes after `syncedBytes`. `reconcile`
- * repairs both, and in the same way a deleted pack or a deleted index.
+ * repairs both cases. It also handles a deleted pack and a deleted index.
  */
 import { type Block, IDENTITY, isBlockOf, multihashKey, storedLinks } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
@@ -12,11 +12,13 @@ import pLimit from 'p-limit'
 
 import { BlockIndex, cidOfRow, INLINE, type PackRow, type StoredRow } from './block-index.ts'
 import type { Database } from './database.ts'
-import { endOf, type Location, PackFiles } from './pack-files.ts'
+import { endOf, type Location, packBytes, PackFiles } from './pack-files.ts'
 
 const MAX_PACK_BYTES = 32 << 20
 /** Compaction needs only this much free space, or the size of one block. */
 const MOVE_BYTES = 1 << 20
+/** A step of compaction blocks the event loop for some milliseconds. */
+const MOVE_BLOCKS = 1024
 const DATE_RESOLUTION_MS = 2_000
 
 export class BlockDisk {
@@ -54,25 +56,21 @@ export class BlockDisk {
     const present = new Set(await this.#files.list())
     const { current } = this.#files
     const known = new Set([...this.index.packs(), ...(current ? [current] : [])].map(({ id }) => id))
-    if (known.size !== present.size || [...known].some((id) => !present.has(id))) await this.reconcile(false)
+    if (known.size !== present.size || [...known].some((id) => !present.has(id))) await this.reconcile()
     // The directory may change again without getting a new date.
     if (Math.abs(Date.now() - mtimeMs) > DATE_RESOLUTION_MS) this.#listedAtMs = mtimeMs
   }
 
-  /**
-   * Makes the index match the files.
-   *
-   * @param isThorough - compare the sizes of all packs. Otherwise, look only for new and deleted packs.
-   */
-  async reconcile(isThorough: boolean): Promise<void> {
+  /** Makes the index match the names and sizes of the files. */
+  async reconcile(): Promise<void> {
     await this.#oneAtATime(async () => {
       const known = new Map(this.index.packs().map((pack) => [pack.id, pack]))
       const present = new Set(await this.#files.list())
       for (const pack of known.values()) if (!present.has(pack.id)) await this.#lose(pack, 0)
       const unread: number[] = []
       for (const id of present) {
+        if (id === this.#files.current?.id) continue
         const pack = known.get(id)
-        if (pack === undefined ? id === this.#files.current?.id : !isThorough) continue
         const bytes = await this.#files.size(id)
         if (pack !== undefined && Math.min(bytes, pack.syncedBytes) < pack.bytes) await this.#lose(pack, bytes)
         if (pack === undefined || bytes > pack.syncedBytes) unread.push(id)
@@ -130,25 +128,41 @@ export class BlockDisk {
   /**
    * Moves the blocks of a pack to the current pack, and deletes the old one. It goes backwards and truncates the pack
    * after each step, so it works on a disk that is almost full.
+   *
+   * It stops at a damaged block, because the next read may succeed. So the pack stays until this block is repaired.
+   *
+   * @returns true if the pack is deleted.
    */
-  async compact(pack: number, signal: AbortSignal): Promise<void> {
+  async compact(pack: number, signal: AbortSignal): Promise<boolean> {
     await this.#oneAtATime(async () => (this.#files.current?.id === pack ? await this.#closePack() : undefined))
+    // Somebody may have copied the pack back, and the index has seen only a part of it.
+    if (!(await this.#hasKnownSize(pack))) await this.reconcile()
     const rows = this.index.inPack(pack)
     do {
       signal.throwIfAborted()
-      const step: StoredRow[] = []
-      for (let bytes = 0; rows.length > 0 && bytes < MOVE_BYTES; bytes += step[0]?.length ?? 0)
-        step.unshift(rows.pop() as StoredRow)
+      const step = takeStep(rows)
       const blocks = await Promise.all(step.map(async (row) => ({ cid: cidOfRow(row), bytes: await this.read(row) })))
+      const damaged = step.filter((row, at) => !isBlockOf(cidOfRow(row), (blocks[at] as Block).bytes))
+      this.#db.transaction(() => damaged.forEach((row) => this.index.setDamaged(row, true)))
+      if (damaged.length > 0) return false
       const last = rows.at(-1)
       const bytes = last === undefined ? 0 : endOf(last)
-      await this.#oneAtATime(async () => {
+      const hasShrunk = await this.#oneAtATime(async () => {
         if (step.length > 0) await this.#move(step, blocks)
+        // The pack may have gone or come back in the meantime.
+        if (!(await this.#hasKnownSize(pack)) || this.index.after(pack, bytes).length > 0) return false
         await this.#files.truncate(pack, bytes)
         this.#db.transaction(() => this.index.truncatePack(pack, bytes))
         if ((this.#files.current?.bytes ?? 0) >= MAX_PACK_BYTES) await this.#closePack()
+        return true
       })
+      if (!hasShrunk) return false
     } while (rows.length > 0)
+    return true
+  }
+
+  async #hasKnownSize(pack: number): Promise<boolean> {
+    return (await this.#files.size(pack).catch(() => 0)) === this.index.pack(pack)?.bytes
   }
 
   async #move(rows: readonly StoredRow[], blocks: readonly Block[]): Promise<void> {
@@ -156,7 +170,12 @@ export class BlockDisk {
       if (!this.#db.deleteBallast()) throw err
       return await this.#append(blocks)
     })
-    await this.#sync(() => rows.forEach((row, at) => this.index.move(row, locations[at] as Location)))
+    await this.#sync(() => {
+      for (const [at, row] of rows.entries()) {
+        if (row.isDamaged === 1) this.index.setDamaged(row, false)
+        this.index.move(row, locations[at] as Location)
+      }
+    })
   }
 
   async #append(blocks: readonly Block[]): Promise<Location[]> {
@@ -209,21 +228,34 @@ export class BlockDisk {
 
   /** Adds the undamaged blocks of a pack to the index. */
   async #scan(pack: number): Promise<void> {
-    const bytes = await this.#files.size(pack)
-    const blocks = await this.#files.scan(pack)
+    const { bytes, blocks } = await this.#files.scan(pack)
+    // Another pack may have the same block. It may be damaged there, and then this pack has the repair.
+    for (const { cid, location } of blocks) {
+      const stored = this.index.locate(cid.multihash.bytes)
+      if (stored === undefined || (stored.pack === pack && stored.start === location.start)) continue
+      const other = await this.read(stored).catch(() => undefined)
+      this.#db.transaction(() => this.index.setDamaged(stored, other === undefined || !isBlockOf(cid, other)))
+    }
     this.#db.transaction(() => {
-      let deadBytes = bytes
       this.index.resizePack(pack, bytes)
-      for (const block of blocks.filter((each) => isBlockOf(each.cid, each.bytes))) {
+      const live = blocks.filter((block) => {
         const stored = this.index.locate(block.cid.multihash.bytes)
         const isNew = stored?.isDamaged !== 0
         this.index.add(block.cid, isNew ? block.location : undefined, linksOf(block))
-        if (isNew || stored.pack === pack) deadBytes -= block.location.length + block.cid.bytes.byteLength
-      }
-      this.index.resizePack(pack, bytes, deadBytes)
+        return isNew || (stored.pack === pack && stored.start === block.location.start)
+      })
+      this.index.setDeadBytes(pack, live.length === 0 ? Math.max(1, bytes) : Math.max(0, bytes - packBytes(live)))
       this.index.setSynced(pack)
     })
   }
+}
+
+/** Removes the rows for one step of compaction from the end of the list. */
+function takeStep(rows: StoredRow[]): StoredRow[] {
+  let count = 0
+  for (let bytes = 0; bytes < MOVE_BYTES && count < Math.min(rows.length, MOVE_BLOCKS); count += 1)
+    bytes += rows.at(-1 - count)?.length ?? 0
+  return rows.splice(rows.length - count)
 }
 
 /** Undefined if the block cannot be decoded. A pin that needs its links reports the reason. */

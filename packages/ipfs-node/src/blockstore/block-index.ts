@@ -115,7 +115,7 @@ export class BlockIndex {
     const checkedMs = location === undefined ? (stored?.checkedMs ?? 0) : Date.now()
     if (location !== undefined) this.#account(stored, location)
     for (const row of rows) {
-      if (row.id !== id && (row.pack === null || location === undefined)) continue
+      if (row.id !== id && row.pack !== null && location === undefined) continue
       const isNew = row.id === id && row.isLinked === 0 && links !== undefined
       const isLinked = isNew ? 1 : row.isLinked
       this.#change(row, { pack, start, length, isDamaged, isLinked, checkedMs }, isNew ? this.#link(id, links) : 0)
@@ -123,7 +123,7 @@ export class BlockIndex {
     return id
   }
 
-  /** Records the result of a read. @returns false if the block has moved since, or this result was known. */
+  /** Records the result of a read. @returns true if the state has changed. Ignores a block that has moved. */
   setDamaged({ multihash, pack, start }: StoredRow, isDamaged: boolean): boolean {
     const rows = this.#rows(multihash).filter(
       (row) => row.pack === pack && row.start === start && row.isDamaged !== Number(isDamaged),
@@ -152,7 +152,12 @@ export class BlockIndex {
   /** Deletes a row that has no links and no parents. @returns true if no other row needs its bytes. */
   delete(row: BlockRow): boolean {
     this.#db.run('DELETE FROM blocks WHERE id = ?', row.id)
-    if (!isStored(row) || row.pack === INLINE.pack || this.locate(row.multihash) !== undefined) return false
+    if (!isStored(row) || row.pack === INLINE.pack) return false
+    // A row with another codec needs the bytes, even if it was only linked so far.
+    const { pack, start, length, isDamaged } = row
+    const others = this.#rows(row.multihash)
+    for (const other of others) if (!isStored(other)) this.#change(other, { pack, start, length, isDamaged })
+    if (others.length > 0) return false
     this.#account(row, undefined)
     return true
   }
@@ -186,17 +191,24 @@ export class BlockIndex {
     return this.#db.all('SELECT * FROM packs')
   }
 
+  pack(id: number): PackRow | undefined {
+    return this.#db.get('SELECT * FROM packs WHERE id = ?', id)
+  }
+
   usage(): { readonly blocks: number; readonly bytes: number } {
     return this.#db.all<never>('SELECT total(blocks) AS blocks, total(bytes) AS bytes FROM packs')[0] as never
   }
 
-  /** Records the size of a pack. Call this before `add`. @param deadBytes - new bytes that belong to no block. */
-  resizePack(pack: number, bytes: number, deadBytes = 0): void {
-    this.#db.run(
-      `INSERT INTO packs (id, bytes, deadBytes) VALUES (:pack, :bytes, :dead) ON CONFLICT
-        DO UPDATE SET bytes = :bytes, syncedBytes = min(syncedBytes, :bytes), deadBytes = deadBytes + :dead`,
-      { pack, bytes, dead: deadBytes } as never,
-    )
+  /** Records the size of a pack. Call this before `add`. */
+  resizePack(pack: number, bytes: number): void {
+    const sql = `INSERT INTO packs (id, bytes) VALUES (?, ?)
+      ON CONFLICT DO UPDATE SET bytes = excluded.bytes, syncedBytes = min(syncedBytes, excluded.bytes)`
+    this.#db.run(sql, pack, bytes)
+  }
+
+  /** @param deadBytes - the bytes that belong to no block. */
+  setDeadBytes(pack: number, deadBytes: number): void {
+    this.#db.run('UPDATE packs SET deadBytes = ? WHERE id = ?', deadBytes, pack)
   }
 
   setSynced(pack: number): void {
@@ -208,6 +220,11 @@ export class BlockIndex {
     return this.#db.all('SELECT * FROM blocks WHERE pack = ? GROUP BY start ORDER BY start', pack)
   }
 
+  /** One row for each block that does not end within the first `bytes` bytes of a pack. */
+  after(pack: number, bytes: number): StoredRow[] {
+    return this.#db.all('SELECT * FROM blocks WHERE pack = ? AND start + length > ? GROUP BY start', pack, bytes)
+  }
+
   move(row: StoredRow, to: Location): void {
     const sql = 'UPDATE blocks SET pack = ?, start = ? WHERE multihash = ? AND +pack = ?'
     if (this.#db.run(sql, to.pack, to.start, row.multihash, row.pack).changes > 0) this.#account(row, to)
@@ -216,8 +233,7 @@ export class BlockIndex {
 
   /** A pack has only its first `bytes` bytes now. @returns the number of lost blocks. */
   truncatePack(pack: number, bytes: number): number {
-    const sql = 'SELECT * FROM blocks WHERE pack = ? AND start + length > ? GROUP BY start'
-    const lost = this.#db.all<StoredRow>(sql, pack, bytes)
+    const lost = this.after(pack, bytes)
     for (const stored of lost) {
       this.#account(stored, undefined)
       for (const row of this.#rows(stored.multihash)) this.#change(row, { pack: null, isDamaged: 0 })
@@ -229,7 +245,7 @@ export class BlockIndex {
 
   // ---- the invariant ----
 
-  /** Does the same as `add` for the most common block, with half the queries. Undefined if the bytes have another row. */
+  /** A fast path of `add` for a new block without links. Undefined if `add` has to take the slow path. */
   #addNewLeaf({ multihash, code }: CID, location: Location): number | undefined {
     const sql = 'SELECT id, (codec = ? AND pack IS NULL AND pending = 1) AS isReserved FROM blocks WHERE multihash = ?'
     const rows = this.#db.all<{ readonly id: number; readonly isReserved: number }>(sql, code, multihash.bytes)
@@ -304,15 +320,21 @@ export class BlockIndex {
     return this.#db.all('SELECT blocks.* FROM links JOIN blocks ON id = child WHERE parent = ?', parent)
   }
 
-  /** Visits each row once, depth first. Leaves out the rows that `follows` refuses, and everything below them. */
+  /** Visits each row once, depth first. Skips a row and its children if `follows` returns false. */
   *#walk(roots: readonly BlockRow[], follows: (row: BlockRow) => boolean): Generator<BlockRow> {
+    // A row counts as visited when it is pushed. Otherwise, children with many parents would fill the memory.
     const visited = new Set<number>()
-    const stack = roots.toReversed()
+    const stack: BlockRow[] = []
+    const push = (rows: readonly BlockRow[]): void => {
+      for (const row of rows.toReversed()) {
+        if (!visited.has(row.id) && follows(row)) stack.push(row)
+        visited.add(row.id)
+      }
+    }
+    push(roots)
     for (let row = stack.pop(); row !== undefined; row = stack.pop()) {
-      if (visited.has(row.id) || !follows(row)) continue
-      visited.add(row.id)
       yield row
-      for (const child of this.#children(row.id).toReversed()) stack.push(child)
+      push(this.#children(row.id))
     }
   }
 }

@@ -99,7 +99,7 @@ export class BlockStore {
   static async open(init: BlockStoreInit): Promise<BlockStore> {
     const store = new BlockStore(init)
     try {
-      await store.disk.reconcile(true)
+      await store.disk.reconcile()
       await store.createBallast()
       return store
     } catch (err) {

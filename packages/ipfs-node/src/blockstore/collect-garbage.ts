@@ -19,6 +19,16 @@ export interface CollectOptions {
   readonly onFreed?: () => void
 }
 
+interface Reference {
+  readonly key: number | string
+  readonly value: number
+  readonly isIndexed: 0 | 1
+}
+
+const REFERENCES = [
+  { table: 'links', index: 'linksByChild', key: 'parent', value: 'child', first: 0 },
+  { table: 'pins', index: 'pinsByBlock', key: 'cid', value: 'block', first: '' },
+]
 const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
   AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
 /** A step blocks the event loop for some milliseconds. */
@@ -32,6 +42,7 @@ const FEW_BYTES = 1 << 20
 export async function* collectGarbage(store: BlockStore, options: CollectOptions): AsyncGenerator<MultihashDigest> {
   const { db, disk, index } = store
   const { signal, isUrgent = false, onFreed } = options
+  await checkReferences(store, signal)
   const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
   for (let after = 0; after < lastId; after += SEARCH_ROWS) {
     const sql = `SELECT id FROM blocks WHERE id > ? AND id <= ? AND ${IS_UNREFERENCED}`
@@ -52,12 +63,31 @@ export async function* collectGarbage(store: BlockStore, options: CollectOptions
     })
   const failures: unknown[] = []
   for (const { id } of packs.sort((a, b) => a.liveBytes - b.liveBytes)) {
-    // An unreadable pack stays, and must not keep the other packs.
-    await disk.compact(id, signal).then(onFreed, (err: unknown) => void failures.push(err))
+    // If one pack cannot be read, the others are still compacted.
+    if (await disk.compact(id, signal).catch((err: unknown) => void failures.push(err))) onFreed?.()
     signal.throwIfAborted()
   }
   await store.createBallast()
   if (failures.length > 0) throw failures[0]
+}
+
+/**
+ * SQLite has no checksums, and one flipped bit can turn a pinned DAG into garbage. But each link and each pin is in a
+ * table and in an index, so this compares both.
+ */
+async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise<void> {
+  for (const { table, index, key, value, first } of REFERENCES) {
+    const sql = `
+      SELECT ${key} AS key, ${value} AS value, EXISTS (
+        SELECT 1 FROM ${table} INDEXED BY ${index} WHERE ${value} = a.${value} AND ${key} = a.${key}
+      ) AS isIndexed FROM ${table} a WHERE (${key}, ${value}) > (?, ?) ORDER BY ${key}, ${value} LIMIT ${SEARCH_ROWS}`
+    for (let after: Reference | undefined = { key: first, value: 0, isIndexed: 1 }; after !== undefined;) {
+      await setImmediate(undefined, { signal })
+      const page: Reference[] = db.all(sql, after.key, after.value)
+      if (page.some(({ isIndexed }) => isIndexed === 0)) db.discard(new Error(`${table} and ${index} differ`))
+      after = page.at(-1)
+    }
+  }
 }
 
 function deleteUnreferenced(

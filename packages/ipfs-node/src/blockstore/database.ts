@@ -121,9 +121,13 @@ export class Database {
     })
   }
 
-  /** Creates a file whose deletion makes space to remove pins and blocks, when other programs have filled the disk. */
+  /** Reserves space in a file. When other programs fill the disk, the node deletes this file to remove pins and blocks. */
   createBallast(): void {
-    if (!existsSync(this.#ballast)) writeFileSync(this.#ballast, randomBytes(BALLAST_BYTES))
+    try {
+      if (!existsSync(this.#ballast)) writeFileSync(this.#ballast, randomBytes(BALLAST_BYTES))
+    } catch {
+      rmSync(this.#ballast, { force: true }) // a quota is exceeded; the next collection tries again
+    }
   }
 
   /** @returns false if there was no ballast. */

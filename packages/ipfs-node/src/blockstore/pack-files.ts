@@ -3,18 +3,23 @@
  *
  * Only the newest pack of this process grows. Call the methods that write one at a time.
  */
-import { type Block, carHeader, carSection, readCar } from '@pinset/dag'
+import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
-import { createReadStream } from 'node:fs'
-import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises'
+import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
+
+import { NodeError } from '../errors.ts'
 
 /** Where the bytes of a block are. */
 export interface Location {
   readonly pack: number
   readonly start: number
   readonly length: number
+}
+
+export interface ScannedBlock extends Block {
+  readonly location: Location
 }
 
 interface Read extends Location, PromiseWithResolvers<Uint8Array> {}
@@ -34,6 +39,8 @@ const MAX_READS = 40
 const MAX_RANGE_BYTES = 2 << 20
 /** Reading this many unwanted bytes is cheaper than a second read. */
 const MAX_GAP_BYTES = 16 << 10
+/** Limits the work of a scan: it ends when it has hashed this many bytes of damaged blocks. */
+const MAX_WASTED_BYTES = 256 << 20
 
 export class PackFiles {
   readonly #directory: string
@@ -68,24 +75,27 @@ export class PackFiles {
     return read.promise
   }
 
-  /** All blocks up to the first malformed one. Syncs the pack first, because a crashed process may have written it. */
-  async scan(pack: number): Promise<(Block & { readonly location: Location })[]> {
-    const blocks = []
+  /**
+   * Finds the undamaged blocks of a pack. After damage, it tries each byte as the start of the next block.
+   *
+   * Also syncs the pack, because a crashed process may have written it.
+   */
+  async scan(pack: number): Promise<{ readonly bytes: number; readonly blocks: readonly ScannedBlock[] }> {
+    const file = await readFile(this.#path(pack))
     await syncPath(this.#path(pack))
-    const stream = createReadStream(this.#path(pack), { highWaterMark: MAX_RANGE_BYTES })
-    try {
-      let end = HEADER.byteLength
-      for await (const block of (await readCar(stream)).blocks) {
-        const [head, { byteLength: length }] = carSection(block)
-        end += head.byteLength + length
-        blocks.push({ ...block, location: { pack, start: end - length, length } })
+    await syncPath(this.#directory)
+    const blocks: ScannedBlock[] = []
+    for (let at = 0, wastedBytes = 0; at < file.length && wastedBytes < MAX_WASTED_BYTES;) {
+      const block = blockAt(pack, file, at)
+      if (block !== undefined && isBlockOf(block.cid, block.bytes)) {
+        blocks.push(block)
+        at = endOf(block.location)
+      } else {
+        wastedBytes += block?.bytes.byteLength ?? 0
+        at += 1
       }
-    } catch (err) {
-      if (stream.errored === err) throw err
-    } finally {
-      stream.destroy()
     }
-    return blocks
+    return { bytes: file.length, blocks }
   }
 
   /** Writes the blocks to the end of the current pack, or of a new one. */
@@ -115,6 +125,9 @@ export class PackFiles {
     const pack = this.#open
     if (pack === undefined) return
     await pack.file.datasync()
+    // Writes to an open file succeed even if it was deleted.
+    if ((await this.size(pack.id).catch(() => 0)) < pack.bytes)
+      throw new NodeError(`${this.#path(pack.id)} was deleted or replaced while it was written; try again`)
     if (pack.syncedBytes === 0) await syncPath(this.#directory)
     pack.syncedBytes = pack.bytes
   }
@@ -126,12 +139,13 @@ export class PackFiles {
     await pack?.file.close()
   }
 
-  /** Deletes the pack if `bytes` is 0. */
+  /** Deletes the pack if `bytes` is 0. Never makes it longer. */
   async truncate(pack: number, bytes: number): Promise<void> {
-    await (bytes === 0 ? rm(this.#path(pack), { force: true }) : truncate(this.#path(pack), bytes))
+    if (bytes === 0) await rm(this.#path(pack), { force: true })
+    else if ((await this.size(pack).catch(() => 0)) > bytes) await truncate(this.#path(pack), bytes)
   }
 
-  /** The id is the time, so a pack that was missing for a while does not meet a new one with its name. */
+  /** The id is the time, so a new pack never gets the name of a pack that is missing and may come back. */
   async #create(): Promise<OpenPack> {
     const id = (this.#lastId = Math.max(this.#lastId + 1, Date.now()))
     return { id, file: await open(this.#path(id), 'wx'), bytes: 0, syncedBytes: 0 }
@@ -178,6 +192,33 @@ export class PackFiles {
 
 export function endOf({ start, length }: Location): number {
   return start + length
+}
+
+/** The size of a pack that has only these blocks. */
+export function packBytes(blocks: Iterable<Block>): number {
+  let bytes = HEADER.byteLength
+  for (const block of blocks) bytes += carSection(block)[0].byteLength + block.bytes.byteLength
+  return bytes
+}
+
+/** Reads a length, a CID and a block. Undefined if the bytes at this place do not have this form. */
+function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | undefined {
+  let [next, length] = [at, 0]
+  for (let byte = 0x80; byte >= 0x80; next += 1) {
+    if (next === at + 4) return undefined
+    byte = file[next] ?? 0
+    length += (byte & 0x7f) << (7 * (next - at))
+  }
+  // Refuse most places here, because exceptions are slow. A CID starts with 1, or in version 0 with 0x12 0x20.
+  const isCid = file[next] === 1 || (file[next] === 0x12 && file[next + 1] === 0x20)
+  if (!isCid || length < 20 || next + length > file.length) return undefined
+  try {
+    const [cid, bytes] = CID.decodeFirst(file.subarray(next, next + length))
+    if (cid.multihash.code === IDENTITY || bytes.length > MAX_BLOCK_BYTES) return undefined
+    return { cid, bytes, location: { pack, start: next + length - bytes.length, length: bytes.length } }
+  } catch {
+    return undefined
+  }
 }
 
 async function syncPath(path: string): Promise<void> {

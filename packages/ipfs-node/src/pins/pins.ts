@@ -169,9 +169,11 @@ export class Pins {
       await walkDag({ root, visited: new CidSet(), concurrency: FETCH_CONCURRENCY, visit })
     } else await this.#get(root, fetch)
     await fetch.transfer.flush()
+    if (isRecursive && !store.isComplete(root) && store.index.missing(root, 1).length === 0)
+      store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
   }
 
-  /** Bitswap finds a node with the root. If this node is not a member, the members have probably not got far either. */
+  /** Bitswap finds a node with the root. If only non-members have the root, the members are not asked. */
   async #pullFromMembers(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer } = this.#components
     const { transfer, session, signal, progress } = fetch

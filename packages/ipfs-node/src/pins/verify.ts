@@ -35,7 +35,7 @@ export class Verification {
   readonly #bitswap: Pick<Bitswap, 'get'>
   readonly #options: VerifyOptions
   readonly #session = new Session()
-  /** The index records no check of an incomplete DAG. */
+  /** Visited DAGs that are incomplete. The index has the time of a check only for complete DAGs. */
   readonly #incomplete = new CidSet()
   readonly #startMs = performance.now()
   #bytes = 0
