@@ -82,11 +82,11 @@ class Disk {
   async addGarbage({ cid, bytes }: Block = dagOf('garbage')): Promise<void> {
     const transfer = this.store.begin()
     await transfer.put(cid, bytes)
-    await transfer.flush().finally(transfer.end)
+    await transfer.flush().finally(() => transfer.end())
   }
 
   async collect(): Promise<void> {
-    await Array.fromAsync(collectGarbage(this.store, { signal: new AbortController().signal, isUrgent: true }))
+    for await (const _ of collectGarbage(this.store, { signal: new AbortController().signal, isUrgent: true }));
   }
 
   /** The multihashes of the undamaged blocks in the files. */
@@ -288,7 +288,7 @@ describe('any order of pins, damage, collections and crashes', () => {
         })
         const kept = needed.filter(({ cid }) => disk.store.size(cid) !== undefined).map(keyOf)
         await must(actions[action])(disk, must(made[target % made.length]), n)
-        if (action === 'collect') expect(disk.sound()).toEqual(expect.arrayContaining(kept))
+        expect(disk.sound()).toEqual(expect.arrayContaining(action === 'collect' ? kept : []))
         await checkIndex(disk, made)
       }
       await disk.store.close()

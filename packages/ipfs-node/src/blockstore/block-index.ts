@@ -254,7 +254,14 @@ export class BlockIndex {
     const { lastInsertRowid: id } = this.#db.run(
       `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, isLinked, pending)
         VALUES (?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
-      ...[rows[0]?.id ?? null, multihash.bytes, code, pack, start, length, length, Date.now()],
+      rows[0]?.id ?? null,
+      multihash.bytes,
+      code,
+      pack,
+      start,
+      length,
+      length,
+      Date.now(),
     )
     this.#account(undefined, location)
     if (rows.length > 0) this.#propagate(id, -1)
