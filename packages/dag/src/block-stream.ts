@@ -18,8 +18,9 @@ const LENGTH_BYTES = 4
 /** The CIDs of one request are in its URL. This many bytes of CIDs stay below the 8 KiB that proxies accept. */
 const MAX_REQUEST_BYTES = 4600
 const MAX_REQUEST_BLOCKS = 128
-const JOINED_BYTES = 64 << 10
-const READ_AHEAD = 32
+/** Smaller blocks are copied, so that a group of them needs one write. */
+const SMALL_BYTES = 64 << 10
+const FIRST_GROUP_BLOCKS = 16
 
 interface Read extends PromiseWithResolvers<Uint8Array> {
   readonly cid: CID
@@ -59,33 +60,32 @@ export function createBlockReader(init: BlockReaderInit): GetBlock {
 
 async function receive(reads: readonly Read[], { request, unreadable, broken }: BlockReaderInit): Promise<void> {
   let next = 0
-  let chunks: Uint8Array[] = []
-  let bytes = 0
-  let neededBytes = LENGTH_BYTES
+  /** The beginning of the next length or block. */
+  let pieces: Uint8Array[] = []
+  let missingBytes = LENGTH_BYTES
+  let isLength = true
   for await (const chunk of request(reads.map(({ cid }) => cid.toV1()))) {
-    chunks.push(chunk)
-    bytes += chunk.byteLength
-    if (bytes < neededBytes) continue
-    let rest = Buffer.concat(chunks)
-    for (;;) {
-      neededBytes = LENGTH_BYTES + (rest.length < LENGTH_BYTES ? 0 : rest.readUint32BE())
-      if (neededBytes > LENGTH_BYTES + MAX_BLOCK_BYTES) throw broken()
-      if (rest.length < neededBytes) break
-      const read = reads[next++]
-      if (read === undefined) throw broken()
-      const block = rest.subarray(LENGTH_BYTES, neededBytes)
-      if (isBlockOf(read.cid, block)) read.resolve(block)
-      else read.reject(block.length === 0 ? unreadable(read.cid) : broken())
-      rest = rest.subarray(neededBytes)
+    for (let at = 0; at < chunk.byteLength || missingBytes === 0;) {
+      const piece = Buffer.from(chunk.buffer, chunk.byteOffset + at, Math.min(missingBytes, chunk.byteLength - at))
+      pieces.push(piece)
+      at += piece.length
+      missingBytes -= piece.length
+      if (missingBytes > 0) break
+      const bytes = pieces.length === 1 ? piece : Buffer.concat(pieces)
+      const read = reads[isLength ? next : next++]
+      missingBytes = isLength ? bytes.readUint32BE() : LENGTH_BYTES
+      if (read === undefined || missingBytes > MAX_BLOCK_BYTES) throw broken()
+      if (!isLength && isBlockOf(read.cid, bytes)) read.resolve(bytes)
+      else if (!isLength) read.reject(bytes.length === 0 ? unreadable(read.cid) : broken())
+      pieces = []
+      isLength = !isLength
     }
-    chunks = [rest]
-    bytes = rest.length
   }
   if (next < reads.length) throw broken()
 }
 
 /**
- * Writes a block stream. It reads at most 32 blocks ahead of the consumer, and joins small frames.
+ * Writes a block stream. It reads 16 blocks at a time, or all the rest after a group of small blocks.
  *
  * @param waitMs - the idle timeout. When no block has arrived for this long, `read` is aborted for all that are pending.
  * @param read - resolves with undefined for a damaged block. An error ends the stream, unless the signal caused it.
@@ -96,7 +96,7 @@ export async function* writeBlockStream(
   { waitMs, signal }: { readonly waitMs: number; readonly signal?: AbortSignal | undefined },
 ): AsyncGenerator<Uint8Array> {
   signal?.throwIfAborted()
-  for (let start = 0; start < cids.length; start += READ_AHEAD) {
+  for (let start = 0, count = FIRST_GROUP_BLOCKS; start < cids.length;) {
     const group = new AbortController()
     setMaxListeners(0, group.signal)
     const abort = (): void => group.abort()
@@ -104,7 +104,7 @@ export async function* writeBlockStream(
     signal?.addEventListener('abort', abort)
     let pending = 0
     try {
-      const blocks = cids.slice(start, start + READ_AHEAD).map(async (cid) => {
+      const blocks = cids.slice(start, (start += count)).map(async (cid) => {
         pending += 1
         try {
           return await read(cid, group.signal)
@@ -118,21 +118,21 @@ export async function* writeBlockStream(
       })
       for (const block of blocks) block.catch(() => {}) // thrown below
       let frames: Uint8Array[] = []
-      let bytes = 0
+      count = MAX_REQUEST_BLOCKS
       for (const promise of blocks) {
         const block = (await promise) ?? new Uint8Array(0)
         signal?.throwIfAborted()
         const length = Buffer.allocUnsafe(LENGTH_BYTES)
         length.writeUint32BE(block.byteLength)
         frames.push(length)
-        if (block.byteLength < JOINED_BYTES) frames.push(block)
-        bytes += block.byteLength
-        if (bytes < JOINED_BYTES && promise !== blocks.at(-1)) continue
-        yield Buffer.concat(frames)
-        if (block.byteLength >= JOINED_BYTES) yield block
-        frames = []
-        bytes = 0
+        if (block.byteLength < SMALL_BYTES) frames.push(block)
+        else {
+          yield* [Buffer.concat(frames), block]
+          frames = []
+          count = FIRST_GROUP_BLOCKS
+        }
       }
+      if (frames.length > 0) yield Buffer.concat(frames)
     } finally {
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)

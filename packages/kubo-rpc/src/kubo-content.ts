@@ -63,7 +63,7 @@ export class KuboContent {
     const { waitMs = this.#init.stallMs, pin, signal } = options
     const idleTimeoutMs = waitMs + this.#init.stallMs + this.#init.responseTimeoutMs
     if (await this.#init.isBuiltIn(options)) {
-      const query = { arg: cids.map(String), wait: `${waitMs}ms` }
+      const query = { arg: Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url'), wait: `${waitMs}ms` }
       return yield* this.#rpc.bytes('pinset/blocks', { query, idleTimeoutMs, signal })
     }
     const read = async (cid: CID, waiting: AbortSignal): Promise<Uint8Array | undefined> => {

@@ -1,5 +1,7 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
 import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED } from '@pinset/interface'
+import { cidText } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
@@ -9,8 +11,10 @@ import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
 import { about, CID_TEXT, DURATION, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
+import { about, CID_TEXT, FLAG, number, parsedText, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
 import { PIN_OPTIONS } from '../pin-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
+import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 
 const READ_OPTIONS = {
@@ -26,6 +30,16 @@ const WRITE_OPTIONS = {
     REVISION,
   ),
 }
+/** Faster than `values`, which reads each CID twice. */
+const BLOCK_CIDS = parsedText(
+  { examples: ['bafkqaaa,bafkqaaa'] },
+  (text): readonly CID[] => {
+    const texts = text.split(',')
+    if (texts.length > MAX_BLOCKS_ASKED) throw new RangeError(`it takes at most ${MAX_BLOCKS_ASKED} values`)
+    return texts.map(cidFromText)
+  },
+  (cids) => cids.map(cidText).join(','),
+)
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
 const PIN_QUERY = { ...PIN_OPTIONS, ...WRITE_OPTIONS }
@@ -254,7 +268,7 @@ export const CONTENT = {
     deadline: 'none',
     stream: 'file',
     query: {
-      cids: about(`At most ${MAX_BLOCKS_ASKED} blocks`, values(CID_TEXT, MAX_BLOCKS_ASKED)),
+      cids: about(`At most ${MAX_BLOCKS_ASKED} CIDs, with commas between them`, BLOCK_CIDS),
       pin: about('The pin to check if a block is damaged', CID_TEXT),
       'wait-ms': about('The idle timeout for blocks from other nodes; 10000 by default', number(1, 600_000)),
     },

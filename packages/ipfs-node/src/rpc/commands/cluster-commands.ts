@@ -76,13 +76,15 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         return value(cids.map((cid) => (isBlock ? store.size(cid) !== undefined : store.isComplete(cid))))
       },
     },
-    // A block stream of `@pinset/dag`. `wait` is its idle timeout.
+    // A block stream of `@pinset/dag`. `wait` is its idle timeout. The argument has binary CIDs, in base64url.
     'pinset/blocks': {
-      argument: { name: 'cid', count: 'any' },
+      argument: { name: 'cids', count: 'one' },
       options: { wait: 'string' },
-      run: ({ args, options, signal }) => {
+      run: ({ args: [text = ''], options, signal }) => {
         const reader = new Reader(node, signal)
-        const cids = args.map((text) => CID.parse(text))
+        const cids: CID[] = []
+        for (let rest: Uint8Array = Buffer.from(text, 'base64url'); rest.length > 0;)
+          [cids[cids.length], rest] = CID.decodeFirst(rest)
         const waitMs = options.duration('wait') ?? 1
         const bytes = writeBlockStream(cids, reader.getBlockUntil, { waitMs, signal })
         return { kind: 'bytes', type: 'application/octet-stream', bytes }
