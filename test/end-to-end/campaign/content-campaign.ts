@@ -1,0 +1,284 @@
+/**
+ * Damages the disks and kills the processes of real peers while content is added, moved and collected.
+ *
+ * The judge reads the packs itself, and compares the files with their sources. It checks after each round:
+ *
+ * 1. No file is lost. Each round takes bytes from only one peer, so a good copy was always left.
+ * 2. After a scrub, each peer that reports `pinned` has all files.
+ * 3. The cluster repairs every pin to two good copies.
+ */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+
+import { Random } from '../../simulator/random.ts'
+import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
+import { crash, damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'
+import { FACTOR, PEERS, planOf, type Round, shuffled } from './content-plan.ts'
+import { type Files, StoredFiles } from './stored-files.ts'
+
+const FIRST_FOLDERS = 3
+/** An operation whose peer was killed may wait for it. It is repeated after the restart. */
+const ATTEMPT_MS = 4000
+const STEP = { timeoutMs: 90_000, pauseMs: 200 }
+/** A compaction can move a block while the judge reads, so a finding has to repeat. */
+const READS = 3
+
+export interface ContentCampaignOptions {
+  readonly seed: number
+  readonly rounds: number
+  /** False shows that the campaign can fail: peers do not know their rot. */
+  readonly scrub: boolean
+  readonly print: (line: string) => void
+  readonly signal?: AbortSignal
+}
+
+/** A folder that the cluster has acknowledged. */
+interface Folder {
+  readonly name: string
+  readonly cid: string
+  readonly files: Files
+}
+
+/** A promise is broken. Waiting does not help. */
+class Violation extends Error {}
+
+/** @throws an error when a step fails or a promise is broken; then it has kept the logs of the peers. */
+export async function runContentCampaign(options: ContentCampaignOptions): Promise<void> {
+  const { seed, rounds, scrub, print, signal } = options
+  const beginMs = performance.now()
+  const seconds = (): string => `${((performance.now() - beginMs) / 1000).toFixed(1)} s`
+  Object.assign(process.env, SETTINGS)
+  await using cluster = await TestCluster.of(PEERS)
+  process.env['XDG_CACHE_HOME'] = join(cluster.directory, 'cache')
+  const campaign = new Campaign(cluster, print)
+  try {
+    await campaign.begin(new Random(seed, 1))
+    for (const [at, round] of planOf(seed, rounds).entries()) {
+      signal?.throwIfAborted()
+      print(`${seconds()}, round ${at + 1}: ${round.fault}; ${round.operation}`)
+      await campaign.play(round)
+      campaign.checkNothingIsLost()
+      if (scrub) await campaign.scrub()
+      await campaign.checkRepair()
+    }
+    const files = await campaign.checkDownloads()
+    print(`seed ${seed}: ${rounds} rounds in ${seconds()}; ${files} files, none lost, no false "pinned"`)
+  } catch (error) {
+    const directory = mkdtempSync(join(tmpdir(), 'pinset-campaign-'))
+    for (const { name, log } of cluster.peers) writeFileSync(join(directory, `${name}.log`), log)
+    print(`seed ${seed} failed; the logs of all peers are in ${directory}`)
+    throw error
+  }
+}
+
+class Campaign {
+  readonly #cluster: TestCluster
+  readonly #print: (line: string) => void
+  readonly #ids = new Map<TestPeer, string>()
+  /** By name. */
+  readonly #folders = new Map<string, Folder>()
+  #added = 0
+
+  constructor(cluster: TestCluster, print: (line: string) => void) {
+    this.#cluster = cluster
+    this.#print = print
+    for (const peer of cluster.peers) this.#ids.set(peer, peer.runFile.peerId)
+  }
+
+  async begin(random: Random): Promise<void> {
+    const adds = Array.from({ length: FIRST_FOLDERS }, () => {
+      const [peer, ...others] = shuffled(random, this.#cluster.peers) as [TestPeer, ...TestPeer[]]
+      return this.#adding(random, others.slice(0, FACTOR))(peer)
+    })
+    await Promise.all(adds)
+    await this.checkRepair()
+  }
+
+  async play(round: Round): Promise<void> {
+    const { random, operation } = round
+    const { peers } = this.#cluster
+    const folder = shuffled(random, [...this.#folders.values()])[0] as Folder
+    const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
+    // The targets of a move include the damaged holder half of the time.
+    const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
+    const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]
+    const targets = [target, random.chance(0.5) ? holders[0] : (others[1] ?? source)]
+    const victim = round.victim === 'source' || operation === 'remove' ? source : target
+    const operate = this.#operation(round, folder, targets)
+    this.#print(`  ${folder.name} is on ${namesOf(holders)}; the targets are ${namesOf(targets)}`)
+
+    await damage(round, holders)
+    await this.#collect()
+    let isDone = false
+    const attempt = operate(operation.startsWith('add') ? source : (others.at(-1) ?? source)).then(
+      async () => {
+        isDone = true
+        await this.#collect()
+      },
+      (error: unknown) => error,
+    )
+    const patience = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ATTEMPT_MS).unref())
+    this.#print(`  ${await killDuring(round, victim, async () => void (await Promise.race([attempt, patience()])))}`)
+    if (round.fault === 'reach the storage limit' && holders[0].isReady) await crash(holders[0])
+    await Promise.all(peers.filter(({ isReady }) => !isReady).map((peer) => peer.start()))
+    const error = await attempt
+    if (error instanceof Violation) throw error
+    if (!isDone) {
+      this.#print(`  repeating, after: ${String(error).trim()}`)
+      await repeat(operation, () => operate(source))
+    }
+    await this.#collect()
+  }
+
+  /** @returns a function that may run again after a failure. */
+  #operation({ operation, random }: Round, folder: Folder, targets: TestPeer[]): (peer: TestPeer) => Promise<void> {
+    if (operation === 'add') return this.#adding(random, targets)
+    if (operation === 'add a version') {
+      const add = this.#adding(random, targets, folder)
+      return async (peer) => {
+        await add(peer)
+        await peer.must('rm', '--old', folder.name)
+      }
+    }
+    if (operation === 'move') {
+      const ids = targets.map((peer) => this.#ids.get(peer)).join()
+      const query = `name=${folder.name}&replication=${FACTOR}&user-allocations=${ids}`
+      return async (peer) => {
+        await call(peer, 'POST', `/pins/${folder.cid}?${query}`)
+        await until(
+          'the move',
+          async () => {
+            const now = await this.#reporting(folder)
+            return now.length === FACTOR && now.includes(targets[0] as TestPeer)
+          },
+          { timeoutMs: ATTEMPT_MS },
+        ).catch(() => {}) // the cluster may choose other peers after a kill
+      }
+    }
+    return async (peer) => {
+      if (this.#folders.size > 1) this.#folders.delete(folder.name)
+      if (this.#folders.has(folder.name)) return
+      if ((await peer.pins()).has(folder.cid)) await call(peer, 'DELETE', `/pins/${folder.cid}`)
+      await until('the removal', async () => {
+        await this.#collect()
+        return (await this.#reporting(folder).catch(() => [])).length === 0
+      })
+    }
+  }
+
+  /** Writes a new folder, or a version that shares most of its files with the old one. */
+  #adding(random: Random, targets: readonly TestPeer[], old?: Folder): (peer: TestPeer) => Promise<void> {
+    const name = old?.name ?? `folder-${(this.#added += 1)}`
+    const files = new Map([...(old?.files ?? [])].filter(() => random.chance(0.6)))
+    for (const bytes of [0, random.between(1e6, 3e6), ...Array.from({ length: 40 }, () => random.int(9000))]) {
+      const id = random.int(2 ** 30)
+      files.set(`${id % 4}/${id}`, Buffer.from(bytesOf(String(id), Math.floor(bytes))))
+    }
+    const path = join(this.#cluster.directory, 'sources', name)
+    rmSync(path, { recursive: true, force: true })
+    for (const [file, bytes] of files) {
+      mkdirSync(dirname(join(path, file)), { recursive: true })
+      writeFileSync(join(path, file), bytes)
+    }
+    const flags = ['--replication', String(FACTOR), '--allocations', namesOf(targets, ',')]
+    if (random.chance(0.5)) flags.push('--raw-leaves')
+    return async (peer) => {
+      const folder = { name, files, cid: (await peer.must('add', '--quieter', ...flags, path)).trim() }
+      this.#folders.set(name, folder)
+      // `add` promises two copies on disk.
+      const count = (): number => this.#cluster.peers.filter((each) => this.#missing(folder, each).length === 0).length
+      if (count() < FACTOR) throw new Violation(`add has succeeded with ${count()} good copies of ${name}`)
+    }
+  }
+
+  /** Garbage collection may fail, but it must not delete too much. */
+  async #collect(): Promise<void> {
+    const running = this.#cluster.peers.filter(({ isReady }) => isReady)
+    const signal = AbortSignal.timeout(ATTEMPT_MS)
+    await Promise.allSettled(running.map((peer) => call(peer, 'POST', '/ipfs/gc?local=true', signal)))
+  }
+
+  async scrub(): Promise<void> {
+    await repeat('a scrub on all peers', async () => {
+      const text = await call(this.#cluster.peer(1), 'POST', '/ipfs/verify')
+      const results = Object.values(JSON.parse(text) as Record<string, { readonly error: string }>)
+      const errors = results.map(({ error }) => error).filter((error) => error !== '')
+      if (results.length < PEERS || errors.length > 0)
+        throw new Error(`${results.length} results: ${errors.join('; ')}`)
+    })
+  }
+
+  checkNothingIsLost(): void {
+    for (const folder of this.#folders.values()) {
+      const lost = this.#missing(folder, ...this.#cluster.peers)
+      if (lost.length > 0) throw new Violation(`no peer has these files of ${folder.name} any more: ${lost.join(' ')}`)
+    }
+  }
+
+  async checkRepair(): Promise<void> {
+    for (const folder of this.#folders.values()) {
+      await repeat(`two good copies of ${folder.name}`, async () => {
+        const peers = await this.#reporting(folder)
+        for (const peer of peers) {
+          const missing = this.#missing(folder, peer)
+          if (missing.length > 0 && (await this.#reporting(folder)).includes(peer))
+            throw new Violation(`${peer.name} reports ${folder.name} as pinned, but lacks ${missing.join(' ')}`)
+        }
+        const statuses = Object.values(await this.#cluster.peer(1).statuses(folder.cid))
+        const isSettled = statuses.every((status) => status === 'pinned' || status === 'remote')
+        if (peers.length !== FACTOR || !isSettled) throw new Error(`the statuses are ${statuses.join(', ')}`)
+      })
+    }
+    this.checkNothingIsLost()
+  }
+
+  /** Packs also contain deleted blocks. So the peers have to deliver the files too. @returns their number. */
+  async checkDownloads(): Promise<number> {
+    const copies = join(this.#cluster.directory, 'copies')
+    const folders = [...this.#folders.values()]
+    await this.#cluster.peer(1).must('get', ...folders.map(({ cid }) => cid), '-o', `${copies}/`)
+    for (const { name, cid, files } of folders)
+      for (const [path, bytes] of files)
+        if (!readFileSync(join(copies, cid, path)).equals(bytes)) throw new Violation(`${name}/${path} has changed`)
+    return folders.reduce((sum, { files }) => sum + files.size, 0)
+  }
+
+  /** The peers that report the folder as pinned. */
+  async #reporting({ cid }: Folder): Promise<TestPeer[]> {
+    const { peers } = this.#cluster
+    const statuses = await (peers.find(({ isReady }) => isReady) as TestPeer).statuses(cid)
+    return peers.filter((peer) => statuses[this.#ids.get(peer) ?? ''] === 'pinned')
+  }
+
+  #missing({ cid, files }: Folder, ...peers: readonly TestPeer[]): string[] {
+    let missing = [...files.keys()]
+    for (let reads = 0; reads < READS && missing.length > 0; reads += 1) {
+      const now = new Set(new StoredFiles(...peers.map(nodeDirectory)).missing(cid, files))
+      missing = missing.filter((path) => now.has(path))
+    }
+    return missing
+  }
+}
+
+/** Repeats the work until it succeeds, or finds a violation. */
+async function repeat(what: string, work: () => Promise<void>): Promise<void> {
+  const attempt = (): Promise<true | Violation> =>
+    work().then(
+      () => true,
+      (error: unknown) => (error instanceof Violation ? error : Promise.reject(error as Error)),
+    )
+  const result = await until(what, attempt, STEP)
+  if (result !== true) throw result
+}
+
+async function call(peer: TestPeer, method: string, path: string, signal?: AbortSignal): Promise<string> {
+  const response = await peer.fetch(path, { method, ...(signal && { signal }) })
+  const text = await response.text()
+  if (!response.ok) throw new Error(`${method} ${path} on ${peer.name}: ${text}`)
+  return text
+}
+
+function namesOf(peers: readonly TestPeer[], separator = ' and '): string {
+  return peers.map(({ name }) => name).join(separator)
+}

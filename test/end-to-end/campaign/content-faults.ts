@@ -1,0 +1,102 @@
+/** Kills processes and damages disks. */
+import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+import { packedBlocks, packFiles, rot } from '../../pack-files.ts'
+import { bytesOf, ipfsNodeOf, type TestPeer, until } from '../harness.ts'
+import { type Round, shuffled } from './content-plan.ts'
+
+/** Peers replace a dead or full peer quickly, so that pins move during the faults. */
+export const SETTINGS = { PINSET_CLUSTER_REPIN_AFTER: '3s' }
+/** Content fits into a peer at its limit only after garbage collection. */
+const SPARE_BYTES = 1_000_000
+
+export const nodeDirectory = ({ directory }: TestPeer): string => join(directory, 'ipfs')
+const blocksDirectory = (peer: TestPeer): string => join(nodeDirectory(peer), 'blocks')
+
+/** Only the first holder loses bytes, so a good copy of everything is left. */
+export async function damage({ fault, random }: Round, holders: readonly [TestPeer, ...TestPeer[]]): Promise<void> {
+  const [peer] = holders
+  const wipe = (): void => rmSync(blocksDirectory(peer), { recursive: true, maxRetries: 5 })
+  const restart = async (each: TestPeer, change: (index: string) => void, settings = {}): Promise<void> => {
+    await crash(each)
+    change(join(blocksDirectory(each), 'index.sqlite'))
+    await each.start({ ...SETTINGS, ...settings })
+  }
+  switch (fault) {
+    case 'rot':
+      for (const block of shuffled(random, packedBlocks(nodeDirectory(peer))).slice(0, 20)) rot(block)
+      return
+    case 'cut a pack': {
+      const [pack = ''] = shuffled(random, packFiles(nodeDirectory(peer)))
+      return await restart(peer, () => truncateSync(pack, random.int(statSync(pack).size)))
+    }
+    case 'wipe the blocks':
+      return await restart(peer, wipe)
+    case 'wipe the blocks of a running node':
+      wipe()
+      return void mkdirSync(blocksDirectory(peer), { recursive: true })
+    case 'wipe the indexes of both holders':
+      return void (await Promise.all(holders.map((each) => restart(each, (index) => replaceIndex(index)))))
+    case 'damage the index':
+      return await restart(peer, (index) => replaceIndex(index, bytesOf('index', 20_000)))
+    case 'reach the storage limit': {
+      const bytes = packFiles(nodeDirectory(peer)).reduce((sum, file) => sum + statSync(file).size, SPARE_BYTES)
+      return await restart(peer, () => {}, { PINSET_IPFS_STORAGE_MAX: `${Math.ceil(bytes / 1e6)}MB` })
+    }
+  }
+}
+
+function replaceIndex(path: string, bytes?: Uint8Array): void {
+  for (const suffix of ['', '-wal']) rmSync(path + suffix, { force: true })
+  if (bytes !== undefined) writeFileSync(path, bytes)
+}
+
+/** Kills the peer and its node. */
+export async function crash(peer: TestPeer): Promise<void> {
+  const node = killNode(peer)
+  await peer.kill()
+  await until(`the node of ${peer.name} has ended`, async () => !isRunning(node), { pauseMs: 10 })
+}
+
+/**
+ * Kills in the middle of `work`: at a change of the packs or of the index. So the kill falls between the steps of a
+ * write or a compaction. If there are too few changes, the kill comes right after `work`.
+ *
+ * @returns the moment of the kill, for people.
+ */
+export async function killDuring(round: Round, victim: TestPeer, work: () => Promise<void>): Promise<string> {
+  let changes = 0
+  let killed: Promise<string> | undefined
+  const kill = async (moment: string): Promise<string> => {
+    if (round.kill === 'peer') await crash(victim)
+    else killNode(victim)
+    return `killed the ${round.kill} of ${victim.name} ${moment}`
+  }
+  const watcher = watch(blocksDirectory(victim), (_event, name) => {
+    changes += 1
+    if (changes === round.afterChanges)
+      killed = kill(`at change ${changes}, of ${name?.replace(/^\d+\.car/u, 'a pack')}`)
+  })
+  try {
+    await work()
+  } finally {
+    watcher.close()
+  }
+  return await (killed ?? kill('after the operation'))
+}
+
+/** @returns the process id. NaN if the node is restarting. */
+function killNode(peer: TestPeer): number {
+  const pid = ipfsNodeOf(peer)
+  if (isRunning(pid)) process.kill(pid, 'SIGKILL')
+  return pid
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ')
+  } catch {
+    return false
+  }
+}

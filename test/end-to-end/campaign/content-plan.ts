@@ -1,0 +1,47 @@
+/** The rounds of a content campaign. The same seed gives the same plan. */
+import { Random } from '../../simulator/random.ts'
+
+export const PEERS = 5
+export const FACTOR = 2
+
+const DISK_FAULTS = [
+  'rot',
+  'cut a pack',
+  'wipe the blocks',
+  'wipe the blocks of a running node',
+  'wipe the indexes of both holders',
+  'damage the index',
+  'reach the storage limit',
+] as const
+const OPERATIONS = ['add', 'add a version', 'move', 'remove'] as const
+
+/** One fault of a disk, then one operation with garbage collection, during which one process is killed. */
+export interface Round {
+  readonly fault: (typeof DISK_FAULTS)[number]
+  readonly operation: (typeof OPERATIONS)[number]
+  readonly kill: 'peer' | 'node'
+  /** `source`: takes the upload, or gives up a copy. `target`: gets a copy. */
+  readonly victim: 'source' | 'target'
+  /** The kill comes after this many changes in the victim's block folder. */
+  readonly afterChanges: number
+  /** For the files, and for the choice of peers and blocks. */
+  readonly random: Random
+}
+
+export function planOf(seed: number, rounds: number): Round[] {
+  const random = new Random(seed)
+  const [faults, operations] = [shuffled(random, DISK_FAULTS), shuffled(random, OPERATIONS)]
+  return Array.from({ length: rounds }, (_, at) => ({
+    fault: faults[at % faults.length] as Round['fault'],
+    operation: operations[at % operations.length] as Round['operation'],
+    kill: random.chance(0.5) ? 'peer' : 'node',
+    victim: random.chance(0.5) ? 'source' : 'target',
+    afterChanges: 1 + random.int(8),
+    random: random.fork(),
+  }))
+}
+
+export function shuffled<Item>(random: Random, items: readonly Item[]): Item[] {
+  const keyed = items.map((item) => ({ item, key: random.float() }))
+  return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item)
+}

@@ -1,0 +1,54 @@
+/** Reads folders from the packs of a node. It shares no code with Pinset, and uses neither the index nor the node. */
+import { decode } from '@ipld/dag-pb'
+import { UnixFS } from 'ipfs-unixfs'
+import { CID } from 'multiformats/cid'
+
+import { packedBlocks } from '../../pack-files.ts'
+
+/** The content of each file, by its path. */
+export type Files = ReadonlyMap<string, Buffer>
+
+const RAW = 0x55
+const keyOf = (cid: CID): string => Buffer.from(cid.multihash.bytes).toString('hex')
+
+export class StoredFiles {
+  readonly #blocks = new Map<string, Buffer>()
+
+  /** @param directories - of nodes. With several, a file may have its blocks in different ones. */
+  constructor(...directories: readonly string[]) {
+    for (const directory of directories) {
+      try {
+        for (const { cid, bytes, isSound } of packedBlocks(directory)) if (isSound) this.#blocks.set(keyOf(cid), bytes)
+      } catch (error) {
+        // The folder was wiped, or the node has just deleted a pack.
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+      }
+    }
+  }
+
+  /** The paths of the files that are not stored with exactly these bytes. */
+  missing(root: string, files: Files): string[] {
+    const found = new Map(this.#filesIn(CID.parse(root), ''))
+    return [...files].filter(([path, bytes]) => found.get(path)?.equals(bytes) !== true).map(([path]) => path)
+  }
+
+  /** Does not read sharded directories. */
+  *#filesIn(cid: CID, path: string): Generator<readonly [string, Buffer]> {
+    const block = this.#blocks.get(keyOf(cid))
+    if (block === undefined) return
+    const node = cid.code === RAW ? undefined : decode(block)
+    if (node?.Data === undefined || !UnixFS.unmarshal(node.Data).isDirectory())
+      return yield [path, Buffer.concat([...this.#content(cid)])]
+    for (const { Name = '', Hash } of node.Links) yield* this.#filesIn(Hash, path === '' ? Name : `${path}/${Name}`)
+  }
+
+  /** Leaves out missing blocks, so the file differs from its source. */
+  *#content(cid: CID): Generator<Uint8Array> {
+    const block = this.#blocks.get(keyOf(cid))
+    if (block === undefined) return
+    if (cid.code === RAW) return yield block
+    const { Data = new Uint8Array(), Links } = decode(block)
+    yield UnixFS.unmarshal(Data).data ?? new Uint8Array()
+    for (const { Hash } of Links) yield* this.#content(Hash)
+  }
+}
