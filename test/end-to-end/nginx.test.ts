@@ -81,6 +81,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
       const { code } = await pinset(['get', cid, '--format', format, ...output(format)])
       expect([format, code === 0, existsSync(join(cluster.directory, format))]).toEqual([format, false, false])
     }
+    await expect(peer.fetch(`/ipfs/${cid}`).then((response) => response.arrayBuffer())).rejects.toThrow(/terminated/u)
     expect((await pinset(['cat', cid, '--data', peer.directory])).code).not.toBe(0)
     expect(await pinset(['ipfs', 'gc', '--data', peer.directory])).toMatchObject({ code: 2 })
   })

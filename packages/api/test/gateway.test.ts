@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { bytesOf } from '../../kubo-rpc/test/samples.ts'
 import { json, lines, send } from './api-fixture.ts'
 import type { RawResponse } from './api-fixture.ts'
+import { FakeContent } from './fake-content.ts'
 import { startGateway } from './gateway-fixture.ts'
 import type { GatewayFixture } from './gateway-fixture.ts'
 
@@ -222,6 +223,7 @@ describe('GET /ipfs: end of a read', () => {
     const { ipfs, cluster, url } = fixture
     const root = await fixture.add({ 'file.txt': 'hello' })
     cluster.content = {
+      ...new FakeContent().content,
       stat: (cid, options) => ipfs.stat(cid, options),
       get: (cid, options) => ipfs.get(cid, options),
       list: (cid, options) => ipfs.list(cid, options),
@@ -252,6 +254,7 @@ describe('GET /ipfs: end of a read', () => {
     const begun = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<void>()
     cluster.content = {
+      ...new FakeContent().content,
       stat: (cid, options) => ipfs.stat(cid, options),
       get: (cid, options) => ipfs.get(cid, options),
       list: (cid, options) => ipfs.list(cid, options),

@@ -71,12 +71,12 @@ const damage = (content: Uint8Array, node = fixture.node.directory): void =>
   rot(must(packedBlocks(node).find(({ bytes }) => bytes.includes(Buffer.from(content.subarray(0, 32))))))
 
 /** Unpacks from memory. @returns the failures, and the number of bytes that were fetched. */
-async function unpacked(root: CID, options: Partial<UnpackOptions> = {}, isLost = (_: Uint8Array) => false) {
+async function unpacked(root: CID, options: Partial<UnpackOptions> = {}, isLost?: (block: Uint8Array) => boolean) {
   const failures: string[] = []
   let fetched = 0
   const getBlock = async (cid: CID): Promise<Uint8Array> => {
     const block = must(blocks.get(cid.toString()))
-    if (isLost(block)) throw new UnreadableError('lost')
+    if (isLost?.(block) === true) throw new UnreadableError('lost')
     fetched += block.length
     return block
   }

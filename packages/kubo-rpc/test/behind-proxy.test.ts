@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
@@ -53,6 +53,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     await ipfs.pin(folder, { mode: 'recursive' })
   })
   afterAll(() => resources.disposeAsync())
+  afterEach(() => void (cut = { command: '', bytes: 0 }))
 
   const everyStep = (step: number) => (body: Buffer) => [
     ...Array.from({ length: Math.ceil(body.length / step) }, (_, at) => at * step),

@@ -100,9 +100,9 @@ class Campaign {
     const { peers } = this.#cluster
     const folder = shuffled(random, [...this.#folders.values()])[0] as Folder
     const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
-    // The targets of a move include the damaged holder half of the time.
     const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
     const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]
+    // Half of the time, the damaged holder has to keep its copy.
     const targets = [target, random.chance(0.5) ? holders[0] : (others[1] ?? source)]
     const victim = round.victim === 'source' || operation === 'remove' ? source : target
     const operate = this.#operation(round, folder, targets)
@@ -111,6 +111,7 @@ class Campaign {
     await damage(round, holders)
     await this.#collect()
     let isDone = false
+    // The operation goes on after the kill, if it can.
     const attempt = operate(operation.startsWith('add') ? source : (others.at(-1) ?? source)).then(
       async () => {
         isDone = true
@@ -158,7 +159,7 @@ class Campaign {
     }
     return async (peer) => {
       if (this.#folders.size > 1) this.#folders.delete(folder.name)
-      if (this.#folders.has(folder.name)) return
+      if (this.#folders.has(folder.name)) return // the last folder stays
       if ((await peer.pins()).has(folder.cid)) await call(peer, 'DELETE', `/pins/${folder.cid}`)
       await until('the removal', async () => {
         await this.#collect()

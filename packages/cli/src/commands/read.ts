@@ -6,7 +6,7 @@ import { Command, Option } from 'commander'
 
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import type { GetFlags, ReadFlags } from '../files/download.ts'
+import type * as download from '../files/download.ts'
 import { duration, example } from '../options/arguments.ts'
 import { findRead } from '../options/names.ts'
 import { visible } from '../output/format.ts'
@@ -19,7 +19,7 @@ const LIST_COLUMNS: readonly Column[] = [
   { title: 'CID', least: 16 },
 ]
 
-const load = (): Promise<typeof import('../files/download.ts')> => import('../files/download.ts')
+const load = (): Promise<typeof download> => import('../files/download.ts')
 
 export function getCommand(context: Context): Command {
   const command = new Command('get')
@@ -40,7 +40,9 @@ export function getCommand(context: Context): Command {
         .choices(['unixfs', 'car'])
         .default('unixfs'),
     )
-    .action(async (wanted: readonly string[], flags: GetFlags) => await (await load()).get(context, wanted, flags))
+    .action(
+      async (wanted: readonly string[], flags: download.GetFlags) => await (await load()).get(context, wanted, flags),
+    )
   return example(command, 'pinset get photos', 'pinset get photos/cat.jpg photos/dog.jpg -o ~/Pictures/')
 }
 
@@ -95,6 +97,6 @@ export function catCommand(context: Context): Command {
     .description('Print the content of a file')
     .argument('<pin[/path]>', 'the file: the name or CID of a pin, and the path of a file in it')
     .addOption(blockTimeoutOption())
-    .action(async (what: string, flags: ReadFlags) => await (await load()).cat(context, what, flags))
+    .action(async (what: string, flags: download.ReadFlags) => await (await load()).cat(context, what, flags))
   return example(command, 'pinset cat photos/cat.jpg > cat.jpg')
 }

@@ -10,8 +10,19 @@ import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
-import { about, CID_TEXT, DURATION, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
-import { about, CID_TEXT, FLAG, number, parsedText, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
+import {
+  about,
+  CID_TEXT,
+  DURATION,
+  FLAG,
+  number,
+  parsedText,
+  PEER_ID,
+  TEXT,
+  values,
+  word,
+  REVISION,
+} from '../parameter.ts'
 import { PIN_OPTIONS } from '../pin-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
