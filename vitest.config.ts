@@ -13,6 +13,7 @@ const LONG = [
   'test/simulator/*/{seeds-to-*,crash-points}.test.ts',
   'test/end-to-end/**/!(clients|content|dates|local-cluster|nginx|open-api).test.ts',
   'test/machines/*.test.ts',
+  'packages/cli/test/add-again.test.ts',
 ]
 
 /** Files that take more than 40 seconds. After all others, they would leave a core without work. */
