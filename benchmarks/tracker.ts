@@ -60,7 +60,7 @@ async function setPins(cids: readonly string[], peer: TestPeer): Promise<void> {
 async function store(peer: TestPeer, blocks: number): Promise<string[]> {
   const texts = Array.from({ length: blocks }, (_, number) => `block ${number}`)
   const cids = texts.map((each) => CID.parse(cidOf(each)))
-  const sections = texts.flatMap((each, at) => carSection({ cid: cids[at] as CID, bytes: Buffer.from(each) }))
+  const sections = texts.flatMap((each) => carSection({ cid: CID.parse(cidOf(each)), bytes: Buffer.from(each) }))
   const form = new FormData()
   form.append('file', new Blob([Buffer.concat([carHeader(cids.slice(0, 1)), ...sections])]))
   const body = new Response(form)

@@ -51,7 +51,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
   }
 
   function flipBit(peer: TestPeer, file: File, number = 1): void {
-    const leaf = file.leaves[number] as Buffer
+    const leaf = file.leaves[number] ?? Buffer.of()
     if (isKubo(peer)) {
       for (const path of kuboFiles())
         if (readFileSync(path).equals(leaf)) writeFileSync(path, leaf.with(0, leaf.readUint8(0) ^ 1))
@@ -81,7 +81,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     await until(`the copy on ${peer.name} is ${state}`, async () => (await statusOn(peer, file))?.copy?.state === state)
   }
 
-  async function heals(peer: TestPeer, file: File): Promise<void> {
+  async function expectHealed(peer: TestPeer, file: File): Promise<void> {
     await until(`${peer.name} stores the file`, async () => stores(peer, file))
     await becomes(peer, file, 'complete')
   }
@@ -129,7 +129,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const file = await add(nameOf('retry'))
       flipBit(peer, file)
       await peer.must('retry', file.cid)
-      await heals(peer, file)
+      await expectHealed(peer, file)
     })
 
     it('a read of a damaged copy gives no wrong bytes, and starts its repair', async () => {
@@ -137,8 +137,8 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const file = await add(nameOf('read'))
       flipBit(peer, file)
       const { code } = await peer.cli('get', file.cid, '-o', `${file.path} copy`)
-      if (code === 0) expect(readFileSync(`${file.path} copy`)).toEqual(readFileSync(file.path))
-      await heals(peer, file)
+      expect(code !== 0 || readFileSync(`${file.path} copy`).equals(readFileSync(file.path))).toBe(true)
+      await expectHealed(peer, file)
     })
 
     it('a move to a rotten copy repairs it before the good copies go', async () => {
@@ -162,7 +162,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       await peer.stop()
       flipBit(peer, file)
       await peer.start({ PINSET_SCRUB_EVERY: '2s' })
-      await heals(peer, file)
+      await expectHealed(peer, file)
       await peer.stop()
       await peer.start()
     })
@@ -175,8 +175,8 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
           rmSync(path, { recursive: true })
       })
       if (!isKubo(peer)) await until('pinned', async () => (await statusOn(peer, file))?.status === 'pinned')
-      if (!isKubo(peer)) expect(stores(peer, file)).toBe(true)
-      await heals(peer, file)
+      expect(isKubo(peer) || stores(peer, file), 'only the next health check notices a restart of Kubo').toBe(true)
+      await expectHealed(peer, file)
     })
 
     it('gc keeps the only copy after the node has lost its pins, and does not wait for unreachable content', async () => {
@@ -199,7 +199,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     const file = await add('different')
     for (const [at, peer] of cluster.peers.entries()) flipBit(peer, file, at)
     await cluster.peer(1).must('retry', file.cid)
-    for (const peer of cluster.peers) await heals(peer, file)
+    for (const peer of cluster.peers) await expectHealed(peer, file)
   })
 
   it('damage on all peers stays visible over restarts, does not stop gc, and ends when the file is added again', async () => {
@@ -222,7 +222,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
 
     await first.cli('add', file.path, '--raw-leaves', '--chunker', `size-${LEAF_BYTES}`, '--no-wait')
     await first.must('retry', file.cid)
-    for (const peer of cluster.peers) await heals(peer, file)
+    for (const peer of cluster.peers) await expectHealed(peer, file)
   })
 
   it('a file of blocks that cannot be read is replaced from other peers', async () => {
@@ -237,14 +237,14 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
     await peer.cli('verify', file.cid)
     await becomes(peer, file, 'complete')
     for (const path of packs) rmSync(path, { recursive: true, force: true })
-    await heals(peer, file)
+    await expectHealed(peer, file)
   })
 
   it('a pack that is deleted under a running node comes back', async () => {
     const peer = cluster.peer(2)
     const file = await add('deleted')
     for (const path of packFiles(nodeOf(peer))) rmSync(path)
-    await heals(peer, file)
+    await expectHealed(peer, file)
   })
 
   it('verify --content finds a deleted leaf in Kubo', async () => {
@@ -259,7 +259,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
   it('a new repository of Kubo is filled at once', async () => {
     const file = await add('new repository')
     await kubo.replaceRepository()
-    await heals(cluster.peer(3), file)
+    await expectHealed(cluster.peer(3), file)
   })
 
   it('cluster status names an IPFS node that cannot start', async () => {
@@ -273,6 +273,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       await until('the status names the node', async () =>
         /IPFS node of peer-2 does not work/u.test(await asked.must('cluster', 'status')),
       )
+    expect(await metric(peer, 'pinset_ipfs_up')).toBe(0)
     await whileStopped(peer, () => {
       rmSync(blocks)
       renameSync(`${blocks}.away`, blocks)

@@ -70,7 +70,7 @@ export class KuboPins {
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
   /** Removals that the node has not finished, by CID. */
-  readonly #removals = new Map<string, Promise<void>>()
+  readonly #removals = new Map<string, Promise<unknown>>()
 
   constructor(rpc: RpcClient, { clusterId, isBuiltIn, responseTimeoutMs, stallMs }: KuboPinsInit) {
     this.#isBuiltIn = isBuiltIn
@@ -184,9 +184,9 @@ export class KuboPins {
     await this.removed(cids, options)
     const keys = cids.map(String)
     const items = keys.map((Cid) => ({ Cid, Owner: prefixOf(clusterId) }))
-    const removal = this.batch('pinset/unpin', items, {})
-      .then(() => {})
-      .finally(() => keys.forEach((key) => this.#removals.get(key) === removal && this.#removals.delete(key)))
+    const removal: Promise<unknown> = this.batch('pinset/unpin', items, {}).finally(() =>
+      keys.forEach((key) => this.#removals.get(key) === removal && this.#removals.delete(key)),
+    )
     for (const key of keys) this.#removals.set(key, removal)
     await raceSignal(removal, options.signal)
   }

@@ -162,7 +162,7 @@ export class JobRunner {
   async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<CompleteCopy | undefined> {
     const { ipfs, jobs, watch } = this.#components
     try {
-      if (!pin) return void (await ipfs.unpin(work.cid, { signal }))
+      if (!pin) return await ipfs.unpin(work.cid, { signal }).then(() => undefined)
       const { cid, mode, name, origins, pinUpdate: oldVersion } = pin
       const onProgress = (progress: PinProgress): void => {
         if (attempt === null) return

@@ -47,7 +47,7 @@ export class Verifier {
   readonly #components: VerifierComponents
   readonly #init: VerifierInit
   readonly #limit = pLimit(CONCURRENT_CHECKS)
-  readonly #background = new Map<string, Promise<void>>()
+  readonly #background = new Map<string, Promise<unknown>>()
   /** The last check of a copy, and until when it counts, as in `performance.now()`. */
   readonly #passed = new Map<string, { readonly checkedMs: number; readonly untilMs: number }>()
 
@@ -151,10 +151,7 @@ export class Verifier {
     const { signal } = this.#init
     if (!this.#background.has(key) && this.#background.size < MAX_CHECKS && !signal.aborted) {
       const check = this.#limit(() => this.verify(pin, { sinceMs: sinceMs(), repairTimeoutMs: REPAIR_MS, signal }))
-        .then(
-          () => {},
-          (err: unknown) => this.#components.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }),
-        )
+        .catch((err: unknown) => this.#components.logger.debug(`Cannot check ${pin.cid.toString()}`, { err }))
         .finally(() => this.#background.delete(key))
       this.#background.set(key, check)
     }
