@@ -12,6 +12,7 @@ interface Machine {
   readonly silent?: boolean
   readonly ipfsError?: string
   readonly pins?: PinCounts['byStatus']
+  readonly damaged?: number
   readonly arrivingBytes?: number
   readonly arrivingTotalBytes?: number
   /** Of 100 GB. */
@@ -52,7 +53,12 @@ function said(
     const { off = false, silent = off, ipfsError = '', pins = { pinned: 12 }, arrivingBytes = 0 } = machine
     const { arrivingTotalBytes: total, freeBytes = 5e10 } = machine
     const storage = { usedBytes: 1e11 - freeBytes, freeBytes }
-    const counts = { byStatus: pins, arrivingBytes, ...(total === undefined ? {} : { arrivingTotalBytes: total }) }
+    const counts = {
+      byStatus: pins,
+      damaged: machine.damaged,
+      arrivingBytes,
+      ...(total === undefined ? {} : { arrivingTotalBytes: total }),
+    }
     const info = { pins: silent ? null : counts, ipfs: ipfsError === '' ? {} : null, ipfsError, storage, error: '' }
     return [name as PeerId, info as PeerInfo] as const
   })
@@ -187,6 +193,11 @@ describe('the sentence at the top', () => {
       'Some machines cannot exchange files',
       'The IPFS nodes of nas and attic cannot connect.',
     ])
+  })
+
+  it('names the machine with damaged copies', () => {
+    const [tone, title] = said({ nas: {}, attic: { pins: { pinned: 10, pin_error: 2 }, damaged: 2 } })
+    expect([tone, title]).toEqual(['problem', 'attic has 2 damaged copies'])
   })
 
   it('warns before a disk is full', () => {

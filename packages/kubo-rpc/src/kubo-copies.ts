@@ -29,6 +29,7 @@ export interface KuboCopiesComponents {
 
 const REPAIR_MS = 10_000
 const EMPTY_DIRECTORY_BYTES = 4
+const MAX_CANARIES = 16
 
 export class KuboCopies implements IpfsCopies {
   readonly #components: KuboCopiesComponents
@@ -39,8 +40,8 @@ export class KuboCopies implements IpfsCopies {
   /** The latest damaged blocks, so that retries do not count them again. */
   readonly #reported = new Set<string>()
   #damagedBlocks = 0
-  /** The first block of a complete copy. If it is gone, the other blocks may be gone too. */
-  #canary: { readonly cid: CID; readonly bytes: number } | undefined
+  /** Complete copies, the smallest first. If Kubo loses the pin or the first block of one, it may have lost the others too. */
+  #canaries: { readonly cid: CID; readonly bytes: number }[] = []
   #instance = 0
 
   constructor(components: KuboCopiesComponents, responseTimeoutMs: number) {
@@ -51,7 +52,7 @@ export class KuboCopies implements IpfsCopies {
   /** Call this when the repository may be another one. */
   reset(): void {
     this.#instance += 1
-    this.#canary = undefined
+    this.#canaries = []
     this.#checked.clear()
     this.#damaged.clear()
     this.#damagedBlocks = 0
@@ -74,7 +75,7 @@ export class KuboCopies implements IpfsCopies {
   /** Call this before the pin is removed. */
   forget(cid: CID): void {
     this.#damaged.delete(cid.toString())
-    if (this.#canary?.cid.equals(cid) === true) this.#canary = undefined
+    this.#canaries = this.#canaries.filter((canary) => !canary.cid.equals(cid))
   }
 
   /** A reader has got a damaged block below this root. The tracker repairs a pin; other blocks are repaired here. */
@@ -90,8 +91,13 @@ export class KuboCopies implements IpfsCopies {
   }
 
   async storeHealth({ signal }: AbortOptions = {}): Promise<IpfsStoreHealth> {
-    const canary = this.#canary
-    if (canary !== undefined && typeof (await this.#blocks.read(canary.cid, signal)) === 'string') this.reset()
+    const [canary] = this.#canaries
+    if (canary !== undefined) {
+      const [pin] = await this.#components.pins.lookUp([canary.cid], { signal })
+      const isLost = pin === undefined || typeof (await this.#blocks.read(canary.cid, signal)) === 'string'
+      // This peer may have removed the pin in the meantime.
+      if (isLost && this.#canaries.includes(canary)) this.reset()
+    }
     const damagedPins = [...this.#damaged.values()]
     return { instance: `kubo-${this.#instance}`, damagedPins, damagedBlocks: this.#damagedBlocks }
   }
@@ -141,7 +147,10 @@ export class KuboCopies implements IpfsCopies {
   async #known({ cid, mode }: WantedPin, { signal }: AbortOptions): Promise<IpfsCopy> {
     if (this.#damaged.has(cid.toString())) return { state: 'damaged' }
     const checked = this.#checked.get(cid, mode)
-    if (checked !== undefined) return { state: 'complete', ...checked }
+    if (checked !== undefined) {
+      this.#offerCanary(cid, checked.bytes)
+      return { state: 'complete', ...checked }
+    }
     const first = await this.#blocks.read(cid, signal)
     if (typeof first === 'string') {
       this.#foundDamage(cid, cid)
@@ -178,9 +187,10 @@ export class KuboCopies implements IpfsCopies {
       this.#components.logger.error('A block of Kubo is damaged or missing; check its disk', { cid, count })
   }
 
-  /** Each health check reads the canary, so a small one is best. But a new repository has the empty directory too. */
+  /** Each health check reads a canary, so a small one is best. But a new repository has the empty directory too. */
   #offerCanary(cid: CID, bytes: number): void {
     if (cid.multihash.code === IDENTITY || bytes <= EMPTY_DIRECTORY_BYTES) return
-    if (bytes < (this.#canary?.bytes ?? Infinity)) this.#canary = { cid, bytes }
+    if (this.#canaries.some((canary) => canary.cid.equals(cid))) return
+    this.#canaries = [...this.#canaries, { cid, bytes }].sort((a, b) => a.bytes - b.bytes).slice(0, MAX_CANARIES)
   }
 }

@@ -1,7 +1,7 @@
 /** Kubo does not check the hashes of its own blocks. */
 import { silentLogger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -46,6 +46,18 @@ describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo
       expect(reported.splice(0)).toEqual([root.toString()])
     }
     expect(String(await collect(ipfs.cat(root, { path: 'good' })))).toBe('good')
+  })
+
+  it('notices that Kubo has lost its pins between two health checks', async () => {
+    const added = await collect(ipfs.add(streamOf([file('kept', 'this pin stays'), file('removed', 'small')])))
+    for (const { cid } of added) await ipfs.pin(cid, { mode: 'recursive' })
+    await ipfs.unpin(must(added[1]).cid)
+    const { instance } = await ipfs.storeHealth()
+    expect((await ipfs.storeHealth()).instance).toBe(instance)
+    await kubo.stop()
+    rmSync(join(dirname(kubo.socket), 'datastore'), { recursive: true })
+    await kubo.resume()
+    expect((await ipfs.storeHealth()).instance).not.toBe(instance)
   })
 
   it('does not take another file for a name in a damaged directory', async () => {
