@@ -56,6 +56,14 @@ interface Upload {
   sendsAll: boolean
 }
 
+interface Collected {
+  readonly events: WalkEvents
+  /** Entries that are not printed yet. */
+  readonly files: AddedEntry[]
+  readonly directories: readonly AddedEntry[]
+  readonly skipped: { readonly count: number }
+}
+
 export class Uploader {
   /** The paths of each pin. */
   readonly uploads: readonly (readonly Found[])[]
@@ -145,7 +153,7 @@ export class Uploader {
     const { signal } = sender
     const { files, directories, skipped, events } = this.#events(upload, counts)
     const pause = (): Promise<void> | undefined =>
-      this.#pause(signal)?.then(async () => {
+      this.#pause(signal, async () => {
         cache.saveIfDue()
         await print?.(files.splice(0))
       })
@@ -174,7 +182,7 @@ export class Uploader {
   }
 
   /** Counts the entries of one attempt, and collects those that have to be printed. Directories come last, as in `ipfs add`. */
-  #events(upload: Upload, counts: Counts) {
+  #events(upload: Upload, counts: Counts): Collected {
     const { isWrapped, print } = this.#init
     const files: AddedEntry[] = []
     const directories: AddedEntry[] = []
@@ -203,12 +211,15 @@ export class Uploader {
     return { files, directories, skipped, events }
   }
 
-  #pause(signal: AbortSignal): Promise<void> | undefined {
+  /** Lets the event loop and `meanwhile` run, if the command has been busy for long enough. */
+  #pause(signal: AbortSignal, meanwhile?: () => Promise<void>): Promise<void> | undefined {
     if (performance.now() - this.#pausedMs < MAX_BUSY_MS) return undefined
-    return setImmediate().then(() => {
+    return (async () => {
+      await setImmediate()
       signal.throwIfAborted()
+      await meanwhile?.()
       this.#pausedMs = performance.now()
-    })
+    })()
   }
 
   /** Another attempt finds the same problems again. */
