@@ -77,12 +77,14 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
       if (name.endsWith('.data') && readFileSync(join(blocks, name)).includes(lateBytes))
         writeFileSync(join(blocks, name), 'not a block')
 
+    await expect(peer.fetch(`/ipfs/${cid}`).then((response) => response.arrayBuffer())).rejects.toThrow(/terminated/u)
+    // The peer now deletes the damaged block, and no other node has it.
+    const wait = ['--block-timeout', '500ms']
     for (const format of ['car', 'unixfs']) {
-      const { code } = await pinset(['get', cid, '--format', format, ...output(format)])
+      const { code } = await pinset(['get', cid, '--format', format, ...wait, ...output(format)])
       expect([format, code === 0, existsSync(join(cluster.directory, format))]).toEqual([format, false, false])
     }
-    await expect(peer.fetch(`/ipfs/${cid}`).then((response) => response.arrayBuffer())).rejects.toThrow(/terminated/u)
-    expect((await pinset(['cat', cid, '--data', peer.directory])).code).not.toBe(0)
+    expect((await pinset(['cat', cid, ...wait, '--data', peer.directory])).code).not.toBe(0)
     expect(await pinset(['ipfs', 'gc', '--data', peer.directory])).toMatchObject({ code: 2 })
   })
 })
