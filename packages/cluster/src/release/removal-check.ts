@@ -1,6 +1,6 @@
 /** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
 import type { Consensus, PeerId, Pin, PinRecord, PinStatus, Rpc } from '@pinset/interface'
-import { isAllocatedTo } from '@pinset/model'
+import { hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cidKey } from '../cid-key.ts'
@@ -97,7 +97,7 @@ export class RemovalCheck {
     const infos =
       cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
     const lacking = new Set(
-      cids.filter((_, at) => infos[at] !== undefined && infos[at].status !== 'pinned').map(cidKey),
+      cids.filter((_, at) => infos[at] !== undefined && !hasCopy(infos[at]) && infos[at].copy?.state !== 'damaged').map(cidKey),
     )
     return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))
   }

@@ -10,7 +10,7 @@ import type { Jobs } from './jobs.ts'
 
 export interface HandOverComponents extends VerifyCopiesComponents {
   readonly jobs: Jobs
-  readonly ipfs: Pick<IpfsConnector, 'statuses'>
+  readonly ipfs: Pick<IpfsConnector, 'copies' | 'restorePins' | 'statuses'>
   readonly watch: Pick<IpfsWatch, 'health'>
   readonly logger: Logger
 }
@@ -21,8 +21,10 @@ export interface HandOverInit {
   readonly onFree: () => void
 }
 
-/** `unpin`: enough allocated peers have the content. `wait`: ask again later. `done`: this peer has no copy of its own. */
-type Decision = 'unpin' | 'wait' | 'done'
+/** `unpin`: enough allocated peers have the content. `wait`, `wait-incomplete`: ask again later. `done`: this peer has no copy of its own. */
+type Decision = 'unpin' | 'wait' | 'wait-incomplete' | 'done'
+
+const INCOMPLETE = 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs'
 
 export class HandOver {
   readonly #components: HandOverComponents
@@ -52,7 +54,7 @@ export class HandOver {
 
   async #decideAll(): Promise<void> {
     const { jobs, logger } = this.#components
-    // Without an error, a waiting job tells other peers that this peer has a copy.
+    // Without an error, a waiting job tells other peers that this peer has a complete copy.
     let failure = ''
     const moved = jobs.queues['hand-over'].takeAll().flatMap((job) => (job.pin ? { ...job, job, pin: job.pin } : []))
     const decisions = await this.#decisions(moved.map(({ pin }) => pin)).catch((error: unknown) => {
@@ -66,23 +68,32 @@ export class HandOver {
       const decision = decisions[at] ?? 'wait'
       if (decision === 'done') jobs.done(job)
       else if (decision === 'unpin') jobs.handedOver(job)
-      else jobs.retryLater(job, failure)
+      else jobs.retryLater(job, decision === 'wait' ? failure : INCOMPLETE)
     }
   }
 
   async #decisions(pins: readonly Pin[]): Promise<readonly Decision[]> {
     const { ipfs, watch } = this.#components
-    const cids = pins.map(({ cid }) => cid)
-    const states = await ipfs.statuses(cids, { signal: this.#signal })
-    const { identity } = await watch.health()
+    const options = { signal: this.#signal }
+    const found = await ipfs.copies(pins, options)
+    // Blocks without a pin are garbage: those of an unfinished download or upload, or of a pin that the node has lost.
+    const unpinned = pins.filter((_, at) => found[at]?.state === 'missing')
+    if (unpinned.length > 0) await ipfs.restorePins(unpinned.map((pin) => ({ ...pin, wasComplete: true })), options)
+    const states = await ipfs.statuses(pins.map(({ cid }) => cid), options)
     const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn)
-    const verdicts = await verifyCopies(this.#components, held, { signal: this.#signal })
+    const [copies, verdicts, { identity }] = await Promise.all([
+      ipfs.copies(held, options),
+      verifyCopies(this.#components, held, options),
+      watch.health(),
+    ])
+    const complete = new Set(held.filter((_, at) => copies[at]?.state === 'complete'))
     const verdictOf = new Map(held.map((pin, at) => [pin, verdicts[at]]))
     return pins.map((pin) => {
       const verdict = verdictOf.get(pin)
       // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
       if (verdict === undefined || (identity !== null && verdict.nodes.has(identity.id))) return 'done'
-      return verdict.kind === 'verified' ? 'unpin' : 'wait'
+      if (verdict.kind === 'verified') return 'unpin'
+      return complete.has(pin) ? 'wait' : 'wait-incomplete'
     })
   }
 }
