@@ -13,9 +13,15 @@ function fileOf(cluster: TestCluster, name: string, content: number | Uint8Array
   return path
 }
 
-async function infoOf(peer: TestPeer, cid: string): Promise<{ status: string; error: string; attempt_count: number }> {
-  const info = (await (await peer.fetch(`/pins/${cid}`)).json()) as { peer_map: Record<string, never> }
-  return info.peer_map[peer.runFile.peerId] as never
+interface Info {
+  readonly status: string
+  readonly error: string
+  readonly attempt_count: number
+}
+
+async function infoOf(peer: TestPeer, cid: string): Promise<Info> {
+  const info = (await (await peer.fetch(`/pins/${cid}`)).json()) as { peer_map: Record<string, Info> }
+  return info.peer_map[peer.runFile.peerId] ?? { status: '', error: '', attempt_count: 0 }
 }
 
 async function add(peer: TestPeer, path: string, ...flags: string[]): Promise<string> {

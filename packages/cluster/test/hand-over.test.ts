@@ -31,7 +31,8 @@ function held(text: string, ...allocations: readonly PeerId[]): Pin {
 }
 
 function respond(network: FakeRpc, peerId: PeerId, infos: (cids: readonly CID[]) => Promise<PinInfoResponse[]>): void {
-  for (const method of [STATUS, CHECK]) network.respond(peerId, method, infos)
+  network.respond(peerId, STATUS, infos)
+  network.respond(peerId, CHECK, (items) => infos(items.map(({ cid }) => cid)))
 }
 
 describe('PinTracker: hand-over', () => {

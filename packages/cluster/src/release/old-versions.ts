@@ -74,6 +74,7 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
   const { consensus } = components
   return async ({ signal }) => {
     const pause = new Pause()
+    let seen: Seen = new Map()
     let pauseMs = MIN_PAUSE_MS
     const wake = (): void => {
       pauseMs = MIN_PAUSE_MS
@@ -84,7 +85,7 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
     try {
       while (!signal.aborted) {
         pause.reset()
-        await releaseVerified(components, signal)
+        seen = await releaseVerified(components, seen, signal)
         await pause.wait(pauseMs)
         pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
       }
@@ -100,19 +101,27 @@ function mayHaveHold({ metadata }: Pin): boolean {
   return false
 }
 
-async function releaseVerified(components: OldVersionsComponents, signal: AbortSignal): Promise<void> {
+/** When this leader first saw a hold for each successor, by CID, in Unix milliseconds. */
+type Seen = ReadonlyMap<string, number>
+
+/** One round. @returns the successors that are not verified yet. */
+async function releaseVerified(components: OldVersionsComponents, before: Seen, signal: AbortSignal): Promise<Seen> {
+  const seen = new Map<string, number>()
   const { consensus, logger } = components
   for (let page = await holds(consensus, { signal }); page.length > 0;) {
     const cids = [...new Set(page.map(({ name }) => name))].flatMap(tryParseCid)
     const pins = (await consensus.find(cids, { signal })).records.flatMap((record) => record?.pin ?? [])
-    const verdicts = await verifyCopies(components, pins, { signal })
+    for (const { cid } of pins) seen.set(cidKey(cid), before.get(cidKey(cid)) ?? Date.now())
+    const verdicts = await verifyCopies(components, pins, { sinceMs: ({ cid }) => seen.get(cidKey(cid)) ?? 0, signal })
     for (const { cid } of pins.filter((_, at) => verdicts[at]?.kind === 'verified')) {
+      seen.delete(cidKey(cid))
       const ended = await endHolds(consensus, cid, { verified: cid, visited: new Set(), signal })
       if (ended > 0)
         logger.info('A new version is verified, so its old versions are removed', { cid: cid.toString(), pins: ended })
     }
     page = await holds(consensus, { before: page.at(-1)?.id ?? '', signal })
   }
+  return seen
 }
 
 /** An imported list may contain anything. */

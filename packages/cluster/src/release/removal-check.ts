@@ -21,6 +21,7 @@ export class RemovalCheck {
   readonly #components: RemovalCheckComponents
   readonly #peerId: PeerId
   readonly #isDead: boolean
+  readonly #sinceMs = Date.now()
   /** All pins up to this CID are safe in the present round. */
   #after: CID | undefined
   /** Earlier rounds have covered the pins up to this revision. */
@@ -63,7 +64,12 @@ export class RemovalCheck {
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
       const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
-      const options = { without: this.#peerId, signal, ...(this.#isDead && { maxCopies: 1 }) }
+      const options = {
+        sinceMs: () => this.#sinceMs,
+        without: this.#peerId,
+        signal,
+        ...(this.#isDead && { maxCopies: 1 }),
+      }
       const verdicts = await verifyCopies(this.#components, held, options)
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
       if (waiting.length > 0) return waiting.length
@@ -97,7 +103,9 @@ export class RemovalCheck {
     const infos =
       cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
     const lacking = new Set(
-      cids.filter((_, at) => infos[at] !== undefined && !hasCopy(infos[at]) && infos[at].copy?.state !== 'damaged').map(cidKey),
+      cids
+        .filter((_, at) => infos[at] !== undefined && !hasCopy(infos[at]) && infos[at].copy?.state !== 'damaged')
+        .map(cidKey),
     )
     return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))
   }

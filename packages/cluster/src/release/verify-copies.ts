@@ -7,7 +7,7 @@
 import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 import { mayBeAway } from '@pinset/model'
 
-import { CHECK, MAX_CIDS_PER_REQUEST, STATUS } from '../rpc/methods.ts'
+import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, STATUS } from '../rpc/methods.ts'
 
 /** A pin for all peers needs this many copies. Otherwise, one peer that is off or full would block every release. */
 const COPIES_OF_PIN_FOR_ALL = 2
@@ -18,6 +18,8 @@ export interface VerifyCopiesComponents {
 }
 
 export interface VerifyCopiesOptions extends AbortOptions {
+  /** When the release was asked for, in Unix milliseconds. An earlier check does not count. */
+  readonly sinceMs: (pin: Pin) => number
   /** The copies of this peer do not count. */
   readonly without?: PeerId
   /** Needs at most this many copies. @default the minimum of each pin */
@@ -35,7 +37,7 @@ export interface Verdict {
 export async function verifyCopies(
   { consensus, rpc }: VerifyCopiesComponents,
   pins: readonly Pin[],
-  { without, maxCopies = Infinity, signal }: VerifyCopiesOptions = {},
+  { sinceMs, without, maxCopies = Infinity, signal }: VerifyCopiesOptions,
 ): Promise<readonly Verdict[]> {
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
   const forAll = Math.min(COPIES_OF_PIN_FOR_ALL, members.filter((member) => !mayBeAway(member)).length)
@@ -47,9 +49,20 @@ export async function verifyCopies(
   }
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
-  const reported = await copiesOf(rpc, STATUS, asked, signal)
+  const reported = await copiesOf(asked, (peerId, page) =>
+    rpc.call(
+      peerId,
+      STATUS,
+      page.map(({ cid }) => cid),
+      { signal },
+    ),
+  )
   const promising = [...reported].flatMap(([pin, copies]) => (isEnough(pin, copies) ? copies : []))
-  const checked = await copiesOf(rpc, CHECK, promising, signal)
+  const checked = await copiesOf(promising, (peerId, page) => {
+    // The clocks of peers may differ, so the request has an age.
+    const items = page.map((pin) => ({ cid: pin.cid, maxAgeMs: Math.max(0, Date.now() - sinceMs(pin)) }))
+    return rpc.call(peerId, CHECK, items, { signal })
+  })
   signal?.throwIfAborted()
   return pins.map((pin) => ({
     kind: isEnough(pin, checked.get(pin)) ? 'verified' : isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking',
@@ -68,18 +81,18 @@ function nodesOf(copies: readonly Copy[]): ReadonlySet<string> {
 }
 
 async function copiesOf(
-  rpc: VerifyCopiesComponents['rpc'],
-  method: typeof STATUS,
   asked: readonly Omit<Copy, 'node'>[],
-  signal: AbortSignal | undefined,
+  ask: (peerId: PeerId, pins: readonly Pin[]) => Promise<readonly PinInfoResponse[]>,
 ): Promise<ReadonlyMap<Pin, readonly Copy[]>> {
   const copies: Copy[] = []
   await Promise.allSettled(
     [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
       for (let at = 0; at < share.length; at += MAX_CIDS_PER_REQUEST) {
         const page = share.slice(at, at + MAX_CIDS_PER_REQUEST)
-        const cids = page.map(({ pin }) => pin.cid)
-        const responses = await rpc.call(peerId, method, cids, { signal })
+        const responses = await ask(
+          peerId,
+          page.map(({ pin }) => pin),
+        )
         for (const [row, { pin }] of page.entries())
           if (responses[row]?.status === 'pinned') copies.push({ pin, peerId, node: responses[row].ipfsPeerId })
       }

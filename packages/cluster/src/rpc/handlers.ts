@@ -31,8 +31,15 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
     rpc.handle(FREE_SPACE, () => components.freeLogBytes()),
     rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
-    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, false, signal)),
-    rpc.handle(CHECK, (cids, { signal }) => statusesOf(components, cids, true, signal)),
+    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
+    rpc.handle(CHECK, (items, { signal }) =>
+      statusesOf(
+        components,
+        items.map(({ cid }) => cid),
+        items.map(({ maxAgeMs }) => Date.now() - maxAgeMs),
+        signal,
+      ),
+    ),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     rpc.handle(RECOVER, async (cid) => {
@@ -91,17 +98,17 @@ async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: A
   }
 }
 
-/** @param isChecked - see `PinTracker.check`. */
+/** @param checkedSinceMs - verify the copies. See `PinTracker.check`. */
 async function statusesOf(
   { consensus, tracker, watch }: ClusterComponents,
   cids: readonly CID[],
-  isChecked: boolean,
+  checkedSinceMs: readonly number[] | null,
   signal: AbortSignal,
 ): Promise<readonly PinInfoResponse[]> {
   const { identity } = await watch.health()
   const { records } = await consensus.find(cids, { signal })
-  const subjects = cids.map((cid, at) => ({ cid, record: records[at] }))
-  const responses = await (isChecked ? tracker.check(subjects, signal) : tracker.statuses(subjects))
+  const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
+  const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
   return responses.map((response) => ({
     ...response,
     ipfsPeerId: identity?.id ?? '',

@@ -278,7 +278,16 @@ const infos = createCodec(
 export const STATUS = call('tracker.status', cids, infos)
 
 /** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed lately. See `PinTracker.check`. */
-export const CHECK = call('tracker.check', cids, infos, 15_000)
+export const CHECK = call(
+  'tracker.check',
+  createCodec(
+    'tracker.check',
+    pb.CheckRequest,
+    field.single('items', field.list(z.object({ cid, maxAgeMs: count }), MAX_CIDS_PER_REQUEST)),
+  ),
+  infos,
+  15_000,
+)
 
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
 export const NEVER_FOUND = call('tracker.never-found', cids, cids)

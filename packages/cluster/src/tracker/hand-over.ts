@@ -57,11 +57,13 @@ export class HandOver {
     // Without an error, a waiting job tells other peers that this peer has a complete copy.
     let failure = ''
     const moved = jobs.queues['hand-over'].takeAll().flatMap((job) => (job.pin ? { ...job, job, pin: job.pin } : []))
-    const decisions = await this.#decisions(moved.map(({ pin }) => pin)).catch((error: unknown) => {
-      failure = messageOf(error)
-      logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
-      return []
-    })
+    const decisions = await this.#decisions(new Map(moved.map(({ pin, work }) => [pin, work.sinceMs]))).catch(
+      (error: unknown) => {
+        failure = messageOf(error)
+        logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
+        return []
+      },
+    )
     if (this.#signal.aborted) return
     for (const [at, { job, work }] of moved.entries()) {
       if (job.work !== work) continue // the pinset has changed in the meantime
@@ -72,18 +74,27 @@ export class HandOver {
     }
   }
 
-  async #decisions(pins: readonly Pin[]): Promise<readonly Decision[]> {
+  /** @param begun - when the hand-over of each pin has begun. */
+  async #decisions(begun: ReadonlyMap<Pin, number>): Promise<readonly Decision[]> {
     const { ipfs, watch } = this.#components
+    const pins = [...begun.keys()]
     const options = { signal: this.#signal }
     const found = await ipfs.copies(pins, options)
     // Blocks without a pin are garbage: those of an unfinished download or upload, or of a pin that the node has lost.
     const unpinned = pins.filter((_, at) => found[at]?.state === 'missing')
-    if (unpinned.length > 0) await ipfs.restorePins(unpinned.map((pin) => ({ ...pin, wasComplete: true })), options)
-    const states = await ipfs.statuses(pins.map(({ cid }) => cid), options)
+    if (unpinned.length > 0)
+      await ipfs.restorePins(
+        unpinned.map((pin) => ({ ...pin, wasComplete: true })),
+        options,
+      )
+    const states = await ipfs.statuses(
+      pins.map(({ cid }) => cid),
+      options,
+    )
     const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn)
     const [copies, verdicts, { identity }] = await Promise.all([
       ipfs.copies(held, options),
-      verifyCopies(this.#components, held, options),
+      verifyCopies(this.#components, held, { ...options, sinceMs: (pin) => begun.get(pin) ?? 0 }),
       watch.health(),
     ])
     const complete = new Set(held.filter((_, at) => copies[at]?.state === 'complete'))

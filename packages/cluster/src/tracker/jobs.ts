@@ -264,7 +264,8 @@ export class Jobs {
       ...job.work,
       attempts: attempts + 1,
       error,
-      sinceMs: error === '' ? sinceMs : nowMs,
+      // A hand-over accepts only checks after its beginning.
+      sinceMs: error === '' || job.work.wanted === 'hand-over' ? sinceMs : nowMs,
       dueMs: nowMs + Math.ceil(delayMs),
     })
     this.store.park(job)

@@ -73,6 +73,8 @@ const NODE_WAIT_MS = 3_000
 interface Subject {
   readonly cid: CID
   readonly record: PinRecord | undefined
+  /** For `check`: an earlier check does not count, in Unix milliseconds. */
+  readonly checkedSinceMs?: number | undefined
 }
 
 /**
@@ -219,8 +221,10 @@ export class PinTracker implements Startable {
   async check(subjects: readonly Subject[], signal: AbortSignal): Promise<readonly PinInfoResponse[]> {
     await this.#components.watch.health()
     const before = await this.#recorded(subjects)
-    const pins = subjects.flatMap(({ record }, at) => (before[at]?.status === 'pinned' ? (record?.pin ?? []) : []))
-    const verified = await this.#verifier.check(pins, signal)
+    const pins = subjects.flatMap(({ record, checkedSinceMs = 0 }, at) =>
+      before[at]?.status === 'pinned' && record ? [[record.pin, checkedSinceMs] as const] : [],
+    )
+    const verified = await this.#verifier.check(new Map(pins), signal)
     return (await this.#recorded(subjects)).map((response, at) =>
       response.status !== 'pinned' || verified.has(subjects[at]?.record?.pin as Pin)
         ? response

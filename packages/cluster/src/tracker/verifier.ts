@@ -64,8 +64,11 @@ export class Verifier {
   /**
    * Those of the pins whose bytes were read and hashed lately, and after the last change of the pin. So a move never
    * trusts a copy that was there before. Starts checks of the others, and waits briefly for them.
+   *
+   * @param asked - for each pin, a further time before which a check does not count, in Unix milliseconds.
    */
-  async check(pins: readonly Pin[], signal: AbortSignal): Promise<ReadonlySet<Pin>> {
+  async check(asked: ReadonlyMap<Pin, number>, signal: AbortSignal): Promise<ReadonlySet<Pin>> {
+    const pins = [...asked.keys()]
     const { ipfs, jobs } = this.#components
     const { freshMs } = this.#init
     const [copies, tracked] = await Promise.all([
@@ -80,7 +83,7 @@ export class Verifier {
       const copy = copies[at] ?? { state: 'missing' }
       // A time in the future comes from a clock that was wrong.
       const recordedMs = tracked[at]?.copy?.changedMs ?? 0
-      const changedMs = recordedMs <= nowMs ? recordedMs : 0
+      const changedMs = Math.max(recordedMs <= nowMs ? recordedMs : 0, asked.get(pin) ?? 0)
       if (copy.state !== 'complete' || copy.checkedMs === 0) this.#passed.delete(keyOf(pin))
       if (copy.state !== 'complete') losses.push({ cid: pin.cid, state: copy.state })
       else if (copy.checkedMs >= Math.max(changedMs, nowMs - freshMs) && copy.checkedMs <= nowMs) fresh.push(pin)
