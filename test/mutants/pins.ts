@@ -84,7 +84,7 @@ export const pinMutants: readonly Mutant[] = [
   },
   {
     id: 'a-hand-over-to-a-holder-without-the-content',
-    file: `${cluster}/tracker/hand-over.ts`,
+    file: `${cluster}/release/verify-copies.ts`,
     find: "if (responses[row]?.status === 'pinned')",
     replace: 'if (responses[row] !== undefined)',
     harm: 'The last copy of the content is deleted before another peer has it.',
