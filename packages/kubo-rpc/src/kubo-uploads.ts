@@ -41,6 +41,8 @@ type Store = (blocks: Pick<Import, 'sections' | 'roots' | 'isComplete'>) => Prom
 /** If there are more uploads, the oldest keep their temporary pin until the next comparison with the pinset. */
 const MAX_UPLOADS = 10_000
 const MAX_CAR_ROOTS = 100_000
+/** Small blocks are sent together, because each write is a system call. */
+const BATCH_BYTES = 64 << 10
 const BUFFER_BYTES = 1 << 20
 
 export class KuboUploads {
@@ -136,16 +138,25 @@ function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: 
   // This queue has no limit of its own, because a browser reads the response only after it has sent the whole request.
   const added = new Readable({ objectMode: true, read() {} })
   const roots: AddedEntry[] = []
-  const put = async (block: Block): Promise<void> => {
-    const [head, bytes] = carSection(block)
-    sections.write(head)
-    if (!sections.write(bytes)) await once(sections, 'drain', { signal: options.signal })
+  let batch: Uint8Array[] = []
+  let batchBytes = 0
+  const flush = async (): Promise<void> => {
+    const hasRoom = sections.write(Buffer.concat(batch))
+    batch = []
+    batchBytes = 0
+    if (!hasRoom) await once(sections, 'drain', { signal: options.signal })
+  }
+  const put = (block: Block): Promise<void> | undefined => {
+    batch.push(...carSection(block))
+    batchBytes += block.cid.bytes.length + block.bytes.length
+    return batchBytes < BATCH_BYTES ? undefined : flush()
   }
   const build = async (): Promise<void> => {
     for await (const { isRoot, ...entry } of buildTree(entries, options, put)) {
       if (isRoot) roots.push(entry)
       else added.push(entry)
     }
+    await flush()
     sections.end()
   }
   build().catch((err: unknown) => sections.destroy(err as Error))
