@@ -80,6 +80,8 @@ describe.skipIf(!hasKubo)('ipfs --api', () => {
     if (code !== 0) throw new Error(`ipfs ${args.join(' ')}: ${error}`)
     return output
   }
+  const pinsSince = async (before: ReadonlySet<string>): Promise<string[]> =>
+    [...(await cluster.peer(1).pins())].filter((cid) => !before.has(cid))
   const file = (name: string, content: string | Uint8Array): string => {
     const path = join(cluster.directory, name)
     writeFileSync(path, content)
@@ -158,15 +160,13 @@ describe.skipIf(!hasKubo)('ipfs --api', () => {
       expect(await must(...add, '--only-hash')).toBe(expected)
       expect(await cluster.peer(1).pins()).toEqual(before)
       expect(await must(...add)).toBe(expected)
-      expect([...(await cluster.peer(1).pins()).difference(before)]).toEqual([expected.trim()])
+      expect(await pinsSince(before)).toEqual([expected.trim()])
     }
   })
 
   it('imports CAR files in parts, names a missing block, and reports figures', async () => {
-    const [one, two] = ['part one', 'part two'].map((text) => ({
-      cid: CID.parse(cidOf(text)),
-      bytes: Buffer.from(text),
-    })) as [Block, Block]
+    const blockOf = (content: string): Block => ({ cid: CID.parse(cidOf(content)), bytes: Buffer.from(content) })
+    const [one, two] = [blockOf('part one'), blockOf('part two')]
     const first = file('first.car', carOf([one, two], [one]))
     const before = await cluster.peer(1).pins()
     await must('dag', 'import', '--local-only', first)
@@ -175,7 +175,7 @@ describe.skipIf(!hasKubo)('ipfs --api', () => {
     expect(await must('dag', 'import', '--stats', first, file('second.car', carOf([], [two])))).toMatch(
       /success\n.*success\nImported 2 blocks \(16 bytes\)/,
     )
-    expect((await cluster.peer(1).pins()).difference(before)).toEqual(new Set([one.cid.toString(), two.cid.toString()]))
+    expect(new Set(await pinsSince(before))).toEqual(new Set([one.cid.toString(), two.cid.toString()]))
   })
 
   it('ends an upload with Ctrl-C, and pins nothing', async () => {

@@ -7,6 +7,7 @@ import {
   RevisionGoneError,
   UnauthorizedError,
 } from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
@@ -252,7 +253,7 @@ describe('create-client.ts', () => {
       emptyDirectories: false,
     } as const
     using createImportStream = vi.spyOn(cluster, 'createImportStream').mockImplementation(async function* (source) {
-      expect(await Array.fromAsync(source)).toEqual(sent)
+      expect(await all(entriesFromSource(source))).toEqual(sent)
       yield* []
     })
     await client.add(sent, options)

@@ -38,12 +38,14 @@ describe.skipIf(!hasKubo)('content of Kubo', () => {
     for (const node of [first, second]) expect(await node.bytes(`${exportCall}&timeout=5s`)).toEqual(content)
   }
 
-  it.each([
-    ...['sha1', 'sha2-256', 'sha2-256&mhlen=20', 'sha2-512', 'sha2-512&mhlen=32', 'dbl-sha2-256'],
-    ...['sha3-224', 'sha3-256', 'sha3-384', 'sha3-512', 'keccak-256', 'keccak-512', 'shake-256', 'shake-256&mhlen=24'],
-    ...['blake2b-160', 'blake2b-256', 'blake2b-384', 'blake2b-512', 'blake2s-256'],
-    ...['blake3', 'blake3&mhlen=20', 'blake3&mhlen=128'],
-  ])('holds a block with the hash function %s', async (hash) => {
+  it.each(
+    [
+      ['sha1', 'sha2-256', 'sha2-256&mhlen=20', 'sha2-512', 'sha2-512&mhlen=32', 'dbl-sha2-256'],
+      ['sha3-224', 'sha3-256', 'sha3-384', 'sha3-512', 'keccak-256', 'keccak-512', 'shake-256', 'shake-256&mhlen=24'],
+      ['blake2b-160', 'blake2b-256', 'blake2b-384', 'blake2b-512', 'blake2s-256'],
+      ['blake3', 'blake3&mhlen=20', 'blake3&mhlen=128'],
+    ].flat(),
+  )('holds a block with the hash function %s', async (hash) => {
     await expectHeld(await put(`mhtype=${hash}`, `a block with ${hash}`))
   })
 

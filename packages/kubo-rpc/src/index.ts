@@ -1,6 +1,6 @@
 /** Controls an IPFS node through Kubo's RPC API. */
 export { KuboConnector } from './kubo-connector.ts'
 export type { KuboConnectorInit } from './kubo-connector.ts'
-export { boundaryOf, type Part, multipartParts } from './multipart.ts'
-export { entryOfPart, parsePartHead, type PartHead } from './part-head.ts'
+export { boundaryOf, type Part, multipartParts } from './uploads/multipart.ts'
+export { entryOfPart, parsePartHead, type PartHead } from './uploads/part-head.ts'
 export { ResponseStream } from './response-stream.ts'

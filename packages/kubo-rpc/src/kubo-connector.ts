@@ -36,11 +36,11 @@ import { BuiltInCopies } from './built-in-copies.ts'
 import { KuboContent } from './kubo-content.ts'
 import { KuboCopies } from './kubo-copies.ts'
 import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
-import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
 import { limitText, StorageLimit } from './storage-limit.ts'
 import { hasInIndex, hasInKubo } from './stored-blocks.ts'
+import { KuboUploads } from './uploads/kubo-uploads.ts'
 
 export interface KuboConnectorInit {
   /** `http://HOST:PORT`, or the path of a Unix socket. */

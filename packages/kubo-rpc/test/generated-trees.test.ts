@@ -43,7 +43,7 @@ function attributesQuery(kind: TreeEntry['kind'], { mtimeMs, mtimeNanoseconds, m
 function kuboQuery({ profile: _profile, layout, emptyDirectories, ...options }: AddOptions): string {
   return Object.entries({ ...options, trickle: layout === 'trickle', emptyDirs: emptyDirectories, pin: false })
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}=${String(value)}`)
+    .map(([name, value]) => `${name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}=${value as string}`)
     .join('&')
 }
 
@@ -103,8 +103,8 @@ describe.skipIf(!hasKubo)('generated trees', () => {
         JSON.stringify(options),
       ).toEqual(expected.map(({ Hash, Size }) => `${Hash} ${Size}`).toSorted())
       expect(root.toString()).toBe(expected.at(-1)?.Hash)
-      if (seed % 10 === 0)
-        expect((await collect(throughKubo.add(entriesOf(upload), options))).at(-1)?.cid).toEqual(root)
+      const other = seed % 10 === 0 ? await collect(throughKubo.add(entriesOf(upload), options)) : added
+      expect(other).toEqual(added)
 
       await ipfs.pin(root, { mode: 'recursive' })
       try {
@@ -117,8 +117,8 @@ describe.skipIf(!hasKubo)('generated trees', () => {
 
         // Files and links are reported in the order of the upload.
         for (const [at, { kind, bytes }] of entries.filter((entry) => entry.kind !== 'directory').entries()) {
-          if (kind === 'file')
-            expect((await buffer(ipfs.cat(must(added[at]).cid))).equals(bytes), `file ${at}`).toBe(true)
+          if (kind !== 'file') continue
+          expect((await buffer(ipfs.cat(must(added[at]).cid))).equals(bytes), `file ${at}`).toBe(true)
         }
       } finally {
         await ipfs.unpin(root)

@@ -2,7 +2,7 @@
 import { type FileAttributes, HASH_NAMES, type AddOptions } from '@pinset/interface'
 import { createHash } from 'node:crypto'
 
-import { bytesOf, must } from './samples.ts'
+import { bytesOf } from './samples.ts'
 
 export interface TreeEntry {
   readonly kind: 'file' | 'symlink' | 'directory'
@@ -41,7 +41,11 @@ export class GeneratedTree {
     ] as const)
     this.#chunkBytes = chunkBytes
     this.options = {
-      ...{ profile, hash, chunker, preserveMtime, preserveMode },
+      profile,
+      hash,
+      chunker,
+      preserveMtime,
+      preserveMode,
       // Kubo refuses options that contradict its profile.
       cidVersion: (hash ?? 'sha2-256') === 'sha2-256' ? this.#maybe(0.4, [0, 1] as const) : profile && 1,
       rawLeaves: (preserveMtime ?? preserveMode) ? profile && false : this.#maybe(0.4, [true, false]),
@@ -124,10 +128,10 @@ export class GeneratedTree {
   }
 
   #pick<Item>(items: readonly Item[]): Item {
-    return items[this.#below(items.length)] as Item
+    return items.at(this.#below(items.length)) as Item
   }
 
   #maybe<Item>(chance: number, items: readonly Item[]): Item | undefined {
-    return this.#below(100) < chance * 100 ? must(this.#pick(items)) : undefined
+    return this.#below(100) < chance * 100 ? this.#pick(items) : undefined
   }
 }

@@ -18,7 +18,7 @@ import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
 import { describeCars } from './conformance/cars.ts'
 import { describeContent } from './conformance/content.ts'
 import { describePins } from './conformance/pins.ts'
-import { bytesOf, collect, file, must, streamOf } from './samples.ts'
+import { collect, file, must, streamOf } from './samples.ts'
 
 const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 

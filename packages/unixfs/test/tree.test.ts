@@ -1,5 +1,5 @@
 import { type AddEntry, pathFromBytes, pathToBytes } from '@pinset/interface'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { collect, file, streamOf } from '../../kubo-rpc/test/samples.ts'

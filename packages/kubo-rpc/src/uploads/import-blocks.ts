@@ -16,7 +16,7 @@ import { encodeUpload } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
-import type { RpcClient } from './rpc-client.ts'
+import type { RpcClient } from '../rpc-client.ts'
 
 /** Kubo sends nothing while it reads a DAG. */
 const READ_DAG_MS = 3_600_000

@@ -17,9 +17,9 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { PassThrough, Readable } from 'node:stream'
 
+import { ADDED, type KuboPins } from '../kubo-pins.ts'
+import type { RpcClient } from '../rpc-client.ts'
 import { type Import, type Imported, importToBuiltIn, importToKubo } from './import-blocks.ts'
-import { ADDED, type KuboPins } from './kubo-pins.ts'
-import type { RpcClient } from './rpc-client.ts'
 
 /** An upload that is protected by a temporary pin. */
 interface Upload {
