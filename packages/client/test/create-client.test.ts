@@ -15,6 +15,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
+import { carOf } from '../../kubo-rpc/test/samples.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
 import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
@@ -263,8 +264,11 @@ describe('create-client.ts', () => {
 
   it('addCar() sends the bytes of one CAR file without multipart', async () => {
     const bytes = randomBytes(200_000)
-    const [added] = await client.addCar([bytes.subarray(0, 5), bytes.subarray(5)], { pin: { name: 'car' } })
-    expect(added).toMatchObject({ path: '', contentBytes: bytes.length })
+    const block = { cid: await cidOf('car'), bytes }
+    const car = carOf([block], [block])
+    const [added] = await client.addCar([car.subarray(0, 5), car.subarray(5)], { pin: { name: 'car' } })
+    expect(added).toMatchObject({ path: '', cid: block.cid })
+    expect(Buffer.concat(await all(client.cat(block.cid))).equals(bytes)).toBe(true)
     expect(cluster.calls[0]?.options).toMatchObject({ format: 'car' })
     expect(await all(client.pins())).toMatchObject([{ name: 'car' }])
   })

@@ -6,7 +6,7 @@
 import { CarBlockIterator } from '@ipld/car'
 import { type AddEntry, type AddOptions, type FileAttributes, silentLogger } from '@pinset/interface'
 import { buffer } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
@@ -98,6 +98,8 @@ describe.skipIf(!hasKubo)('generated trees', () => {
 
       const added = await collect(ipfs.add(entriesOf(upload), options))
       const root = must(added.at(-1)).cid
+      await ipfs.pin(root, { mode: 'recursive' })
+      onTestFinished(() => ipfs.unpin(root))
       expect(
         added.map(({ cid, dagBytes }) => `${cid.toString()} ${dagBytes}`).toSorted(),
         JSON.stringify(options),
@@ -106,22 +108,17 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       const other = seed % 10 === 0 ? await collect(throughKubo.add(entriesOf(upload), options)) : added
       expect(other).toEqual(added)
 
-      await ipfs.pin(root, { mode: 'recursive' })
-      try {
-        await node.lines('repo/gc')
-        const car = await kubo.bytes(`dag/export?arg=${root.toString()}`)
-        expect((await node.bytes(`dag/export?arg=${root.toString()}`)).equals(car), 'the same CAR file').toBe(true)
-        const blocks = await collect(await CarBlockIterator.fromBytes(car))
-        const { size } = new Set(blocks.map(({ cid }) => cid.multihash.bytes.join()))
-        expect(await node.one('repo/stat'), 'no other blocks').toMatchObject({ NumObjects: size })
+      await node.lines('repo/gc')
+      const car = await kubo.bytes(`dag/export?arg=${root.toString()}`)
+      expect((await node.bytes(`dag/export?arg=${root.toString()}`)).equals(car), 'the same CAR file').toBe(true)
+      const blocks = await collect(await CarBlockIterator.fromBytes(car))
+      const { size } = new Set(blocks.map(({ cid }) => cid.multihash.bytes.join()))
+      expect(await node.one('repo/stat'), 'no other blocks').toMatchObject({ NumObjects: size })
 
-        // Files and links are reported in the order of the upload.
-        for (const [at, { kind, bytes }] of entries.filter((entry) => entry.kind !== 'directory').entries()) {
-          if (kind !== 'file') continue
-          expect((await buffer(ipfs.cat(must(added[at]).cid))).equals(bytes), `file ${at}`).toBe(true)
-        }
-      } finally {
-        await ipfs.unpin(root)
+      // Files and links are reported in the order of the upload.
+      for (const [at, { kind, bytes }] of entries.filter((entry) => entry.kind !== 'directory').entries()) {
+        if (kind !== 'file') continue
+        expect((await buffer(ipfs.cat(must(added[at]).cid))).equals(bytes), `file ${at}`).toBe(true)
       }
     },
   )

@@ -114,10 +114,12 @@ export class GeneratedTree {
   }
 
   #add(kind: TreeEntry['kind'], path: Buffer, bytes: Buffer = Buffer.alloc(0)): void {
+    // For an inner sharded directory with the permissions 0, Kubo reports another CID than it links to.
+    const hasInnerShards = this.options.wrapWithDirectory === true || this.options.maxDirectoryLinks !== undefined
     const attributes = {
       mtimeMs: this.#pick([0, -86_400, 1_700_000_000, 2 ** 32 + 5]) * 1000,
       mtimeNanoseconds: this.#pick([0, 0, 1, 999_999_999]),
-      mode: this.#pick([0o644, 0o755, 0o600, 0o4755, 0o3777, 0]),
+      mode: this.#pick([0o644, 0o755, 0o600, 0o4755, 0o3777, kind === 'directory' && hasInnerShards ? 0o700 : 0]),
     }
     this.entries.push({ kind, path, bytes, attributes })
   }
