@@ -109,7 +109,9 @@ describe('three peers', () => {
     expect(blocksWith(one, first)).toHaveLength(1)
 
     const path = join(cluster.directory, 'file')
-    await three.must('add', path, '--chunker', `size-${CHUNK_BYTES}`, '--replication', '1', '--allocations', 'peer-3')
+    // `add` sends a stored block only if the peer has found its damage.
+    const flags = ['--chunker', `size-${CHUNK_BYTES}`, '--replication', '1', '--allocations', 'peer-3']
+    await until('the file is added again', () => three.must('add', path, ...flags))
     await until('the first peer lets go', async () => (await one.statuses(cid))[one.runFile.peerId] === 'remote')
     for (const chunk of chunks) expect(blocksWith(three, chunk)).toHaveLength(1)
     await one.must('rm', cid, '--no-status')
