@@ -62,16 +62,13 @@ export class LogReserve {
     const measurement = { freeBytes: known?.freeBytes ?? Infinity, untilMs: Infinity, ready }
     this.#measurements.set(peerId, measurement)
     const timer = peerId === this.#peerId ? undefined : setTimeout(resolve, WAIT_MS)
-    void this.#components.rpc
-      .call(peerId, FREE_SPACE, null)
-      .catch(() => Infinity)
-      .then((freeBytes) => {
-        measurement.freeBytes = freeBytes
-        measurement.untilMs =
-          performance.now() + Math.min((freeBytes - MIN_FREE_BYTES) / MAX_BYTES_PER_MS, MAX_VALID_MS)
-        clearTimeout(timer)
-        resolve()
-      })
+    void (async () => {
+      const freeBytes = await this.#components.rpc.call(peerId, FREE_SPACE, null).catch(() => Infinity)
+      measurement.freeBytes = freeBytes
+      measurement.untilMs = performance.now() + Math.min((freeBytes - MIN_FREE_BYTES) / MAX_BYTES_PER_MS, MAX_VALID_MS)
+      clearTimeout(timer)
+      resolve()
+    })()
     return measurement
   }
 }
