@@ -3,7 +3,7 @@
  * killed. No file may be lost, and no peer may report a bad copy after a scrub. The same seed gives the same files and faults. Needs Linux.
  *
  * npm run campaign:content -- --seed 1 --seeds 20
- * npm run campaign:content -- --rounds 7 --no-scrub      must fail
+ * npm run campaign:content -- --seed 7 --rounds 1 --no-scrub      must fail
  */
 import { parseArgs } from 'node:util'
 

@@ -10,6 +10,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
@@ -18,8 +19,10 @@ import { FACTOR, PEERS, planOf, type Round, shuffled } from './content-plan.ts'
 import { type Files, StoredFiles } from './stored-files.ts'
 
 const FIRST_FOLDERS = 3
-/** An operation whose peer was killed may wait for it. It is repeated after the restart. */
-const ATTEMPT_MS = 4000
+/** A killed peer stays off this long if the operation waits for it. */
+const DOWN_MS = 4000
+/** The campaign goes on if a move or a garbage collection takes longer. */
+const PATIENCE_MS = 10_000
 const STEP = { timeoutMs: 90_000, pauseMs: 200 }
 /** A compaction can move a block while the judge reads, so a finding has to repeat. */
 const READS = 3
@@ -108,7 +111,8 @@ class Campaign {
     const operate = this.#operation(round, folder, targets)
     this.#print(`  ${folder.name} is on ${namesOf(holders)}; the targets are ${namesOf(targets)}`)
 
-    await damage(round, holders)
+    const isLimit = round.fault === 'reach the storage limit'
+    await damage(round, isLimit ? [target] : holders)
     await this.#collect()
     let isDone = false
     // The operation goes on after the kill, if it can.
@@ -119,9 +123,10 @@ class Campaign {
       },
       (error: unknown) => error,
     )
-    const patience = (): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ATTEMPT_MS).unref())
-    this.#print(`  ${await killDuring(round, victim, async () => void (await Promise.race([attempt, patience()])))}`)
-    if (round.fault === 'reach the storage limit' && holders[0].isReady) await crash(holders[0])
+    const patience = delay(2 * PATIENCE_MS, undefined, { ref: false })
+    this.#print(`  ${await killDuring(round, victim, Promise.race([attempt, patience]))}`)
+    await Promise.race([attempt, delay(DOWN_MS, undefined, { ref: false })])
+    if (isLimit && target.isReady) await crash(target) // its next start has no limit
     await Promise.all(peers.filter(({ isReady }) => !isReady).map((peer) => peer.start()))
     const error = await attempt
     if (error instanceof Violation) throw error
@@ -146,15 +151,16 @@ class Campaign {
       const ids = targets.map((peer) => this.#ids.get(peer)).join()
       const query = `name=${folder.name}&replication=${FACTOR}&user-allocations=${ids}`
       return async (peer) => {
+        const before = namesOf(await this.#reporting(folder))
         await call(peer, 'POST', `/pins/${folder.cid}?${query}`)
         await until(
           'the move',
           async () => {
             const now = await this.#reporting(folder)
-            return now.length === FACTOR && now.includes(targets[0] as TestPeer)
+            return now.length === FACTOR && namesOf(now) !== before
           },
-          { timeoutMs: ATTEMPT_MS },
-        ).catch(() => {}) // the cluster may choose other peers after a kill
+          { timeoutMs: PATIENCE_MS },
+        ).catch(() => {}) // after a kill, the cluster may keep the old peers
       }
     }
     return async (peer) => {
@@ -196,7 +202,7 @@ class Campaign {
   /** Garbage collection may fail, but it must not delete too much. */
   async #collect(): Promise<void> {
     const running = this.#cluster.peers.filter(({ isReady }) => isReady)
-    const signal = AbortSignal.timeout(ATTEMPT_MS)
+    const signal = AbortSignal.timeout(PATIENCE_MS)
     await Promise.allSettled(running.map((peer) => call(peer, 'POST', '/ipfs/gc?local=true', signal)))
   }
 

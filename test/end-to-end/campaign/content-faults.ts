@@ -65,9 +65,9 @@ export async function crash(peer: TestPeer): Promise<void> {
  *
  * @returns the moment of the kill, for people.
  */
-export async function killDuring(round: Round, victim: TestPeer, work: () => Promise<void>): Promise<string> {
+export async function killDuring(round: Round, victim: TestPeer, work: Promise<unknown>): Promise<string> {
   let changes = 0
-  let killed: Promise<string> | undefined
+  const killed = Promise.withResolvers<string>()
   const kill = async (moment: string): Promise<string> => {
     if (round.kill === 'peer') await crash(victim)
     else killNode(victim)
@@ -76,14 +76,10 @@ export async function killDuring(round: Round, victim: TestPeer, work: () => Pro
   const watcher = watch(blocksDirectory(victim), (_event, name) => {
     changes += 1
     if (changes === round.afterChanges)
-      killed = kill(`at change ${changes}, of ${name?.replace(/^\d+\.car/u, 'a pack')}`)
+      killed.resolve(kill(`at change ${changes}, of ${name?.replace(/^\d+\.car/u, 'a pack')}`))
   })
-  try {
-    await work()
-  } finally {
-    watcher.close()
-  }
-  return await (killed ?? kill('after the operation'))
+  await Promise.race([work, killed.promise]).finally(() => watcher.close())
+  return await (changes < round.afterChanges ? kill('after the operation') : killed.promise)
 }
 
 /** @returns the process id. NaN if the node is restarting. */
