@@ -142,7 +142,7 @@ async function findPins(
 }
 
 /** Splits `PIN/path`. The name of a pin may contain slashes too, so the longest name that a pin has counts. */
-export async function splitPin(
+async function splitPin(
   client: PinFinder,
   text: string,
   options: AbortOptions,
