@@ -4,10 +4,9 @@
  */
 import { CarBlockIterator } from '@ipld/car'
 import type { CID } from 'multiformats/cid'
-import { identity } from 'multiformats/hashes/identity'
 
 import { CidSet } from './cid-set.ts'
-import { isBlockOf } from './hashes.ts'
+import { IDENTITY, isBlockOf } from './hashes.ts'
 import { blockLinks } from './links.ts'
 
 type Chunks = AsyncIterable<Uint8Array>
@@ -64,7 +63,7 @@ async function* readCar(chunks: Chunks, onDamaged: (cid: CID) => void): AsyncGen
     for (const cid of cids) {
       if (!linked.add(cid)) continue
       // An identity CID contains its block, so an archive may leave the block out.
-      if (cid.multihash.code === identity.code) expect(knownLinks(cid, cid.multihash.digest))
+      if (cid.multihash.code === IDENTITY) expect(knownLinks(cid, cid.multihash.digest))
       else missing += 1
     }
   }
@@ -76,7 +75,7 @@ async function* readCar(chunks: Chunks, onDamaged: (cid: CID) => void): AsyncGen
       throw new Error(`block ${cid.toString()} is damaged`)
     }
     const wasLinked = !linked.add(cid)
-    if (wasLinked && cid.multihash.code !== identity.code) missing -= 1
+    if (wasLinked && cid.multihash.code !== IDENTITY) missing -= 1
     expect(knownLinks(cid, bytes))
     yield
   }

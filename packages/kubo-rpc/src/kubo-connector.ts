@@ -1,4 +1,4 @@
-/** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, `kubo-uploads.ts` adds content. */
+/** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, and `uploads/` adds content. */
 import {
   type AbortOptions,
   type AddedEntry,

@@ -47,10 +47,6 @@ export class GarbageCollector {
     await this.#running
   }
 
-  get isAllowed(): boolean {
-    return this.#isAllowed
-  }
-
   /** Call this when the node has all pins that it should have. */
   allow(): void {
     this.#isAllowed = true

@@ -36,7 +36,6 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         await store.check()
         return value({
           Instance: instance,
-          IsReconciled: garbage.isAllowed,
           DamagedPins: pins.table.damaged(MAX_LISTED),
           DamagedBlocks: store.damagedBlocks + store.disk.lostBlocks,
         })
@@ -89,11 +88,6 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         const bytes = writeBlockStream(cids, reader.getBlockUntil, { waitMs, signal })
         return { kind: 'bytes', type: 'application/octet-stream', bytes }
       },
-    },
-    // Some missing blocks of a DAG.
-    'pinset/missing': {
-      argument: { name: 'cid', count: 'one' },
-      run: ({ args: [root = ''] }) => value(store.index.missing(CID.parse(root), MAX_LISTED).map(String)),
     },
     // See `Pins.addPresent`.
     'pinset/pin': {
