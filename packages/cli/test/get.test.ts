@@ -5,6 +5,7 @@ import { salvageBlocks, salvagePins } from '@pinset/peer'
 import { type Builder, type Built, createBuilder } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { execFileSync } from 'node:child_process'
+import { hash } from 'node:crypto'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -213,6 +214,34 @@ describe('unpack.ts', () => {
 
     expect((await unpacked(cid, { replace })).failures).toHaveLength(replace ? 0 : 3)
     expect(fs.readdirSync(outside)).toEqual([])
+  })
+
+  it('writes nothing outside if a folder and a link take the name of an unfinished file', async () => {
+    const outside = join(directory, 'outside')
+    for (const path of [outside, target]) fs.mkdirSync(path)
+    const node = (data: readonly number[], ...Links: { Name?: string; Hash: CID }[]): CID => {
+      const bytes = codecOf('dag-pb').encode({ Data: Uint8Array.from(data), Links })
+      const cid = cidOf(bytes, 'dag-pb', 'sha2-256', 1)
+      put({ cid, bytes })
+      return cid
+    }
+    const SHARD = [8, 5, 0x30, 16]
+    const deep = (depth: number, Name: string, Hash: CID): CID =>
+      node(SHARD, depth === 0 ? { Name, Hash } : { Name: '0', Hash: deep(depth - 1, Name, Hash) })
+    const leaf = await builderOf().file([Buffer.from('x')])
+    const link = await builderOf().symlink(Buffer.from(outside))
+    const hidden = `.pinset-${hash('sha256', 'large').slice(0, 16)}.partial`
+    // The depths give this order: the file begins, the folder replaces it, the file ends, the link follows, the folder is filled.
+    const root = node(
+      SHARD,
+      { Name: '0large', Hash: node([8, 2, 0x12, 1, 120, 0x20, 1], { Hash: leaf.cid }) },
+      { Name: `1${hidden}`, Hash: deep(4, '0escaped', leaf.cid) },
+      { Name: '2', Hash: deep(1, `0${hidden}`, link.cid) },
+    )
+
+    const { failures } = await unpacked(root, { replace: true })
+    expect(fs.readdirSync(outside)).toEqual([])
+    expect(failures).toContain('/large: another entry has the same name on this disk')
   })
 
   it('saves only one of two entries with the same name', async () => {

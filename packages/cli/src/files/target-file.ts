@@ -79,7 +79,9 @@ export class TargetFile {
     if (this.#partial === undefined) return
     const { path, replace } = this.#partial
     const descriptor = this.#open()
-    const { size, mode } = fstatSync(descriptor)
+    const { size, mode, ino } = fstatSync(descriptor)
+    // An entry may have replaced the hidden file. To move a folder would free its checked path for a link.
+    if (lstatSync(path, { throwIfNoEntry: false })?.ino !== ino) throw nameIsTaken()
     if (size > this.node.bytes) ftruncateSync(descriptor, this.node.bytes)
     if ((mode & 0o777 & ~modeOf(this.node)) !== 0) fchmodSync(descriptor, mode & modeOf(this.node))
     setDate(descriptor, this.node)
