@@ -25,6 +25,8 @@ export interface WaitOptions {
   readonly retries?: boolean
   /** For a wait that is usually short: in its first seconds, show progress only on a terminal, and do not wait for slow peers. */
   readonly isQuiet?: boolean
+  /** Peers that share an IPFS node have one copy together, so they count once. */
+  readonly countsNodes?: boolean
   /** Called after each poll that has not reached the status. Throws to end the wait. */
   readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
 }
@@ -139,6 +141,7 @@ export async function waitForSecondCopy(
     timeoutMs,
     retries: root.formerName !== undefined,
     isQuiet: true,
+    countsNodes: true,
     check,
   })
 }
@@ -225,9 +228,10 @@ function finishedOf({ pinned = 0, remote = 0 }: PinCounts['byStatus']): number {
   return pinned + remote
 }
 
-function progressOf(info: GlobalPinInfo, options: Pick<WaitOptions, 'target' | 'limit'>): WaitProgress {
+function progressOf(info: GlobalPinInfo, options: WaitOptions): WaitProgress {
   const gone = info.peers.filter(({ status }) => status === 'unpinned' || status === 'remote').length
-  const { done, all } = options.target === 'pinned' ? pinnedOn(info) : { done: gone, all: info.peers.length }
+  const counted = options.countsNodes === true ? onePeerPerNode(info) : info
+  const { done, all } = options.target === 'pinned' ? pinnedOn(counted) : { done: gone, all: info.peers.length }
   return {
     done,
     all,
@@ -235,6 +239,13 @@ function progressOf(info: GlobalPinInfo, options: Pick<WaitOptions, 'target' | '
     ...fetchedOn(info.peers),
     errors: problemsOf(info),
   }
+}
+
+function onePeerPerNode(info: GlobalPinInfo): GlobalPinInfo {
+  const allocated = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
+  const nodes = Map.groupBy(allocated, ({ ipfsPeerId, peerId }) => ipfsPeerId || peerId)
+  const peers = [...nodes.values()].flatMap((all) => all.find(({ status }) => status === 'pinned') ?? all.slice(0, 1))
+  return { ...info, peers }
 }
 
 function waitedTooLong(

@@ -11,7 +11,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
@@ -314,6 +314,20 @@ describe('the wait for a second copy', () => {
     expect(ran.code).toBe(62)
     expect(ran.stderr).toMatch(/waited.txt was added, but only 1 peer has it.*\n.*p1 does not answer\n.*p2 does not/u)
     expect(cluster.records.size).toBe(1)
+  })
+
+  it('counts peers that share an IPFS node as one copy', async () => {
+    const status = cluster.status.bind(cluster)
+    using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
+      const info = await status(...query)
+      const peers = info.peers.map((peer) => (peer.peerId === PEERS[1] ? { ...peer, ipfsPeerId: PEERS[0] } : peer))
+      return { ...info, peers }
+    })
+    cluster.peersDown = [PEERS[2]]
+
+    expect((await add('--wait-timeout', '300ms')).code).toBe(62)
+    cluster.peerIds = [PEERS[0], PEERS[1]]
+    expect((await add()).code, 'there is only one node').toBe(0)
   })
 
   it('needs one copy if only one is wanted or there is one peer, and none with --no-wait', async () => {
