@@ -83,6 +83,15 @@ describe('three peers', () => {
     expect(await peer.pins()).toEqual(new Set(['command', 'proxy', 'service'].map((way) => cidOf(`new ${way}`))))
   })
 
+  it('refuse a successor of which they keep only the first block', async () => {
+    const peer = cluster.peer(1)
+    const [old, next] = [cidOf('whole version'), cidOf('direct version')]
+    await peer.must('pin', 'add', old, '--no-status')
+    await peer.must('pin', 'add', next, '--mode', 'direct', '--no-status')
+    expect((await peer.cli('rm', old, '--successor', next, '--no-status')).stderr).toContain('only the first block')
+    await peer.must('rm', old, next, '--no-status')
+  })
+
   it('repair a rotten copy before it becomes the only one', async () => {
     const [one, two] = [cluster.peer(1), cluster.peer(2)]
     const { cid, chunks } = await addFile(one, '--wait')

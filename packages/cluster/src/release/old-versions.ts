@@ -54,6 +54,10 @@ export async function unpinAfter(
       throw new RefusedError(
         `${cid.toString()} stays, because its successor is not pinned; pin ${successor.toString()} first`,
       )
+    if (next.pin.mode === 'direct' && old.pin.mode === 'recursive')
+      throw new RefusedError(
+        `${cid.toString()} stays, because the cluster keeps only the first block of its successor; pin ${successor.toString()} recursively first`,
+      )
     const options = { actor, signal, serviceRequest: id, ifModifiedIndex: ifModifiedIndex ?? old.modifiedIndex }
     const held = await consensus.logPin({ ...DEFAULT_PIN_OPTIONS, cid, mode: old.pin.mode, metadata }, options)
     const { outcome } = held
