@@ -6,6 +6,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { ReadOnlyStore } from '../src/blockstore/read-only-store.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()
@@ -153,6 +154,20 @@ describe('the directory of the blocks', () => {
     node = await restart(node, () => cpSync(old, index))
     expect(await damagedPins(node)).toEqual([removed])
     expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+  })
+
+  it('gives every sound block to an offline reader, even without an index and after a damaged length', async () => {
+    const node = await nodes.start()
+    await node.add(content)
+    await node.running?.close()
+    const [first, second, ...others] = packedBlocks(node.directory)
+    const { file, start, bytes } = must(first)
+    writeFileSync(file, readFileSync(file).fill(0, start + bytes.length, start + bytes.length + 4))
+    rmSync(join(node.directory, 'blocks', 'index.sqlite'))
+
+    using store = new ReadOnlyStore(join(node.directory, 'blocks'))
+    expect(await store.get(must(second).cid)).toBeUndefined()
+    for (const block of others) expect(block.bytes.equals(must(await store.get(block.cid)))).toBe(true)
   })
 
   it.skipIf(!hasKubo)('has packs that Kubo imports', async () => {

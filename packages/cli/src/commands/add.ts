@@ -94,7 +94,7 @@ export function addCommand(context: Context): Command {
     .option('--no-pin', 'add the files without pinning them')
     .option('-q, --quiet', 'print only CIDs')
     .option('-Q, --quieter', 'print only the CIDs of the files and directories that you name')
-    .option('--wait', 'wait until all peers that should have the content have it, and not only two')
+    .option('--wait', 'wait for all copies that the pin needs, and not only for two')
     .option('--no-wait', 'do not wait for a second peer to have the content')
     .option('--wt, --wait-timeout <duration>', 'stop waiting for the peers after this time, such as 1m', duration)
     .action((paths: readonly string[], flags: AddFlags) => add(context, paths, flags))

@@ -142,11 +142,7 @@ async function findPins(
 }
 
 /** Splits `PIN/path`. The name of a pin may contain slashes too, so the longest name that a pin has counts. */
-async function splitPin(
-  client: PinFinder,
-  text: string,
-  options: AbortOptions,
-): Promise<ReturnType<typeof splitPath>> {
+async function splitPin(client: PinFinder, text: string, options: AbortOptions): Promise<ReturnType<typeof splitPath>> {
   const short = splitPath(text)
   if (short.path === '' || tryParse(() => cidFromText(short.pin)) !== null) return short
   for (let end = text.length; end > short.pin.length; end = text.lastIndexOf('/', end - 1)) {

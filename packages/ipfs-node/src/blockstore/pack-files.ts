@@ -76,26 +76,13 @@ export class PackFiles {
   }
 
   /**
-   * Finds the undamaged blocks of a pack. After damage, it tries each byte as the start of the next block.
-   *
-   * Also syncs the pack, because a crashed process may have written it.
+   * See `scanPack`. Also syncs the pack, because a crashed process may have written it.
    */
   async scan(pack: number): Promise<{ readonly bytes: number; readonly blocks: readonly ScannedBlock[] }> {
     const file = await readFile(this.#path(pack))
     await syncPath(this.#path(pack))
     await syncPath(this.#directory)
-    const blocks: ScannedBlock[] = []
-    for (let at = 0, wastedBytes = 0; at < file.length && wastedBytes < MAX_WASTED_BYTES;) {
-      const block = blockAt(pack, file, at)
-      if (block !== undefined && isBlockOf(block.cid, block.bytes)) {
-        blocks.push(block)
-        at = endOf(block.location)
-      } else {
-        wastedBytes += block?.bytes.byteLength ?? 0
-        at += 1
-      }
-    }
-    return { bytes: file.length, blocks }
+    return { bytes: file.length, blocks: scanPack(pack, file) }
   }
 
   /** Writes the blocks to the end of the current pack, or of a new one. */
@@ -199,6 +186,22 @@ export function packBytes(blocks: Iterable<Block>): number {
   let bytes = HEADER.byteLength
   for (const block of blocks) bytes += carSection(block)[0].byteLength + block.bytes.byteLength
   return bytes
+}
+
+/** Finds the undamaged blocks of a pack. After damage, it tries each byte as the start of the next block. */
+export function scanPack(pack: number, file: Uint8Array): ScannedBlock[] {
+  const blocks: ScannedBlock[] = []
+  for (let at = 0, wastedBytes = 0; at < file.length && wastedBytes < MAX_WASTED_BYTES;) {
+    const block = blockAt(pack, file, at)
+    if (block !== undefined && isBlockOf(block.cid, block.bytes)) {
+      blocks.push(block)
+      at = endOf(block.location)
+    } else {
+      wastedBytes += block?.bytes.byteLength ?? 0
+      at += 1
+    }
+  }
+  return blocks
 }
 
 /** Reads a length, a CID and a block. Undefined if the bytes at this place do not have this form. */

@@ -1,11 +1,10 @@
 /**
  * Reads the blocks of a node that does not run. Writes nothing to its directory, and takes no lock.
  *
- * The index is only a hint, because it may be missing, damaged, or behind its write-ahead log. When the hint fails, the
- * headers in all packs are read into a temporary database.
+ * The index is only a hint, because it may be missing, damaged, or behind its write-ahead log. When the hint fails, all
+ * packs are scanned into a temporary database.
  */
 import { type Block, isBlockOf, MAX_BLOCK_BYTES, storedLinks } from '@pinset/dag'
-import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,11 +12,11 @@ import { DatabaseSync, type StatementSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
-import { type Location, PACK_NAME } from './pack-files.ts'
+import { type Location, PACK_NAME, scanPack } from './pack-files.ts'
 
 const LOCATE = 'SELECT pack, start, length FROM blocks WHERE multihash = ? AND +pack IS NOT NULL'
-/** Enough for the length and the CID of a block. */
-const HEAD_BYTES = 256
+/** A bad sector costs only this part of a pack. */
+const READ_BYTES = 64 << 10
 
 export class ReadOnlyStore implements Disposable {
   readonly #directory: string
@@ -90,25 +89,20 @@ export class ReadOnlyStore implements Disposable {
     for (const name of readdirSync(this.#directory).sort()) {
       if (!PACK_NAME.test(name)) continue
       await nextTurn(undefined, { signal: this.#signal })
-      for (const { cid, pack, start, length } of this.#headers(Number.parseInt(name)))
-        insert.run(cid.multihash.bytes, cid.bytes, pack, start, length)
+      const pack = Number.parseInt(name)
+      for (const { cid, location } of scanPack(pack, this.#readPack(pack)))
+        insert.run(cid.multihash.bytes, cid.bytes, pack, location.start, location.length)
     }
     db.exec('CREATE INDEX byHash ON blocks (multihash); COMMIT')
     return { db, locate: db.prepare(LOCATE) }
   }
 
-  /** Ends at the first length that cannot be read. */
-  *#headers(pack: number): Generator<Location & { readonly cid: CID }> {
-    const size = attempt(() => fstatSync(this.#descriptor(pack)).size) ?? 0
-    for (let at = 0; at < size;) {
-      const head = attempt(() => this.#read({ pack, start: at, length: HEAD_BYTES }))
-      const [length, lengthBytes] = (head && attempt(() => varint.decode(head))) ?? []
-      if (head === undefined || length === undefined || lengthBytes === undefined || length === 0) return
-      const [cid, rest] = (at > 0 ? attempt(() => CID.decodeFirst(head.subarray(lengthBytes))) : undefined) ?? []
-      const start = at + head.length - (rest?.length ?? 0)
-      at += lengthBytes + length
-      if (cid !== undefined) yield { cid, pack, start, length: at - start }
-    }
+  /** Parts that cannot be read are zeros. */
+  #readPack(pack: number): Buffer {
+    const file = Buffer.alloc(attempt(() => fstatSync(this.#descriptor(pack)).size) ?? 0)
+    for (let at = 0; at < file.length; at += READ_BYTES)
+      attempt(() => readSync(this.#descriptor(pack), file, at, Math.min(READ_BYTES, file.length - at), at))
+    return file
   }
 
   #read({ pack, start, length }: Location): Buffer {
