@@ -59,6 +59,11 @@ describe.skipIf(EXECUTABLE === null)(
         .setInputFiles({ name: 'cat.txt', mimeType: 'text/plain', buffer: Buffer.from('miaow') })
       await heading('Everything is on 3 of 3 machines').waitFor()
       await row('cat.txt').getByText('Complete').nth(2).waitFor()
+      await page.getByRole('button', { name: 'cat.txt' }).click()
+      await page
+        .getByText(/^Complete: \d+ B, checked /u)
+        .nth(2)
+        .waitFor()
     })
 
     it('adds a folder that is dropped on it', async () => {

@@ -2,6 +2,8 @@
 import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
 import { isAllocatedTo, bytesText } from '@pinset/model'
 
+import { timeText } from './text.ts'
+
 /** The pictures for the state of something. */
 export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhere' | 'unknown'
 
@@ -12,6 +14,8 @@ export interface Copy {
   readonly text: string
   /** Why it is not complete. Empty if there is no problem. */
   readonly reason: string
+  /** The size of a complete copy and the time of its last check, if they are known. */
+  readonly check?: string
 }
 
 export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
@@ -23,7 +27,7 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
   if (found?.copy?.state === 'missing') return plain('failed', 'Missing', found.error)
   switch (found?.status) {
     case 'pinned':
-      return plain('done', 'Complete')
+      return complete(found)
     case 'pinning':
       return arriving(found)
     case 'pin_queued':
@@ -49,6 +53,13 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
     case undefined:
       return plain('unknown', 'Not known yet')
   }
+}
+
+function complete({ copy }: PinInfo): Copy {
+  const { bytes, checkedMs } = copy ?? {}
+  const plain: Copy = { mark: 'done', share: null, text: 'Complete', reason: '' }
+  if (bytes === undefined || checkedMs === undefined) return plain
+  return { ...plain, check: `${bytesText(bytes)}, checked ${timeText(checkedMs)}` }
 }
 
 function arriving({ progress, error }: PinInfo): Copy {

@@ -119,15 +119,19 @@ function disconnected({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summ
 }
 
 function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
-  const texts = members.flatMap((member) => {
-    const text = damageText(peers.get(member.peerId)?.pins ?? {})
-    return text === '' ? [] : `${nameOf(member)} has ${text}`
-  })
-  if (texts.length === 0) return null
+  const found = members
+    .map((member) => ({ name: nameOf(member), text: damageText(peers.get(member.peerId)?.pins ?? {}) }))
+    .filter(({ text }) => text !== '')
+  const [first] = found
+  if (first === undefined) return null
   return {
     tone: 'problem',
-    title: texts.join('; '),
-    detail: 'The machines repair this by themselves if another machine has the content. Check the disks.',
+    title:
+      found.length === 1
+        ? `${first.name} has ${first.text}`
+        : `${allOf(found.map(({ name }) => name))} have damaged or missing copies`,
+    detail:
+      'The machines repair this by themselves if another machine has the content. If none has it, add the same files again. Check the disks.',
     isAboutPins: true,
   }
 }

@@ -1,6 +1,6 @@
 /** The machines as cards: who leads, who responds, the disk and the pins. */
 import { type ClusterStatus, type MemberStatus, type PeerInfo } from '@pinset/interface'
-import { bytesText, countText, mayBeAway, numberText, nameOf } from '@pinset/model'
+import { bytesText, countText, damageText, mayBeAway, numberText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
@@ -73,6 +73,8 @@ function conditionOf({ member, status, info }: MachineProps): { readonly mark: M
   // The members ask each other only now and then, so a small difference says nothing.
   const behind = status.commitIndex - Math.max(member.appliedIndex ?? 0, member.matchIndex ?? 0)
   if (behind > 1000) return { mark: 'arriving', text: `${countText(behind, 'change')} behind` }
+  const { damaged = 0, missing = 0 } = info.pins
+  if (failed > 0 && failed === damaged + missing) return { mark: 'failed', text: damageText(info.pins) }
   if (failed > 0) return { mark: 'failed', text: `${countText(failed, 'pin')} missing` }
   if (done < all) return { mark: 'arriving', text: `${numberText(done - remote)} of ${countText(wanted, 'pin')}` }
   if (wanted === 0) return { mark: 'done', text: 'Ready' }

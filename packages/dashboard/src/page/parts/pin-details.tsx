@@ -109,11 +109,11 @@ function Copies({ pin }: { readonly pin: ListedPin }): JSX.Element {
   return (
     <section aria-label="Copies">
       <ul class="copies">
-        {copies.map(({ member, mark, share, text, reason }) => (
+        {copies.map(({ member, mark, share, text, reason, check }) => (
           <li key={member.peerId}>
             <StateMark mark={mark} share={share} />
             <strong dir="auto">{nameOf(member)}</strong>
-            <span>{text}</span>
+            <span>{check === undefined ? text : `${text}: ${check}`}</span>
             {reason !== '' && !isShared && <p class="reason">{withCode(sentence(reason))}</p>}
           </li>
         ))}
@@ -121,8 +121,8 @@ function Copies({ pin }: { readonly pin: ListedPin }): JSX.Element {
       {isShared && <p class="reason">{withCode(first)}</p>}
       {first !== '' && isNowhere && (
         <p class="advice">
-          The machines keep trying. If another computer has this content, start its IPFS node. If you do not need the
-          pin, remove it.
+          The machines keep trying. If you have the files, add them again. If another computer has this content, start
+          its IPFS node. If you do not need the pin, remove it.
         </p>
       )}
       {first !== '' && session.mayPin.value && (
