@@ -5,7 +5,7 @@
  * because that peer tries again.
  */
 import type { AddedRoot, PinsetClient } from '@pinset/client'
-import { type GlobalPinInfo, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
+import { DOES_NOT_FIT, type GlobalPinInfo, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
 import { isAllocatedTo, isSpare } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -58,6 +58,7 @@ export async function waitForStatus(
   const signal = timeout === null ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
   const report = waitReporter(context, label, options.target)
+  const check = options.check ?? fullPeerReporter(context)
   let progress: WaitProgress | null = null
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
@@ -78,7 +79,7 @@ export async function waitForStatus(
         retries = false
         await client.recover(cid, { signal })
       }
-      options.check?.(info, progress)
+      check(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
         report(progress)
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
@@ -93,6 +94,18 @@ export async function waitForStatus(
     throw context.signal.reason as Error
   } finally {
     context.progress.remove()
+  }
+}
+
+/** A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of its own. */
+function fullPeerReporter(context: Context): NonNullable<WaitOptions['check']> {
+  const noted = new Set<string>()
+  return (_info, { errors }) => {
+    for (const error of errors) {
+      if (!context.progress.isShown || !error.includes(DOES_NOT_FIT) || noted.has(error)) continue
+      noted.add(error)
+      context.note(error)
+    }
   }
 }
 

@@ -235,8 +235,8 @@ async function removePins(context: Context, wanted: readonly string[], flags: Re
     if (context.io.stdout.isTTY === true && !context.json && flags.status && flags.wait !== true) {
       const cid = pin.cid.toString()
       const name = pin.name === '' ? '' : ` --name ${quoted(pin.name)}`
-      const order = flags.old === true ? ', as the newest version' : ''
-      context.note(`removed ${pin.name || cid}; to keep it again${order}: \`pinset pin add ${cid}${name}\``)
+      const [version, order] = flags.old === true ? ['an old version of ', ', as the newest version'] : ['', '']
+      context.note(`removed ${version}${pin.name || cid}; to keep it again${order}: \`pinset pin add ${cid}${name}\``)
     } else
       await waitAndPrint(context, client, flags, { pin, revision, target: 'unpinned', limit: flags.waitLimit ?? null })
   }

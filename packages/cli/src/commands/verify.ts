@@ -60,7 +60,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   await context.print(peers, VERIFICATION.write, contentText)
   if (peers.some(({ lost }) => lost.length > 0))
     throw new CommandError(
-      'some content is damaged and no other peer has it; add the same files again with `pinset add`, or unpin them',
+      'some content is damaged and no other peer has it; add the same files again with `pinset add`, or remove the pins with `pinset rm`. `pinset status --filter error` lists them',
       { exitCode: EXIT.refused },
     )
   if (peers.some(({ missing }) => missing > 0))

@@ -74,11 +74,17 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   // Usually all peers have the same problem.
   for (const [error, peers] of Map.groupBy(rows, ({ peer }) => (peer.status === 'cluster_error' ? '' : peer.error)))
     if (error !== '') context.note(`${peers.map(({ name }) => name).join(', ')}: ${error}`)
+  if (!info.peers.some(hasCopy) && info.peers.some(({ copy }) => copy?.state === 'damaged'))
+    context.note(
+      'no peer that answers has a complete copy; if this does not change, add the same files again with `pinset add`',
+    )
 }
 
 /** For example `12.3 MB, checked 2026-05-01 12:00:00`. */
 function copyText(peer: PinInfo): string {
-  const { bytes, checkedMs } = peer.copy ?? {}
+  const { state, bytes, checkedMs } = peer.copy ?? {}
+  // The progress of a repair does not say how much of the copy is left.
+  if (state === 'damaged') return ''
   return bytes === undefined || checkedMs === undefined
     ? fetchedText([peer])
     : `${bytesText(bytes)}, checked ${dateText(checkedMs)}`
