@@ -41,7 +41,7 @@ describe('content: add, pin, read (N=3)', () => {
     await readBack(first)
 
     const note = join(cluster.directory, 'note.txt')
-    writeFileSync(note, 'a note\n')
+    writeFileSync(note, bytesOf('note', 2 * MEGABYTE)) // a pack with less than a tenth of garbage keeps its size
     const noteCid = (await first.must('add', note, '--quieter', '--wait')).trim()
     await second.must('pin', 'rm', noteCid, '--wait')
     expect(Object.values(await first.statuses(noteCid))).toEqual(['unpinned', 'unpinned', 'unpinned'])

@@ -101,7 +101,7 @@ class Campaign {
   async play(round: Round): Promise<void> {
     const { random, operation } = round
     const { peers } = this.#cluster
-    const folder = shuffled(random, [...this.#folders.values()])[0] as Folder
+    const folder = shuffled(random, [...this.#folders.values()])[0]
     const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
     const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
     const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]
@@ -117,9 +117,9 @@ class Campaign {
     let isDone = false
     // The operation goes on after the kill, if it can.
     const attempt = operate(operation.startsWith('add') ? source : (others.at(-1) ?? source)).then(
-      async () => {
+      () => {
         isDone = true
-        await this.#collect()
+        return this.#collect()
       },
       (error: unknown) => error,
     )

@@ -32,8 +32,8 @@ export function planOf(seed: number, rounds: number): Round[] {
   const random = new Random(seed)
   const [faults, operations] = [shuffled(random, DISK_FAULTS), shuffled(random, OPERATIONS)]
   return Array.from({ length: rounds }, (_, at) => ({
-    fault: faults[at % faults.length] as Round['fault'],
-    operation: operations[at % operations.length] as Round['operation'],
+    fault: faults[at % faults.length],
+    operation: operations[at % operations.length],
     kill: random.chance(0.5) ? 'peer' : 'node',
     victim: random.chance(0.5) ? 'source' : 'target',
     afterChanges: 1 + random.int(8),
