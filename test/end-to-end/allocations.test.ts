@@ -49,6 +49,9 @@ it('a dead peer is removed although nobody has some pins, but not if a file was 
   await one.must('pin', 'add', cidOf('nowhere'), '--name', 'nowhere', '--no-status')
   const allocatedPeers = ['--replication', '2', '--allocations', 'peer-2,peer-3']
   await dead.must('pin', 'add', cidOf('limited'), '--name', 'limited', '--no-status', ...allocatedPeers)
+  const isSearching = async (): Promise<boolean> =>
+    (await two.statuses(cidOf('limited')))[two.runFile.peerId] === 'pinning'
+  await until('peer-2 searches for the content', isSearching)
   const path = join(cluster.directory, 'diary')
   writeFileSync(path, 'only here')
 

@@ -275,7 +275,9 @@ export class PinTracker implements Startable {
 
   /** The tracker may have missed changes of the pinset. It still searches for them or for lost copies, or has stopped by itself. */
   get isBehind(): boolean {
-    return this.#failure !== null || this.#reconciler.isBehind || !this.#reconciler.isCompared
+    // A broken node is never compared, and its peer must stay removable.
+    const isComparing = !this.#reconciler.isCompared && this.#components.watch.error === null
+    return this.#failure !== null || this.#reconciler.isBehind || isComparing
   }
 
   /** True if the tracker has stopped because the disk was full. When there is free space again, create a new tracker. */
