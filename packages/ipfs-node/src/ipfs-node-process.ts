@@ -13,6 +13,8 @@ import type { NodeSettings } from './settings.ts'
 
 /** The young generation of V8's heap needs three times as much. By default it grows to 128 MB, which makes the node larger, and no faster. */
 const SEMI_SPACE_MB = 4
+/** Blocks count towards this limit. With V8's default, a copy of a large file spends a quarter of its time in full collections. */
+const OLD_SPACE_MB = 64
 /** Threads for file operations. An operation that never returns blocks one of them. */
 const THREADS = 64
 /** Time limit of `start` for a node that neither answers nor ends, for example because of a broken disk. */
@@ -85,6 +87,7 @@ export class IpfsNodeProcess implements Startable {
       process.execPath,
       [
         `--max-semi-space-size=${SEMI_SPACE_MB}`,
+        `--initial-old-space-size=${OLD_SPACE_MB}`,
         '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
         ...(isSource ? SOURCE_FLAGS : []),
         main,
