@@ -1,7 +1,10 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 
+import { packedBlocks, rot } from '../pack-files.ts'
 import { bytesOf, cidOf, PinsetCluster, TestCluster, type TestPeer, until } from './harness.ts'
 
 const [A, B, C, D] = ['a', 'b', 'c', 'd'].map(cidOf) as [string, string, string, string]
@@ -85,11 +88,7 @@ describe('backups', () => {
     const path = join(cluster.directory, 'film.bin')
     writeFileSync(path, bytesOf('film', 3_000_000))
     await first.must('add', path, '--wait')
-    const blocks = join(first.directory, 'ipfs', 'blocks')
-    const block = readdirSync(blocks, { recursive: true, encoding: 'utf8' }).find((name) =>
-      /^[0-9a-f]{2}\/[0-9a-f]+$/u.test(name),
-    )
-    writeFileSync(join(blocks, block ?? ''), 'not the content')
+    for (const block of packedBlocks(join(first.directory, 'ipfs')).slice(0, 1)) rot(block)
 
     expect(await second.must('verify', '--content', 'film.bin')).toMatch(
       /^peer-1: checked \d+ blocks, 1 damaged block came again from other peers\npeer-2: checked \d+ blocks, none is damaged\n$/u,
@@ -99,5 +98,18 @@ describe('backups', () => {
     expect(stdout).toMatch(/^peer-1: checked \d+ blocks, none is damaged\npeer-2: ERROR: /u)
     await first.must('get', 'film.bin', '-o', `${path}.copy`)
     expect(readFileSync(`${path}.copy`).equals(readFileSync(path))).toBe(true)
+
+    // The disk of the killed peer is enough. The names are in its pinset, or else in a backup.
+    const listing = (): string => execFileSync('ls', ['-lRA', '--full-time', second.directory]).toString()
+    const before = listing()
+    expect(await second.must('ls')).toMatch(/\tfilm\.bin\n$/u)
+    await second.must('get', 'film.bin', '-o', `${path}.disk`)
+    expect(listing()).toBe(before)
+    rmSync(join(second.directory, 'consensus'), { recursive: true })
+    mkdirSync(join(second.directory, 'backups'))
+    const backup = join(second.directory, 'backups', 'pins-2030-01-01T00-00-00Z.ndjson.gz')
+    writeFileSync(backup, gzipSync(await first.must('state', 'export')))
+    await second.must('get', 'film.bin', '-o', `${path}.backup`)
+    for (const copy of ['disk', 'backup']) expect(readFileSync(`${path}.${copy}`).equals(readFileSync(path))).toBe(true)
   })
 })

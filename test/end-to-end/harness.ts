@@ -194,7 +194,8 @@ export class TestPeer {
 
   /** Runs `pinset` with this peer. */
   cli(...args: readonly string[]): Promise<RunResult> {
-    return pinset([...args, '--data', this.directory], { host: this.host, program: this.program })
+    const env = { XDG_CACHE_HOME: `${this.directory}-cache` }
+    return pinset([...args, '--data', this.directory], { env, host: this.host, program: this.program })
   }
 
   /** Does the same as `cli`, but throws the output as an error if the command fails. */
@@ -366,8 +367,11 @@ export function bytesOf(seed: string, length: number): Uint8Array {
 }
 
 /** What the owner of the machine can do. @param call - such as `pin/rm?arg=CID`. @returns the response of the built-in IPFS node. */
-export async function callIpfsNode(peer: TestPeer, call: string): Promise<string> {
-  const socketPath = join(peer.directory, 'ipfs', 'api')
+export async function callIpfsNode(
+  peer: TestPeer,
+  call: string,
+  socketPath = join(peer.directory, 'ipfs', 'api'),
+): Promise<string> {
   const request = httpRequest({ socketPath, path: `/api/v0/${call}`, method: 'POST' }).end()
   const [res] = (await once(request, 'response')) as [IncomingMessage]
   const response = await text(res)

@@ -1,8 +1,10 @@
 /** The content of `FakeCluster`, and its simulated errors. */
+import { readCar } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddOptions,
   type AddSource,
+  type BlocksOptions,
   type CatOptions,
   type IpfsContent,
   NotFoundError,
@@ -12,6 +14,7 @@ import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 
+import { writeBlockStream } from '../../dag/src/index.ts'
 import { cidOf } from './fake-peers.ts'
 
 export class FakeContent {
@@ -34,6 +37,11 @@ export class FakeContent {
     },
     cat: (cid, options) => this.#cat(cid, options),
     get: (cid, options) => this.#cat(cid, options),
+    has: async (cids, options) => {
+      await this.enter('has', options, options?.signal)
+      return cids.map((cid) => this.files.has(cid.toString()))
+    },
+    blocks: (cids, options) => this.#blocks(cids, options),
     list: async function* () {},
     resolve: async (path, options) => {
       await this.enter('resolve', { path, ...options }, options?.signal)
@@ -49,6 +57,12 @@ export class FakeContent {
     for await (const entry of entriesFromSource(entries)) {
       if (entry.content === undefined) {
         directories.unshift(entry.path)
+        continue
+      }
+      if (options.format === 'car') {
+        const { roots, blocks } = await readCar(entry.content)
+        for await (const block of blocks) this.files.set(block.cid.toString(), block.bytes)
+        yield* roots.map((cid) => ({ path: entry.path, cid, contentBytes: 0, dagBytes: 0 }))
         continue
       }
       const chunks: Uint8Array[] = []
@@ -83,6 +97,11 @@ export class FakeContent {
       if (chunks >= this.failAfterItems) throw new Error('the block is not to be found')
       yield content.subarray(at, at + 65_536)
     }
+  }
+
+  async *#blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
+    await this.enter('blocks', options, options.signal)
+    yield* writeBlockStream(cids, async (cid) => this.files.get(cid.toString()), { waitMs: 1000 })
   }
 
   #file(cid: CID): Uint8Array {

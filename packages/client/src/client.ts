@@ -9,6 +9,8 @@ import type {
   ContentOptions,
   CreatedInvitation,
   GlobalPinInfo,
+  BlocksOptions,
+  HasOptions,
   Invitation,
   IpfsLink,
   MultiaddrText,
@@ -21,6 +23,7 @@ import type {
   Pin,
   PinListProgress,
   PinOptions,
+  PinStatusOptions,
   PinRecord,
   CopyCounts,
   PinsetAgreement,
@@ -31,6 +34,7 @@ import type {
   ReplicationFactors,
   User,
   WatchOptions,
+  UnpinOptions,
   WriteOptions,
 } from '@pinset/interface'
 
@@ -85,8 +89,8 @@ export interface ClusterCalls {
    */
   changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
   /**
-   * Begins to move pins to the peers that a new allocation would choose, and returns the plan. With `dryRun`, nothing
-   * moves. Needs the scope `admin`.
+   * Gives pins to the peers that a new allocation would choose, and returns the plan. The content follows in the
+   * background. With `dryRun`, nothing moves. Needs the scope `admin`.
    */
   rebalance(options?: AbortOptions & { readonly dryRun?: boolean }): Promise<RebalancePlan>
   /** Asks all members whether they have the same pinset. A difference is in the result; it is not an error. */
@@ -225,7 +229,7 @@ export interface PinCalls {
    * await client.unpin(cid)
    * ```
    */
-  unpin(what: CidInput, options?: WriteOptions): Promise<UnpinResult>
+  unpin(what: CidInput, options?: UnpinOptions): Promise<UnpinResult>
   /**
    * Lists the pinset at one revision, in the order of the CID bytes. This does not show whether peers have the content;
    * `statusAll` does.
@@ -253,7 +257,7 @@ export interface PinCalls {
    * for (const { peerName, status } of (await client.status(cid)).peers) console.log(peerName, status)
    * ```
    */
-  status(cid: CidInput, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  status(cid: CidInput, options?: PinStatusOptions): Promise<GlobalPinInfo>
   /**
    * Lists the status of many pins on every peer. An unreachable peer gets the status `cluster_error`.
    *
@@ -292,6 +296,27 @@ export interface ContentCalls {
    */
   add(entries: AddSource, options?: ClientAddOptions): Operation<AddedRoot>
   /**
+   * Stores the blocks of one CAR file, and pins its roots. This costs the peer less than `add` with `format: 'car'`. Needs the scope `pin`.
+   *
+   * A file without roots only stores blocks. A later file can name their root. Until then, garbage collection may delete them.
+   *
+   * @returns one entry for each root, with an empty `path`.
+   * @throws {IncompleteDagError} when a root lacks blocks. The message names one of them. Otherwise like `add`.
+   * @example
+   * ```ts
+   * const [root] = await client.addCar(createReadStream('site.car'), { pin: { name: 'site' } })
+   * ```
+   */
+  addCar(
+    car: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+    options?: Pick<ClientAddOptions, 'pin' | 'noPin' | 'keepName' | 'signal'>,
+  ): Operation<AddedRoot>
+  /**
+   * For each CID, in order: whether the IPFS node of this peer stores its whole DAG, without known damage. Use it to
+   * upload only what is missing. Kubo reads each DAG for this. Needs the scope `pin`.
+   */
+  has(cids: readonly CidInput[], options?: HasOptions): Promise<readonly boolean[]>
+  /**
    * Reads the bytes of a file. For a file in a directory, pass its `path`.
    *
    * @throws {NotFoundError} when the path does not exist.
@@ -302,6 +327,11 @@ export interface ContentCalls {
    * ```
    */
   cat(cid: CidInput, options?: ContentOptions): AsyncIterable<Uint8Array>
+  /**
+   * Reads up to 128 blocks. The bytes have one frame for each CID, in order: a length of four bytes (big-endian), and the
+   * block. The frame of a missing or damaged block is empty.
+   */
+  blocks(cids: readonly CidInput[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** Lists a directory. For a file, the file is the only entry. Throws the same errors as `cat`. */
   list(cid: CidInput, options?: ContentOptions): AsyncIterable<IpfsLink>
   /** Reads a file or a whole directory as one archive. Throws the same errors as `cat`. */

@@ -1,13 +1,20 @@
 /** Implements the client. Each method calls one endpoint. */
-import { type RouteDefinition, type Options, pinOptionsToQuery, REST, signedPath } from '@pinset/endpoints'
-import { type ClusterEvent, CorruptError, InvalidRequestError, type Pin } from '@pinset/interface'
+import {
+  type AddedRoot,
+  type RouteDefinition,
+  type Options,
+  pinOptionsToQuery,
+  REST,
+  signedPath,
+} from '@pinset/endpoints'
+import { type ClusterEvent, CorruptError, InvalidRequestError, MAX_CIDS_ASKED, type Pin } from '@pinset/interface'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
 import { Http, type HttpInit } from './http.ts'
-import { multipartBody } from './multipart.ts'
-import { createOperation } from './operation.ts'
-import type { CidInput, ClientInit, ResponseHeaders } from './options.ts'
+import { carBody, multipartBody, type UploadBody } from './multipart.ts'
+import { createOperation, type Operation } from './operation.ts'
+import type { CidInput, ClientAddOptions, ClientInit, ResponseHeaders } from './options.ts'
 import { encodedList } from './pin-list.ts'
 import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
 import type { WriteRequest } from './queries.ts'
@@ -124,7 +131,12 @@ function pinCalls(http: Http): PinCalls {
       }),
     async unpin(what, options = {}) {
       const endpoints = { cid: REST.unpin, ipfs: REST.unpinIpfsPath, ipns: REST.unpinIpnsPath }
-      const { value: pin, headers } = await write(http, endpoints, what, writeRequest(options))
+      const { value: pin, headers } = await write(
+        http,
+        endpoints,
+        what,
+        writeRequest(options, { successor: options.successor }),
+      )
       return { pin, ...committed(headers) }
     },
     async *pins({ limit, onRevision, ...options } = {}) {
@@ -138,8 +150,9 @@ function pinCalls(http: Http): PinCalls {
       const { value: pin, headers } = await http.call(REST.getPin, request)
       return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
     },
-    async status(cid, { local = false, ...options } = {}) {
-      const request = { params: { cid: toCid(cid) }, query: { ...readQuery(options), local }, signal: options.signal }
+    async status(cid, { local = false, peerTimeoutMs, ...options } = {}) {
+      const query = { ...readQuery(options), local, 'peer-timeout': peerTimeoutMs }
+      const request = { params: { cid: toCid(cid) }, query, signal: options.signal }
       return (await http.call(REST.status, request)).value
     },
     async *statusAll({ local = false, filter, cids, limit, ...options } = {}) {
@@ -155,19 +168,36 @@ function pinCalls(http: Http): PinCalls {
 
 /** @param token - for links. Empty: none. */
 function contentCalls(http: Http, token: string): ContentCalls {
+  const upload = (bodyOf: () => UploadBody, options: ClientAddOptions): Operation<AddedRoot> =>
+    createOperation(async function* () {
+      const { contentType, body, failure } = bodyOf()
+      const headers = { 'content-type': contentType }
+      try {
+        yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
+      } catch (error) {
+        throw failure() ?? error
+      }
+    })
   return {
-    add: (entries, options = {}) =>
-      createOperation(async function* () {
-        const { contentType, body, failure } = multipartBody(entries)
-        const headers = { 'content-type': contentType }
-        try {
-          yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
-        } catch (error) {
-          throw failure() ?? error
-        }
-      }),
+    add: (entries, options = {}) => upload(() => multipartBody(entries), options),
+    addCar: (car, options = {}) => upload(() => carBody(car), options),
+    async has(cids, { blocks, signal } = {}) {
+      const results: boolean[] = []
+      for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
+        // Version 1 is faster to write and to parse.
+        const body = { cids: cids.slice(at, at + MAX_CIDS_ASKED).map((cid) => toCid(cid).toV1()) }
+        const { has } = await only(http.lines(REST.has, { query: { blocks }, body, signal }))
+        if (has.length !== body.cids.length) throw new CorruptError('the response of the API lacks some CIDs')
+        results.push(...has)
+      }
+      return results
+    },
     async *cat(cid, { path, signal } = {}) {
       yield* http.bytes(REST.file, { params: contentPath(cid, path), signal })
+    },
+    async *blocks(cids, { pin, waitMs, signal } = {}) {
+      const query = { cids: cids.map(toCid), pin, 'wait-ms': waitMs }
+      yield* http.bytes(REST.blocks, { query, signal })
     },
     async *list(cid, { path, signal } = {}) {
       yield* http.lines(REST.list, { params: contentPath(cid, path), signal })
@@ -190,7 +220,10 @@ function contentCalls(http: Http, token: string): ContentCalls {
 }
 
 async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
-  for await (const value of values) return value
+  // Read to the end, so that the connection can be used again.
+  const all: Value[] = []
+  for await (const value of values) all.push(value)
+  if (all[0] !== undefined) return all[0]
   throw new CorruptError('the response of the API is empty')
 }
 

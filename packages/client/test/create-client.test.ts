@@ -7,6 +7,7 @@ import {
   RevisionGoneError,
   UnauthorizedError,
 } from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { describe, expect, it, vi } from 'vitest'
@@ -14,6 +15,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
+import { carOf } from '../../kubo-rpc/test/samples.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
 import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
@@ -239,6 +241,36 @@ describe('create-client.ts', () => {
     expect(added[1]?.allocations).toEqual(PEERS.slice(0, 2))
     expect(Buffer.concat(await all(client.cat(added[0]?.cid ?? (await cidOf('none'))))).equals(bytes)).toBe(true)
     expect(cluster.calls[0]?.options).toMatchObject({ cidVersion: 1, chunker: 'size-1024' })
+  })
+
+  it('add() sends symbolic links, names that are not UTF-8, and the options of a profile', async () => {
+    const attributes = { mtimeMs: 1000, mtimeNanoseconds: 5, mode: 0o4755 }
+    const sent = [{ path: 'M\udcfcller', linkTarget: '../\udcff', attributes }]
+    const options = {
+      profile: 'unixfs-v1-2025',
+      maxFileLinks: 3,
+      maxDirectoryLinks: 4,
+      maxHamtFanout: 8,
+      emptyDirectories: false,
+    } as const
+    using createImportStream = vi.spyOn(cluster, 'createImportStream').mockImplementation(async function* (source) {
+      expect(await all(entriesFromSource(source))).toEqual(sent)
+      yield* []
+    })
+    await client.add(sent, options)
+    await client.add(entries(...sent), options)
+    expect(createImportStream.mock.calls.map((call) => call[1])).toMatchObject([options, options])
+  })
+
+  it('addCar() sends the bytes of one CAR file without multipart', async () => {
+    const bytes = randomBytes(200_000)
+    const block = { cid: await cidOf('car'), bytes }
+    const car = carOf([block], [block])
+    const [added] = await client.addCar([car.subarray(0, 5), car.subarray(5)], { pin: { name: 'car' } })
+    expect(added).toMatchObject({ path: '', cid: block.cid })
+    expect(Buffer.concat(await all(client.cat(block.cid))).equals(bytes)).toBe(true)
+    expect(cluster.calls[0]?.options).toMatchObject({ format: 'car' })
+    expect(await all(client.pins())).toMatchObject([{ name: 'car' }])
   })
 
   it('add() takes strings, bytes and arrays as well as streams', async () => {

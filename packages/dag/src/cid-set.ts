@@ -28,15 +28,10 @@ export class CidSet {
     shard.set(key, codec)
     return true
   }
-
-  /** True if any CID in the set has this multihash. */
-  hasBlock(multihash: MultihashDigest): boolean {
-    return this.#shards[shardOf(multihash)]?.has(multihashKey(multihash)) === true
-  }
 }
 
 /** The key of a block in a `Map`: its whole multihash, one character per byte. */
-export function multihashKey({ bytes }: MultihashDigest): string {
+export function multihashKey({ bytes }: { readonly bytes: Uint8Array }): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }
 

@@ -6,12 +6,15 @@ import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as json from 'multiformats/codecs/json'
 import * as raw from 'multiformats/codecs/raw'
+import { identity } from 'multiformats/hashes/identity'
+
+import { OTHER_CODECS } from './other-codecs.ts'
 
 const SMALL_BLOCK_BYTES = 64 << 10
 
 export type Codec = BlockCodec<number, unknown>
 
-/** The codecs that Pinset can decode, by their code in the table of multicodecs. */
+/** The codecs that Pinset can decode and encode, by their code in the table of multicodecs. */
 export const CODECS: ReadonlyMap<number, Codec> = new Map(
   [raw, dagPb, dagCbor, dagJson, json].map((codec) => [codec.code, codec as Codec]),
 )
@@ -20,16 +23,17 @@ export const CODECS: ReadonlyMap<number, Codec> = new Map(
  * The CIDs that a block links to, in the order of the block.
  *
  * @param small - receives the links that give a size of at most 64 KiB. Only dag-pb has sizes, and nothing proves them.
- * @throws {Error} when the codec is not in `CODECS`, or the block is not valid.
+ * @throws {Error} when the codec is unknown, or the block is not valid.
  */
 export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   if (cid.code === raw.code) return []
-  const codec = CODECS.get(cid.code)
+  const codec = CODECS.get(cid.code) ?? OTHER_CODECS.find(({ code }) => code === cid.code)
   if (codec === undefined)
     throw new Error(
-      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; pin it with recursive=false`,
+      `block ${cid.toString()} has the codec 0x${cid.code.toString(16)}, which this node cannot read; recursive=false pins this block, but no blocks that it may link to`,
     )
   try {
+    if ('links' in codec) return codec.links(bytes)
     if (cid.code !== dagPb.code) return [...linksIn(codec.decode(bytes))]
     return dagPb.decode(bytes).Links.map(({ Hash, Tsize = 0 }) => {
       if (Tsize > 0 && Tsize <= SMALL_BLOCK_BYTES) small?.add(Hash)
@@ -38,6 +42,17 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
   } catch (cause) {
     throw new Error(`block ${cid.toString()} is not valid ${codec.name}; the content is damaged`, { cause })
   }
+}
+
+/** As `blockLinks`, but an identity CID contains its block, so the links of this block take its place. */
+export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
+  const stored: CID[] = []
+  const stack = blockLinks(cid, bytes, small).toReversed()
+  for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
+    if (link.multihash.code !== identity.code) stored.push(link)
+    else for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
+  }
+  return stored
 }
 
 /** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */

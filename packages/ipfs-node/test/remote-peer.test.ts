@@ -1,9 +1,9 @@
 import type { Libp2p, PeerId } from '@libp2p/interface'
+import { cidOf } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
 import { expect, it } from 'vitest'
 
 import { RemotePeer, WANT_HAVE } from '../src/bitswap/remote-peer.ts'
-import { cidOf } from '../src/blockstore/codecs.ts'
 
 const ROUNDS = 50
 const WANTS = 1000
@@ -12,7 +12,7 @@ it('stops reading blocks for a node that does not read the responses', async () 
   let lookUps = 0
   const store = {
     get: async () => undefined,
-    size: async () => void (lookUps += 1),
+    size: () => void (lookUps += 1),
   }
   const stream = { status: 'open', send: () => false, addEventListener() {}, removeEventListener() {}, abort() {} }
   const connection = { status: 'open', newStream: async () => stream }

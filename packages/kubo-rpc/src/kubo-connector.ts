@@ -1,13 +1,14 @@
-/** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, `kubo-uploads.ts` adds content. */
-import { checkCarIsComplete, checkTarIsComplete } from '@pinset/dag'
+/** Controls an IPFS node with Kubo's RPC API: Kubo, or the built-in node. `kubo-pins.ts` handles its pins, and `uploads/` adds content. */
 import {
   type AbortOptions,
   type AddedEntry,
   type AddEntry,
   type AddOptions,
+  type BlocksOptions,
   type CatOptions,
   type ContentOptions,
   type GetOptions,
+  type HasOptions,
   type IpfsResponse,
   type IpfsCall,
   type IpfsConnector,
@@ -21,21 +22,25 @@ import {
   type IpfsRpc,
   type IpfsStat,
   type IpfsStorage,
-  type IpfsVerification,
+  type CompleteCopy,
+  type IpfsCopies,
   type Logger,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
-  messageOf,
   type MultiaddrText,
   NotFoundError,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
-import { buffer } from 'node:stream/consumers'
 
+import { BuiltInCopies } from './built-in-copies.ts'
+import { KuboContent } from './kubo-content.ts'
+import { KuboCopies } from './kubo-copies.ts'
 import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
-import { KuboUploads } from './kubo-uploads.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
+import { limitText, StorageLimit } from './storage-limit.ts'
+import { hasInIndex, hasInKubo } from './stored-blocks.ts'
+import { KuboUploads } from './uploads/kubo-uploads.ts'
 
 export interface KuboConnectorInit {
   /** `http://HOST:PORT`, or the path of a Unix socket. */
@@ -43,6 +48,10 @@ export interface KuboConnectorInit {
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   readonly logger: Logger
+  /** Called when Kubo has sent a damaged block of this pin. The built-in node notices damage itself. */
+  readonly onDamage?: (pin: CID) => void
+  /** The setting `ipfs.storageMax`. The built-in node has to get it, too. @default no limit */
+  readonly maxBytes?: number | undefined
   /** Idle timeout for calls that the node can answer without other nodes. @default 60000 */
   readonly responseTimeoutMs?: number
   /** Idle timeout while the node fetches blocks from other nodes. @default 120000 */
@@ -56,35 +65,57 @@ const CONNECT_MS = 15_000
 const GARBAGE_MS = 24 * 3_600_000
 /** The oldest Kubo that returns the names of single pins. */
 const OLDEST_KUBO_MINOR = 38
-/** An identity CID: a directory with one empty file. It is listed after the wanted directory, so its entry marks the end of the response. */
-const END_OF_LIST = 'bafyaaeysbufaiakvaaabea3fnzsbqaakaieac'
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
-const LINK_KINDS: Readonly<Record<number, IpfsLink['kind']>> = {
-  0: 'file',
-  1: 'directory',
-  2: 'file',
-  4: 'symlink',
-  5: 'directory',
-}
 
 export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly #rpc: RpcClient
   readonly #logger: Logger
   readonly #pins: KuboPins
   readonly #uploads: KuboUploads
+  readonly #content: KuboContent
+  readonly #kuboCopies: KuboCopies
+  readonly #builtInCopies: BuiltInCopies
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
+  readonly #maxBytes: number
+  readonly #limit = new StorageLimit(() => this.storage())
   #siblings: ReadonlySet<string> = new Set()
   /** The program that answers, with its version. */
   #agent = ''
+  /** The id of the node. Empty if the node did not respond to the last request for it. */
+  #nodeId = ''
 
   /** @throws {InvalidRequestError} when `api` is not an address. */
-  constructor({ api, logger, clusterId, responseTimeoutMs = ANSWER_MS, stallMs = STALL_MS }: KuboConnectorInit) {
+  constructor({
+    api,
+    logger,
+    clusterId,
+    onDamage,
+    maxBytes = Infinity,
+    responseTimeoutMs = ANSWER_MS,
+    stallMs = STALL_MS,
+  }: KuboConnectorInit) {
     this.#logger = logger
+    this.#maxBytes = maxBytes
     this.#rpc = new RpcClient(api)
-    this.#pins = new KuboPins(this.#rpc, { clusterId, responseTimeoutMs, stallMs })
-    this.#uploads = new KuboUploads({ rpc: this.#rpc, pins: this.#pins }, { responseTimeoutMs, stallMs })
+    this.#pins = new KuboPins(this.#rpc, { clusterId, isBuiltIn: () => this.#hasBatches, responseTimeoutMs, stallMs })
+    const parts = { rpc: this.#rpc, pins: this.#pins, node: this, logger }
+    this.#kuboCopies = new KuboCopies(parts, responseTimeoutMs)
+    this.#builtInCopies = new BuiltInCopies(parts, responseTimeoutMs)
+    this.#uploads = new KuboUploads(
+      { rpc: this.#rpc, pins: this.#pins, isBuiltIn: (options) => this.#isBuiltIn(options) },
+      { responseTimeoutMs, stallMs },
+    )
+    this.#content = new KuboContent(this.#rpc, {
+      isBuiltIn: (options) => this.#isBuiltIn(options),
+      onDamage: (block, pin) => {
+        this.#kuboCopies.damagedOnRead(block, pin)
+        if (pin !== undefined) onDamage?.(pin)
+      },
+      responseTimeoutMs,
+      stallMs,
+    })
     this.#responseTimeoutMs = responseTimeoutMs
     this.#stallMs = stallMs
   }
@@ -98,9 +129,19 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       readonly ID: string
       readonly Addresses: readonly string[] | null
       readonly AgentVersion: string
-    }>('id', {}, options)
+    }>('id', {}, options).catch((err: unknown) => {
+      this.#nodeId = ''
+      throw err
+    })
+    if (ID !== this.#nodeId) this.#kuboCopies.reset()
+    this.#nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
     return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)) }
+  }
+
+  async #isBuiltIn(options: AbortOptions): Promise<boolean> {
+    if (this.#agent === '') await this.id(options)
+    return this.#hasBatches
   }
 
   #greet(agent: string): void {
@@ -113,16 +154,70 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       )
   }
 
+  /** Known after the first `id`. Until then, the connector uses only the commands of Kubo. */
+  get #hasBatches(): boolean {
+    return this.#agent.startsWith('pinset-ipfs-node/')
+  }
+
+  get #copies(): IpfsCopies & Pick<IpfsConnector, 'pin'> {
+    return this.#hasBatches ? this.#builtInCopies : this.#kuboCopies
+  }
+
   // ---- pins ----
 
-  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
-    await this.#pins.pin(cid, options, this)
+  async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
+    const copy = await this.#withinLimit(cid, options, (signal) => this.#copies.pin(cid, { ...options, signal }))
     await this.#uploads.end(cid.toString())
+    return copy
+  }
+
+  readonly pinPresent: IpfsCopies['pinPresent'] = async (pins, options) => {
+    const copies = await this.#copies.pinPresent(pins, options)
+    await Promise.all(pins.flatMap(({ cid }, at) => (copies[at] ? this.#uploads.end(cid.toString()) : [])))
+    return copies
+  }
+
+  /** The built-in node keeps its limit by itself. */
+  async #withinLimit<Result>(
+    cid: CID,
+    options: IpfsPinOptions,
+    run: (signal: AbortSignal | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    if (!this.#isKubo) return await run(options.signal)
+    const { mode, name = '', signal } = options
+    const query = {
+      arg: cid.toString(),
+      recursive: mode === 'recursive',
+      name: this.#pins.ownName(name),
+      offline: true,
+    }
+    return await this.#limit.pin(
+      {
+        run,
+        isPinned: async () => (await this.statuses([cid], options))[0]?.kind === 'pinned',
+        pinStored: () => this.#rpc.value('pin/add', { query, ...this.#patience(options) }),
+        undo: () => this.unpin(cid, options),
+        declaredBytes: async (running) => (await this.stat(cid, { signal: running })).dagBytes,
+      },
+      { signal },
+    )
+  }
+
+  get #isKubo(): boolean {
+    return this.#agent.startsWith('kubo/')
   }
 
   async unpin(cid: CID, options?: AbortOptions): Promise<void> {
+    this.#kuboCopies.forget(cid)
     await this.#pins.unpin(cid, options)
   }
+
+  readonly unpinMany: IpfsCopies['unpinMany'] = (cids, options) => this.#copies.unpinMany(cids, options)
+  readonly storeHealth: IpfsCopies['storeHealth'] = (options) => this.#copies.storeHealth(options)
+  readonly copies: IpfsCopies['copies'] = (pins, options) => this.#copies.copies(pins, options)
+  readonly verify: IpfsCopies['verify'] = (pin, options) => this.#copies.verify(pin, options)
+  readonly restorePins: IpfsCopies['restorePins'] = (pins, options) => this.#copies.restorePins(pins, options)
+  readonly reconciled: IpfsCopies['reconciled'] = (instance, options) => this.#copies.reconciled(instance, options)
 
   async statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]> {
     return await this.#pins.statuses(cids, options)
@@ -135,71 +230,32 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- content ----
 
   add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncGenerator<AddedEntry> {
-    return this.#uploads.add(entries, options)
+    return this.#uploads.add(this.#isKubo ? this.#limit.upload(entries) : entries, options)
   }
 
-  async stat(cid: CID, options: ContentOptions = {}): Promise<IpfsStat> {
-    const { Hash, Size, CumulativeSize, Type } = await this.#rpc.value<{
-      readonly Hash: string
-      readonly Size: number
-      readonly CumulativeSize: number
-      readonly Type: string
-    }>('files/stat', { query: { arg: pathOf(cid, options) }, ...this.#patience(options) })
-    const kind = Type === 'directory' ? 'directory' : 'file'
-    return { cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0, dagBytes: CumulativeSize }
+  async has(cids: readonly CID[], options: HasOptions = {}): Promise<readonly boolean[]> {
+    const has = (await this.#isBuiltIn(options)) ? hasInIndex : hasInKubo
+    return await has(this.#rpc, cids, { ...options, idleTimeoutMs: this.#responseTimeoutMs })
   }
 
-  cat(cid: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    const { offset, length } = options
-    return this.#rpc.bytes('cat', {
-      query: {
-        arg: pathOf(cid, options),
-        ...(offset === undefined ? {} : { offset }),
-        ...(length === undefined ? {} : { length }),
-      },
-      hasExactLength: true,
-      ...this.#patience(options),
-    })
+  async stat(cid: CID, options?: ContentOptions): Promise<IpfsStat> {
+    return await this.#content.stat(cid, options)
   }
 
-  async *get(cid: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
-    const call = { query: { arg: pathOf(cid, options) }, ...this.#patience(options) }
-    const { format = 'tar' } = options
-    if (format === 'raw') return yield await this.#block(call)
-    const [command, check] = format === 'car' ? ['dag/export', checkCarIsComplete] : ['get', checkTarIsComplete]
-    yield* check(this.#rpc.bytes(command, call), (cause) => this.#rpc.incomplete(command, cause))
+  cat(cid: CID, options?: CatOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.cat(cid, options)
   }
 
-  async #block(call: RpcCall): Promise<Uint8Array> {
-    const { Size } = await this.#rpc.value<{ readonly Size: number }>('block/stat', call)
-    const block = await buffer(this.#rpc.bytes('block/get', call))
-    if (block.byteLength !== Size) throw this.#rpc.incomplete('block/get')
-    return block
+  get(cid: CID, options?: GetOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.get(cid, options)
   }
 
-  async *list(cid: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
-    const objects = this.#rpc.values<{
-      readonly Objects: readonly {
-        readonly Hash: string
-        readonly Links: readonly {
-          readonly Name: string
-          readonly Hash: string
-          readonly Size: number
-          readonly Type: number
-        }[]
-      }[]
-    }>('ls', { query: { arg: [pathOf(cid, options), END_OF_LIST], stream: true }, ...this.#patience(options) })
-    let isComplete = false
-    for await (const { Objects } of objects) {
-      isComplete ||= Objects.some(({ Hash }) => Hash === END_OF_LIST)
-      if (isComplete) continue
-      for (const { Name, Hash, Size, Type } of Objects.flatMap(({ Links }) => Links)) {
-        if (Name === '') continue // this is a part of a file
-        const kind = LINK_KINDS[Type] ?? 'unknown'
-        yield { name: Name, cid: CID.parse(Hash), kind, contentBytes: kind === 'file' ? Size : 0 }
-      }
-    }
-    if (!isComplete) throw this.#rpc.incomplete('ls')
+  blocks(cids: readonly CID[], options?: BlocksOptions): AsyncGenerator<Uint8Array> {
+    return this.#content.blocks(cids, options)
+  }
+
+  list(cid: CID, options?: ContentOptions): AsyncGenerator<IpfsLink> {
+    return this.#content.list(cid, options)
   }
 
   async resolve(path: string, options: AbortOptions = {}): Promise<CID> {
@@ -230,11 +286,18 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- the node ----
 
   async storage(options: AbortOptions = {}): Promise<IpfsStorage> {
-    const { RepoSize: usedBytes, StorageMax } = await this.#respond<{
-      readonly RepoSize: number
-      readonly StorageMax: number
+    const { RepoSize: usedBytes = 0, StorageMax = Infinity } = await this.#respond<{
+      readonly RepoSize?: number
+      readonly StorageMax?: number
     }>('repo/stat', { 'size-only': true }, options)
-    return { usedBytes, freeBytes: Math.max(0, Math.min(StorageMax, Number.MAX_SAFE_INTEGER) - usedBytes) }
+    const maxBytes = Math.min(StorageMax, this.#maxBytes, Number.MAX_SAFE_INTEGER)
+    const setting = maxBytes === this.#maxBytes ? 'the setting ipfs.storageMax' : "Kubo's setting Datastore.StorageMax"
+    const isLimited = maxBytes === this.#maxBytes || this.#isKubo
+    return {
+      usedBytes,
+      freeBytes: Math.max(0, maxBytes - usedBytes),
+      ...(isLimited && { limit: limitText(maxBytes, setting) }),
+    }
   }
 
   async collectGarbage(options: AbortOptions = {}): Promise<IpfsGarbage> {
@@ -262,32 +325,6 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
     // Uploads during the collection make this number too small.
     return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
-  }
-
-  async verify(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<IpfsVerification> {
-    const lost: CID[] = []
-    let blocks = 0
-    let repaired = 0
-    let isComplete = false
-    const lines = this.#rpc.values<{ readonly Msg?: string; readonly Progress?: number }>('repo/verify', {
-      query: { arg: cids.map(String), heal: true },
-      idleTimeoutMs: this.#stallMs,
-      signal,
-    })
-    try {
-      for await (const { Msg = '', Progress = 0 } of lines) {
-        blocks = Math.max(blocks, Progress)
-        isComplete ||= Msg.startsWith('verify complete')
-        const [, cid = '', result = ''] = /^block (\S+) was corrupt.*, (healed|failed to .*)$/su.exec(Msg) ?? []
-        if (result === 'healed') repaired += 1
-        else if (cid !== '' && lost.length < MAX_GARBAGE_LISTED) lost.push(CID.parse(cid))
-      }
-    } catch (err) {
-      // Kubo ends with an error if some blocks are lost.
-      if (!/verify complete/u.test(messageOf(err))) throw err
-    }
-    if (!isComplete && lost.length === 0) throw this.#rpc.incomplete('repo/verify')
-    return { blocks, repaired, lost }
   }
 
   async neighbours(options: AbortOptions = {}): Promise<readonly string[]> {
@@ -325,8 +362,4 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   ): Promise<Value> {
     return await this.#rpc.value<Value>(command, { query, idleTimeoutMs: this.#responseTimeoutMs, signal })
   }
-}
-
-function pathOf(cid: CID, { path = '' }: ContentOptions): string {
-  return path === '' ? `/ipfs/${cid.toString()}` : `/ipfs/${cid.toString()}/${path}`
 }

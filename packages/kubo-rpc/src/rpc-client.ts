@@ -36,10 +36,10 @@ export interface RpcCall {
   readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
   /** The call fails after this time if the node neither sends nor receives anything. */
   readonly idleTimeoutMs: number
+  /** The idle timeout after the whole body is sent. @default idleTimeoutMs */
+  readonly idleAfterBodyMs?: number
   /** A possible reason for an idle timeout, added to the error message. */
   readonly idleHint?: string
-  /** True if the header `X-Content-Length` is the exact length of the response. */
-  readonly hasExactLength?: boolean
   readonly signal?: AbortSignal | undefined
 }
 
@@ -128,7 +128,7 @@ export class RpcClient {
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
-    { query = {}, body, idleTimeoutMs, idleHint = 'Does the node still work?', hasExactLength, signal }: RpcCall,
+    { query = {}, body, idleTimeoutMs, idleAfterBodyMs, idleHint = 'Does the node still work?', signal }: RpcCall,
   ): AsyncGenerator<Buffer> {
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()
@@ -143,25 +143,20 @@ export class RpcClient {
     const abort = (): void => end(signal?.reason)
     signal?.addEventListener('abort', abort)
     this.#running.add(end)
-    const idleTimeout = new IdleTimeout(idleTimeoutMs, () =>
-      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeoutMs / 1000} s. ${idleHint}`)),
+    const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
+      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeout.limitMs / 1000} s. ${idleHint}`)),
     )
     try {
       const responded = once(request, 'response') as Promise<[IncomingMessage]>
       if (body === undefined) request.end()
       else
         // The response explains the error better.
-        void pipeline(upload(idleTimeout.sent(body.bytes), end), request).catch(() => {})
+        void pipeline(upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), end), request).catch(() => {})
       ;[response] = await responded
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
-      let missingBytes = hasExactLength === true ? Number(response.headers['x-content-length'] ?? 0) : 0
-      for await (const chunk of idleTimeout.received(response as AsyncIterable<Buffer>)) {
-        missingBytes -= chunk.byteLength
-        yield chunk
-      }
+      yield* idleTimeout.received(response as AsyncIterable<Buffer>)
       const error = response.trailers['x-stream-error']
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
-      if (missingBytes > 0) throw this.incomplete(command)
     } catch (err) {
       if (ending !== undefined) throw ending.reason
       throw isConnectionError(err) ? this.#unreachable(err) : err
@@ -250,6 +245,11 @@ function toError(message: string): Error {
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
   if (/is a directory/.test(message))
     return new InvalidRequestError('this is a directory; give the path of a file in it')
+  const [, limit] = /no space left below (the storage limit of [^;]+)/.exec(message) ?? []
+  if (limit !== undefined)
+    return new NoSpaceError(
+      `The IPFS node would exceed ${limit} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
+    )
   if (/no space left/.test(message))
     return new NoSpaceError(
       'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
@@ -21,7 +21,6 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
   let ipfs: KuboConnector
   let folder: CID
 
-  // Runs of zeros look like the end of a tar archive.
   const files = () =>
     streamOf([
       { path: 'd' },
@@ -50,9 +49,11 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
     resources.defer(() => ipfs.stop())
     folder = must((await collect(ipfs.add(files(), { chunker: 'size-1024' }))).at(-1)).cid
+    await ipfs.id()
     await ipfs.pin(folder, { mode: 'recursive' })
   })
   afterAll(() => resources.disposeAsync())
+  afterEach(() => void (cut = { command: '', bytes: 0 }))
 
   const everyStep = (step: number) => (body: Buffer) => [
     ...Array.from({ length: Math.ceil(body.length / step) }, (_, at) => at * step),
@@ -69,15 +70,15 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     }
     return starts
   }
+  const verify = () =>
+    ipfs.verify({ cid: folder, mode: 'recursive', name: '' }, { sinceMs: Date.now(), repairTimeoutMs: 1 })
+  const blocks = kind === 'Kubo' ? 'block/get' : 'pinset/blocks'
   const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
     ['dag/export', () => collect(ipfs.get(folder, { format: 'car' })), sectionStarts],
-    ['get', () => collect(ipfs.get(folder)), everyStep(256)],
-    ['block/get', () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
-    ['cat', () => collect(ipfs.cat(folder, { path: 'a' })), everyStep(512)],
-    ['cat', () => collect(ipfs.cat(folder, { path: 'a', offset: 1000, length: 9000 })), everyStep(256)],
-    ['ls', () => collect(ipfs.list(folder)), lineStarts],
-    ['add', () => collect(ipfs.add(files())), (body) => lineStarts(body).slice(-3)],
-    ['repo/verify', () => ipfs.verify([]), (body) => [0, ...lineStarts(body).slice(-2)]],
+    [blocks, () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
+    [blocks, () => collect(ipfs.cat(folder, { path: 'z' })), everyStep(4)],
+    [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
+    ...(kind === 'Kubo' ? [] : [['pinset/verify', verify, lineStarts] as (typeof cases)[number]]),
   ]
 
   it.each(cases)('fails when the response to %s is incomplete', async (command, call, positions) => {
@@ -85,7 +86,9 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     await call()
     for (const bytes of positions(whole)) {
       cut = { command, bytes }
-      await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(/broke off|not JSON/u)
+      await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(
+        /broke off|not JSON|is damaged/u,
+      )
     }
   })
 

@@ -3,11 +3,9 @@ import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -17,9 +15,10 @@ import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
+import { describeCars } from './conformance/cars.ts'
 import { describeContent } from './conformance/content.ts'
 import { describePins } from './conformance/pins.ts'
-import { bytesOf, collect, file, must, streamOf } from './samples.ts'
+import { collect, file, must, streamOf } from './samples.ts'
 
 const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 
@@ -53,6 +52,7 @@ function describeNode(name: string, start: () => Promise<Node>): void {
   describePins(name, async () => {
     const node = await start()
     const connector = connect(node.api)
+    await connector.id()
     return {
       connector,
       missing: MISSING,
@@ -70,10 +70,24 @@ function describeNode(name: string, start: () => Promise<Node>): void {
     }
   })
 
+  describeCars(name, async () => {
+    const node = await start()
+    const connector = connect(node.api)
+    return {
+      connector,
+      call: (call) => node.call(call),
+      async close() {
+        await connector.stop()
+        await node.close()
+      },
+    }
+  })
+
   describeContent(name, async () => {
     const nodes = await Promise.all([start(), start()])
     const [first, second] = [connect(nodes[0].api), connect(nodes[1].api)]
     const impatient = connect(nodes[0].api, { stallMs: 500 })
+    await Promise.all([first.id(), second.id(), impatient.id()])
     return {
       connectors: [first, second],
       impatient,
@@ -123,21 +137,6 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await ipfs.pin(next, { mode: 'recursive', name: 'site 2', oldVersion: old })
       expect(await kubo.call(`pin/ls?arg=${next.toString()}&names=true`)).toContain('"pinset-01234567/site 1"')
       expect(await ipfs.statuses([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
-    })
-
-    it('replaces damaged blocks with those of other nodes', async () => {
-      await using second = await TestKubo.start()
-      const other = connect(second.socket)
-      const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', bytesOf(1000, 7))])))) as [AddedEntry]
-      await other.connect(must((await ipfs.id()).addresses[0]))
-      await other.pin(cid, { mode: 'recursive' })
-      const blocks = join(dirname(kubo.socket), 'blocks')
-      for (const name of await readdir(blocks, { recursive: true }))
-        if (name.endsWith('.data') && (await readFile(join(blocks, name))).includes(bytesOf(1000, 7)))
-          await writeFile(join(blocks, name), 'not the content')
-      expect(await ipfs.verify([])).toMatchObject({ repaired: 1, lost: [] })
-      expect(Buffer.concat(await collect(ipfs.cat(cid))).equals(bytesOf(1000, 7))).toBe(true)
-      await other.stop()
     })
 
     it('ends a call to a node that hangs, and continues when the node does', async () => {
@@ -210,7 +209,7 @@ describe('KuboConnector with a node that misbehaves', () => {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
       const cid = searchParams.get('arg') ?? ''
       const command = pathname.slice('/api/v0/'.length)
-      const body = await text(request)
+      await text(request)
       if (command === 'pin/rm') {
         removing.resolve()
         const removal = delay(100).then(() => pins.delete(cid))
@@ -218,13 +217,9 @@ describe('KuboConnector with a node that misbehaves', () => {
         await removal
       }
       if (command === 'pin/add') pins.add(cid)
-      if (command === 'add') {
-        const [, name = ''] = /filename="([^"]+)%2Ffile"/iu.exec(body) ?? []
-        const directory = rawCid(name).toString()
-        pins.add(directory)
-        res.write(`{"Name":"${name}/file","Hash":"${MISSING.toString()}","Size":"1"}\n`)
-        return void res.end(`{"Name":"","Hash":"${directory}","Size":"1"}\n`)
-      }
+      if (command === 'block/get') return void res.end('x')
+      if (command === 'id') return void res.end('{"AgentVersion":"kubo/0.43.0/"}')
+      if (command === 'dag/import') return void res.end('{"Stats":{"BlockCount":2,"BlockBytesCount":200}}')
       if (command === 'pin/ls' && !pins.has(cid)) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
@@ -236,22 +231,23 @@ describe('KuboConnector with a node that misbehaves', () => {
   }
 
   it('pin() after an aborted unpin(): the CID is pinned in the end', async () => {
-    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
+    const cid = rawCid('x')
+    const { ipfs, pins, removing, removed } = await slowNode(cid)
     const giveUp = new AbortController()
-    const unpinning = ipfs.unpin(MISSING, { signal: giveUp.signal })
+    const unpinning = ipfs.unpin(cid, { signal: giveUp.signal })
     await removing
     giveUp.abort(new Error('wanted again'))
     await expect(unpinning).rejects.toThrow('wanted again')
-    await ipfs.pin(MISSING, { mode: 'recursive' })
+    await ipfs.pin(cid, { mode: 'recursive' })
     await removed()
-    expect([...pins]).toEqual([MISSING.toString()])
+    expect([...pins]).toEqual([cid.toString()])
   })
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
-    const { ipfs, pins, removing, removed } = await slowNode(MISSING)
-    const unpinning = ipfs.unpin(MISSING)
+    const { ipfs, pins, removing, removed } = await slowNode(rawCid('x'))
+    const unpinning = ipfs.unpin(rawCid('x'))
     await removing
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
     await unpinning
     await removed()
     expect(pins.size).toBe(1)
@@ -259,38 +255,43 @@ describe('KuboConnector with a node that misbehaves', () => {
 
   it('add() while an older upload of the content ends: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode()
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
-    const pinning = ipfs.pin(MISSING, { mode: 'recursive' })
+    const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))) as [AddedEntry]
+    const pinning = ipfs.pin(cid, { mode: 'recursive' })
     await removing
-    pins.delete(MISSING.toString())
-    await collect(ipfs.add(streamOf([file('file', 'x')])))
+    pins.delete(cid.toString())
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
     await pinning
     await removed()
     expect(pins.size).toBe(1)
   })
 
   it('pin() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
-    const [own, foreign] = ['own', 'foreign'].map(rawCid) as [CID, CID]
+    const [own, foreign, next] = ['own', 'foreign', 'next'].map(rawCid) as [CID, CID, CID]
     const calls: string[] = []
     const ipfs = await nodeThat((request, res) => {
       const { pathname, searchParams } = new URL(request.url ?? '', 'http://node')
       const command = pathname.slice('/api/v0/'.length)
       const arg = searchParams.get('arg')
+      if (command === 'block/get') return void res.end('next')
       if (command !== 'pin/ls') calls.push(command)
-      if (command === 'pin/update' || (command === 'pin/ls' && arg === MISSING.toString())) {
+      if (command === 'pin/update' || (command === 'pin/ls' && arg === next.toString())) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
       }
       res.end(`{"Cid":"${arg}","Name":"${arg === own.toString() ? 'pinset-01234567' : ''}","Pins":[]}\n`)
     })
-    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: own })
-    await ipfs.pin(MISSING, { mode: 'recursive', oldVersion: foreign })
+    await ipfs.pin(next, { mode: 'recursive', oldVersion: own })
+    await ipfs.pin(next, { mode: 'recursive', oldVersion: foreign })
     expect(calls).toEqual(['pin/update', 'pin/add', 'pin/add'])
   })
 
   it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {
     const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
     const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
+    const notReading = await nodeThat(
+      ({ url }, res) => void (url?.includes('/id') === true && res.end('{"AgentVersion":"kubo/0.43.0/"}')),
+      { stallMs: 50 },
+    )
     let given = 0
     const endless = async function* (): AsyncGenerator<Uint8Array> {
       for (; ; given += 1) yield new Uint8Array(1 << 20)
@@ -299,14 +300,17 @@ describe('KuboConnector with a node that misbehaves', () => {
     await expect(silent.statuses([MISSING])).rejects.toThrow(/got no answer/)
     await expect(silent.resolve('/ipns/example')).rejects.toThrow(/got no answer/)
     await expect(collect(halfway.pins())).rejects.toThrow(/got no answer/)
-    await expect(collect(silent.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(/got no answer/)
+    await expect(collect(notReading.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(
+      /got no answer/,
+    )
     expect(given).toBeLessThan(64)
   })
 
-  it('cat() reads from the node only as fast as its caller', async () => {
+  it('blocks() reads from the node only as fast as its caller', async () => {
     const mebibyte = Buffer.alloc(1 << 20)
     const sentMebibytes: number[] = []
-    const ipfs = await nodeThat((_, res) => {
+    const ipfs = await nodeThat(({ url = '' }, res) => {
+      if (url.startsWith('/api/v0/id')) return void res.end(JSON.stringify({ AgentVersion: 'pinset-ipfs-node/1' }))
       const download = sentMebibytes.push(0) - 1
       const content = function* (): Generator<Buffer> {
         for (let count = 1; count <= 256; count += 1) {
@@ -316,10 +320,10 @@ describe('KuboConnector with a node that misbehaves', () => {
       }
       Readable.from(content(), { objectMode: false }).pipe(res)
     })
-    const paused = ipfs.cat(MISSING)
+    const paused = ipfs.blocks([MISSING])
     await paused.next()
     // Both downloads share the event loop. Without backpressure, the first would advance as fast as the second.
-    for await (const _ of ipfs.cat(MISSING));
+    for await (const _ of ipfs.blocks([MISSING]));
 
     expect(sentMebibytes[1]).toBe(256)
     expect(sentMebibytes[0]).toBeLessThan(64)

@@ -2,8 +2,17 @@
  * Creates the parts of a peer, connects them, and starts and stops them in order. Only this module knows all implementations. If a part fails to
  * start, the parts before it are stopped.
  */
-import { Allocator, createCluster, followSiblings, IpfsConnections, IpfsWatch, PinTracker } from '@pinset/cluster'
-import type { Config } from '@pinset/config'
+import {
+  Allocator,
+  createCluster,
+  followSiblings,
+  IpfsConnections,
+  IpfsProblems,
+  IpfsWatch,
+  PinTracker,
+  releaseOldVersions,
+} from '@pinset/cluster'
+import { type Config, OFF } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import {
   type Cluster,
@@ -15,7 +24,7 @@ import {
 } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { KuboConnector } from '@pinset/kubo-rpc'
-import { absenceText, isAllocatedTo, parseDuration } from '@pinset/model'
+import { absenceText, isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
@@ -32,7 +41,7 @@ import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
-import { startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
+import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
 import { type Identity, readClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { stopAll } from './stop-all.ts'
@@ -200,7 +209,13 @@ async function startAboveConsensus(
   owned: (() => Promise<unknown>)[],
 ): Promise<{ readonly cluster: Cluster; readonly ipfs: IpfsRpc; readonly tracker: PinTracker }> {
   const { peerId } = identity
-  const ipfs = new KuboConnector({ api: ipfsApi, clusterId: () => consensus.status().clusterId, logger })
+  const ipfs = new KuboConnector({
+    api: ipfsApi,
+    clusterId: () => consensus.status().clusterId,
+    logger,
+    onDamage: (): void => void watch.check(),
+    maxBytes: maxBytesOf(config),
+  })
   owned.push(() => ipfs.stop())
   const watch = new IpfsWatch({ ipfs, logger })
   const ipfsConnections = new IpfsConnections({ ipfs, logger }, { peerId, name: config.name })
@@ -214,8 +229,13 @@ async function startAboveConsensus(
       environment: new LevelEnvironment(directory.path),
       logger,
     },
-    { concurrency: config.ipfs.concurrentPins, isAllocatedHere: (pin) => isAllocatedTo(pin, peerId) },
+    {
+      concurrency: config.ipfs.concurrentPins,
+      isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
+      scrub: scrubSettings(config),
+    },
   )
+  const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
   const users = new ClusterUsers(consensus, await localToken(directory))
   const clusterSecret = new ClusterSecret({ consensus, directory, logger })
   const { every, keep } = config.backups
@@ -236,6 +256,7 @@ async function startAboveConsensus(
       ipfs,
       watch,
       ipfsConnections,
+      ipfsProblems,
       counters,
       metrics: (options) =>
         metricsText(
@@ -243,12 +264,16 @@ async function startAboveConsensus(
           { peerId, name: config.name, directory: directory.path },
           options,
         ),
+      freeLogBytes: () => freeBytesOf(directory.consensus),
       rpc: transport,
       dialer: transport,
     },
     { peerId, name: config.name, tags: config.tags, version: VERSION },
   )
-  const siblings = followSiblings({ consensus, rpc: transport, ipfs, ipfsConnections, logger }, { ownPeerId: peerId })
+  const siblings = followSiblings(
+    { consensus, rpc: transport, ipfs, ipfsConnections, ipfsProblems, logger },
+    { ownPeerId: peerId },
+  )
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
@@ -258,7 +283,14 @@ async function startAboveConsensus(
   }
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
+  consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
   return { cluster, ipfs, tracker }
+}
+
+function scrubSettings({
+  scrub: { every, bytesPerSecond },
+}: Config): { intervalMs: number; bytesPerSecond: number } | null {
+  return every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond }
 }
 
 /** Starts the built-in IPFS node, unless the operator uses another one. @returns the address of the RPC API, even if the node cannot start. */
@@ -283,11 +315,17 @@ async function startIpfsNode(
       routing,
       dht,
       announcePins,
+      maxBytes: maxBytesOf(config),
+      awaitReconciliation: true,
     },
   )
   owned.push(() => node.stop())
   await node.start()
   return api
+}
+
+function maxBytesOf({ ipfs: { storageMax } }: Config): number | undefined {
+  return storageMax === undefined ? undefined : parseBytes(storageMax)
 }
 
 /** Logs changes of leader and membership, so that an operator can later see what happened. @returns a function that ends the lines about leaders. */

@@ -14,15 +14,18 @@ import { entriesFromSource, mayBeAway } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
+import { unpinAfter } from '../release/old-versions.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
 import { countCopies } from '../status/count-copies.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
+import { LogReserve } from './log-reserve.ts'
 import { pinMany } from './pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
 
 export function clusterPins(components: ClusterComponents, init: ClusterInit, statuses: PinStatusReader): ClusterPins {
   const { consensus, counters, ipfs, tracker } = components
+  const reserve = new LogReserve(components, init.peerId)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
   let isComparing = false
   return {
@@ -39,13 +42,17 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     },
     async pin(given, options) {
       const request = validatePinRequest(given)
+      await reserve.check(options)
       const date = (await joinsVersions(consensus, request, options)) ? { timestampMs: Date.now() } : {}
       return await counters.write(consensus.logPin({ ...request, ...date }, options))
     },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
         find: (...query) => consensus.find(...query),
-        logPins: (...operation) => counters.write(consensus.logPins(...operation)),
+        logPins: async (...operation) => {
+          await reserve.check(options)
+          return await counters.write(consensus.logPins(...operation))
+        },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
         status: () => consensus.status(),
@@ -62,7 +69,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     },
     async unpin(cid, options) {
       checkCid(cid)
-      return await counters.write(consensus.logUnpin(cid, options))
+      if (options?.successor === undefined) return await counters.write(consensus.logUnpin(cid, options))
+      checkCid(options.successor)
+      return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
     find: (cids, options) => consensus.find(cids, options),
     state: (options) => consensus.state(options),
@@ -84,7 +93,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     collectGarbage: (options) =>
       askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
     verifyContent: (cids, options) =>
-      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [] }, options),
+      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
     copies: (options) => countCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }

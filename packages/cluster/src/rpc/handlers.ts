@@ -7,6 +7,7 @@ import { countPins } from '../status/count-pins.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
+  FREE_SPACE,
   INFO,
   LEAVE,
   LINKS,
@@ -28,17 +29,28 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
   const { allocator, consensus, ipfs, rpc, tracker } = components
   const ends = [
     rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
+    rpc.handle(FREE_SPACE, () => components.freeLogBytes()),
     rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
-    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, false, signal)),
-    rpc.handle(CHECK, (cids, { signal }) => statusesOf(components, cids, true, signal)),
+    rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
+    rpc.handle(CHECK, (items, { signal }) =>
+      statusesOf(
+        components,
+        items.map(({ cid }) => cid),
+        items.map(({ maxAgeMs }) => Date.now() - maxAgeMs),
+        signal,
+      ),
+    ),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     rpc.handle(RECOVER, async (cid) => {
-      tracker.recover(cid)
+      await tracker.recover(cid)
       return null
     }),
-    rpc.handle(COLLECT_GARBAGE, (_, { signal }) => ipfs.collectGarbage({ signal })),
-    rpc.handle(VERIFY, (cids, { signal }) => ipfs.verify(cids, { signal })),
+    rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
+      await tracker.reconciled(signal)
+      return await ipfs.collectGarbage({ signal })
+    }),
+    rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
     rpc.handle(TRANSFER, async ({ to }) => ({ leader: await consensus.transferLeadership(to) })),
@@ -86,17 +98,17 @@ async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: A
   }
 }
 
-/** @param isChecked - ask the IPFS node whether it still has the pins. */
+/** @param checkedSinceMs - verify the copies. See `PinTracker.check`. */
 async function statusesOf(
   { consensus, tracker, watch }: ClusterComponents,
   cids: readonly CID[],
-  isChecked: boolean,
+  checkedSinceMs: readonly number[] | null,
   signal: AbortSignal,
 ): Promise<readonly PinInfoResponse[]> {
   const { identity } = await watch.health()
   const { records } = await consensus.find(cids, { signal })
-  const subjects = cids.map((cid, at) => ({ cid, record: records[at] }))
-  const responses = await (isChecked ? tracker.check(subjects, signal) : tracker.statuses(subjects))
+  const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
+  const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
   return responses.map((response) => ({
     ...response,
     ipfsPeerId: identity?.id ?? '',

@@ -1,23 +1,17 @@
 /**
- * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps its copy until at least
- * `replicationFactorMin` of the allocated peers have pinned the content.
- * So no pin ever has fewer copies than its minimum, whatever moves it: new factors, repinning, or the removal of a peer.
- *
- * A peer reports `pinned` only if its own log allocates the pin to it.
- * So peers that leave at the same time never count each other, even if one of
- * them lags behind.
+ * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
+ * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
  */
-import { type IpfsConnector, type Logger, messageOf, type PeerId, type Pin, type Rpc } from '@pinset/interface'
+import { type IpfsConnector, type Logger, messageOf, type Pin } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { MAX_CIDS_PER_REQUEST, CHECK } from '../rpc/methods.ts'
+import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
 import type { Jobs } from './jobs.ts'
 
-export interface HandOverComponents {
+export interface HandOverComponents extends VerifyCopiesComponents {
   readonly jobs: Jobs
-  readonly ipfs: Pick<IpfsConnector, 'statuses'>
+  readonly ipfs: Pick<IpfsConnector, 'copies' | 'restorePins' | 'statuses'>
   readonly watch: Pick<IpfsWatch, 'health'>
-  readonly rpc: Pick<Rpc, 'call'>
   readonly logger: Logger
 }
 
@@ -27,8 +21,10 @@ export interface HandOverInit {
   readonly onFree: () => void
 }
 
-/** `unpin`: enough allocated peers have the content. `wait`: ask again later. `done`: this peer has no copy of its own. */
-type Decision = 'unpin' | 'wait' | 'done'
+/** `unpin`: enough allocated peers have the content. `wait`, `wait-incomplete`: ask again later. `done`: this peer has no copy of its own. */
+type Decision = 'unpin' | 'wait' | 'wait-incomplete' | 'done'
+
+const INCOMPLETE = 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs'
 
 export class HandOver {
   readonly #components: HandOverComponents
@@ -58,60 +54,57 @@ export class HandOver {
 
   async #decideAll(): Promise<void> {
     const { jobs, logger } = this.#components
-    // Without an error, a waiting job tells other peers that this peer has a copy.
+    // Without an error, a waiting job tells other peers that this peer has a complete copy.
     let failure = ''
     const moved = jobs.queues['hand-over'].takeAll().flatMap((job) => (job.pin ? { ...job, job, pin: job.pin } : []))
-    const decisions = await this.#decisions(moved.map(({ pin }) => pin)).catch((error: unknown) => {
-      failure = messageOf(error)
-      logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
-      return []
-    })
+    const decisions = await this.#decisions(new Map(moved.map(({ pin, work }) => [pin, work.sinceMs]))).catch(
+      (error: unknown) => {
+        failure = messageOf(error)
+        logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
+        return []
+      },
+    )
     if (this.#signal.aborted) return
     for (const [at, { job, work }] of moved.entries()) {
       if (job.work !== work) continue // the pinset has changed in the meantime
       const decision = decisions[at] ?? 'wait'
       if (decision === 'done') jobs.done(job)
       else if (decision === 'unpin') jobs.handedOver(job)
-      else jobs.retryLater(job, failure)
+      else jobs.retryLater(job, decision === 'wait' ? failure : INCOMPLETE)
     }
   }
 
-  async #decisions(pins: readonly Pin[]): Promise<readonly Decision[]> {
+  /** @param begun - when the hand-over of each pin has begun. */
+  async #decisions(begun: ReadonlyMap<Pin, number>): Promise<readonly Decision[]> {
     const { ipfs, watch } = this.#components
-    const cids = pins.map(({ cid }) => cid)
-    const states = await ipfs.statuses(cids, { signal: this.#signal })
-    const { identity } = await watch.health()
-    const nodes = await this.#nodesWith(pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn))
-    return pins.map((pin) => {
-      const having = nodes.get(pin)
-      // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
-      if (having === undefined || (identity !== null && having.has(identity.id))) return 'done'
-      return having.size >= Math.max(1, pin.replicationFactorMin) ? 'unpin' : 'wait'
-    })
-  }
-
-  /** The IPFS nodes on which the allocated peers have pinned the content. */
-  async #nodesWith(pins: readonly Pin[]): Promise<ReadonlyMap<Pin, ReadonlySet<string>>> {
-    const nodes = new Map(pins.map((pin) => [pin, new Set<string>()]))
-    const shares = pins.flatMap((pin) => pin.allocations.map((allocatedPeer) => ({ allocatedPeer, pin })))
-    const ask = async (allocatedPeer: PeerId, held: readonly Pin[]): Promise<void> => {
-      for (let at = 0; at < held.length; at += MAX_CIDS_PER_REQUEST) {
-        const page = held.slice(at, at + MAX_CIDS_PER_REQUEST)
-        const cids = page.map(({ cid }) => cid)
-        const responses = await this.#components.rpc.call(allocatedPeer, CHECK, cids, { signal: this.#signal })
-        for (const [row, pin] of page.entries())
-          if (responses[row]?.status === 'pinned') nodes.get(pin)?.add(responses[row].ipfsPeerId)
-      }
-    }
-    // A copy on an allocated peer that does not answer does not count.
-    await Promise.allSettled(
-      [...Map.groupBy(shares, ({ allocatedPeer }) => allocatedPeer)].map(([allocatedPeer, held]) =>
-        ask(
-          allocatedPeer,
-          held.map(({ pin }) => pin),
-        ),
-      ),
+    const pins = [...begun.keys()]
+    const options = { signal: this.#signal }
+    const found = await ipfs.copies(pins, options)
+    // Blocks without a pin are garbage: those of an unfinished download or upload, or of a pin that the node has lost.
+    const unpinned = pins.filter((_, at) => found[at]?.state === 'missing')
+    if (unpinned.length > 0)
+      await ipfs.restorePins(
+        unpinned.map((pin) => ({ ...pin, wasComplete: true })),
+        options,
+      )
+    const states = await ipfs.statuses(
+      pins.map(({ cid }) => cid),
+      options,
     )
-    return nodes
+    const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn)
+    const [copies, verdicts, { identity }] = await Promise.all([
+      ipfs.copies(held, options),
+      verifyCopies(this.#components, held, { ...options, sinceMs: (pin) => begun.get(pin) ?? 0 }),
+      watch.health(),
+    ])
+    const complete = new Set(held.filter((_, at) => copies[at]?.state === 'complete'))
+    const verdictOf = new Map(held.map((pin, at) => [pin, verdicts[at]]))
+    return pins.map((pin) => {
+      const verdict = verdictOf.get(pin)
+      // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
+      if (verdict === undefined || (identity !== null && verdict.nodes.has(identity.id))) return 'done'
+      if (verdict.kind === 'verified') return 'unpin'
+      return complete.has(pin) ? 'wait' : 'wait-incomplete'
+    })
   }
 }

@@ -9,7 +9,10 @@ import type {
   IpfsPinOptions,
   IpfsPinState,
   IpfsStorage,
-  IpfsVerification,
+  IpfsCopy,
+  IpfsStoreHealth,
+  CompleteCopy,
+  WantedPin,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -17,6 +20,10 @@ interface Fetch {
   readonly finish: () => void
   readonly fail: (error: Error) => void
   readonly options: IpfsPinOptions
+}
+
+function completeCopy(): CompleteCopy {
+  return { bytes: 1, checkedMs: Date.now() }
 }
 
 export class FakeIpfs implements IpfsConnector {
@@ -32,6 +39,8 @@ export class FakeIpfs implements IpfsConnector {
   broken: Error | undefined
   /** The next attempt to pin one of these CIDs fails. */
   readonly failing = new Set<string>()
+  /** Like the built-in node: `pinPresent` pins the `local` CIDs, and `unpinMany` works. */
+  hasBatches = false
   siblings: readonly string[] = []
   #most = 0
 
@@ -40,12 +49,12 @@ export class FakeIpfs implements IpfsConnector {
     return this.#most
   }
 
-  async pin(cid: CID, options: IpfsPinOptions): Promise<void> {
+  async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
     this.calls.push(`pin ${cid.toString()}`)
     if (this.broken !== undefined) throw this.broken
     options.signal?.throwIfAborted()
     const key = cid.toString()
-    if (this.pinned.get(key)?.mode === 'recursive') return
+    if (this.pinned.get(key)?.mode === 'recursive') return completeCopy()
     if (this.failing.delete(key)) throw new Error('it did not work this time')
     if (!this.immediate && !this.local.has(key)) {
       const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -60,6 +69,7 @@ export class FakeIpfs implements IpfsConnector {
     }
     const isOwn = this.pinned.get(key)?.isOwn ?? true
     this.pinned.set(key, { cid, mode: options.mode, isOwn, isUpload: false })
+    return completeCopy()
   }
 
   async unpin(cid: CID): Promise<void> {
@@ -95,6 +105,7 @@ export class FakeIpfs implements IpfsConnector {
   async *add(): AsyncIterable<AddedEntry> {}
   async *cat(): AsyncIterable<Uint8Array> {}
   async *get(): AsyncIterable<Uint8Array> {}
+  async *blocks(): AsyncIterable<Uint8Array> {}
   async *list(): AsyncIterable<IpfsLink> {}
   async connect(): Promise<void> {}
 
@@ -103,6 +114,10 @@ export class FakeIpfs implements IpfsConnector {
   }
 
   async stat(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
+  async has(): Promise<never> {
     throw new Error('not part of this fake')
   }
 
@@ -118,7 +133,39 @@ export class FakeIpfs implements IpfsConnector {
     return { blocks: 0, cids: [], freedBytes: 0 }
   }
 
-  async verify(): Promise<IpfsVerification> {
-    return { blocks: 0, repaired: 0, lost: [] }
+  async storeHealth(): Promise<IpfsStoreHealth> {
+    return { instance: 'fake', damagedPins: [], damagedBlocks: 0 }
   }
+
+  async copies(pins: readonly WantedPin[]): Promise<readonly IpfsCopy[]> {
+    const states = await this.statuses(pins.map(({ cid }) => cid))
+    return states.map((state, at) =>
+      state.kind === 'pinned' && (state.mode === 'recursive' || pins[at]?.mode === 'direct')
+        ? { state: 'complete', ...completeCopy() }
+        : { state: 'missing' },
+    )
+  }
+
+  async verify(pin: WantedPin): ReturnType<IpfsConnector['verify']> {
+    const [copy = { state: 'missing' } as const] = await this.copies([pin])
+    return { blocks: 1, repaired: 0, lost: [], copy }
+  }
+
+  async pinPresent(pins: readonly WantedPin[]): Promise<readonly (CompleteCopy | undefined)[]> {
+    if (!this.hasBatches) return pins.map(() => undefined)
+    await new Promise(setImmediate)
+    return await Promise.all(
+      pins.map(async (pin) => (this.local.has(pin.cid.toString()) ? await this.pin(pin.cid, pin) : undefined)),
+    )
+  }
+
+  async unpinMany(cids: readonly CID[]): Promise<boolean> {
+    if (!this.hasBatches) return false
+    await new Promise(setImmediate)
+    for (const cid of cids) await this.unpin(cid)
+    return true
+  }
+
+  async restorePins(): Promise<void> {}
+  async reconciled(): Promise<void> {}
 }

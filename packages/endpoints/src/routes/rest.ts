@@ -1,14 +1,31 @@
 /** The endpoints of the REST API. Paths, options and responses are those of IPFS Cluster. */
+import { MAX_BLOCKS_ASKED, MAX_CIDS_ASKED } from '@pinset/interface'
+import { cidText } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
 import { ADD_OPTIONS } from '../add-options.ts'
 import { bytes, get, json, lines, post, remove } from '../declare.ts'
+import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
-import { about, CID_TEXT, FLAG, number, PEER_ID, TEXT, values, word, REVISION } from '../parameter.ts'
+import {
+  about,
+  CID_TEXT,
+  DURATION,
+  FLAG,
+  number,
+  parsedText,
+  PEER_ID,
+  TEXT,
+  values,
+  word,
+  REVISION,
+} from '../parameter.ts'
 import { PIN_OPTIONS } from '../pin-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
+import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 
 const READ_OPTIONS = {
@@ -24,9 +41,23 @@ const WRITE_OPTIONS = {
     REVISION,
   ),
 }
+/** Faster than `values`, which reads each CID twice. */
+const BLOCK_CIDS = parsedText(
+  { examples: ['bafkqaaa,bafkqaaa'] },
+  (text): readonly CID[] => {
+    const texts = text.split(',')
+    if (texts.length > MAX_BLOCKS_ASKED) throw new RangeError(`it takes at most ${MAX_BLOCKS_ASKED} values`)
+    return texts.map(cidFromText)
+  },
+  (cids) => cids.map(cidText).join(','),
+)
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
 const PIN_QUERY = { ...PIN_OPTIONS, ...WRITE_OPTIONS }
+const UNPIN_QUERY = {
+  ...WRITE_OPTIONS,
+  successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
+}
 
 const PIN_TYPES = about(
   'For `GET /allocations`: types of pins. Pinset has only `pin`',
@@ -87,28 +118,28 @@ export const PINS = {
     path: '/pins/:cid',
     summary: 'Unpin a CID',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpfsPath: remove({
     path: '/pins/ipfs/*',
     summary: 'Unpin what is at an IPFS path now',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpnsPath: remove({
     path: '/pins/ipns/*',
     summary: 'Unpin what is at an IPNS path now',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   unpinIpldPath: remove({
     path: '/pins/ipld/*',
     summary: 'Unpin what is at a path of linked data',
     scope: 'pin',
-    query: WRITE_OPTIONS,
+    query: UNPIN_QUERY,
     response: json(PIN),
   }),
   pins: get({
@@ -160,7 +191,7 @@ export const STATUS = {
     path: '/pins/:cid',
     summary: 'The status of one pin on every peer',
     scope: 'read',
-    query: { ...READ_OPTIONS, ...LOCAL },
+    query: { ...READ_OPTIONS, ...LOCAL, 'peer-timeout': about('Wait at most this long for each peer', DURATION) },
     response: json(PIN_STATUS),
   }),
   recover: post({
@@ -194,13 +225,23 @@ const FILE_QUERY = {
 export const CONTENT = {
   add: post({
     path: '/add',
-    summary: 'Add files and directories (multipart), then pin what was added',
+    summary:
+      'Add files and directories (multipart) or one CAR file (`application/vnd.ipld.car`), then pin what was added',
     scope: 'pin',
     deadline: 'none',
     stream: 'upload',
     query: { ...PIN_OPTIONS, ...ADD_OPTIONS },
     body: 'upload',
     response: lines(ADDED),
+  }),
+  has: post({
+    path: '/ipfs/has',
+    summary: `Which of up to ${MAX_CIDS_ASKED} DAGs the IPFS node of this peer stores completely`,
+    scope: 'pin',
+    deadline: 'none',
+    query: { blocks: about('Ask only for the first block of each DAG', FLAG) },
+    body: format(z.object({ cids: cidList(MAX_CIDS_ASKED) })),
+    response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),
   file: get({
     path: '/ipfs/*',
@@ -229,6 +270,20 @@ export const CONTENT = {
     deadline: 'content',
     stream: 'list',
     response: lines(LINK),
+  }),
+  blocks: get({
+    path: '/blocks',
+    summary:
+      'Several blocks, in order. Each has its length before it, in four bytes (big-endian). A missing or damaged block is empty',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'file',
+    query: {
+      cids: about(`At most ${MAX_BLOCKS_ASKED} CIDs, with commas between them`, BLOCK_CIDS),
+      pin: about('The pin to check if a block is damaged', CID_TEXT),
+      'wait-ms': about('The idle timeout for blocks from other nodes; 10000 by default', number(1, 600_000)),
+    },
+    response: bytes('application/octet-stream'),
   }),
   collectGarbage: post({
     path: '/ipfs/gc',

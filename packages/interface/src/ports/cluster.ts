@@ -4,21 +4,14 @@ import type { CID } from 'multiformats/cid'
 import type { AddSource } from '../add-source.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
-import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../options.ts'
+import type { AbortOptions, ReadOptions, RemoveOptions, UnpinOptions, WriteOptions } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinOptions, PinRequest } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { Users } from '../user.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
-import type {
-  AddedEntry,
-  AddOptions,
-  IpfsContent,
-  IpfsGarbage,
-  IpfsIdentity,
-  IpfsStorage,
-  IpfsVerification,
-} from './ipfs-connector.ts'
+import type { AddedEntry, AddOptions, IpfsContent, IpfsGarbage, IpfsIdentity, IpfsStorage } from './ipfs-connector.ts'
+import type { IpfsVerification } from './ipfs-copies.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {
@@ -66,8 +59,10 @@ export interface PeerLinks {
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
-  /** Only for an `IpfsDisconnection`. */
+  /** Only for an `IpfsDisconnection`, and for damage. */
   readonly message?: string
+  /** The member has damaged or missing copies. */
+  readonly isDamage?: true
 }
 
 /** What is left to do before a peer can be removed. */
@@ -100,6 +95,8 @@ export interface PeerGarbage extends IpfsGarbage {
 
 /** The check of the content on one peer. */
 export interface PeerVerification extends IpfsVerification {
+  /** Pins that the IPFS node has lost. The peer fetches them again. */
+  readonly missing: number
   readonly peerId: PeerId
   readonly peerName: string
   /** Why the check failed. Empty if it did not. */
@@ -170,10 +167,16 @@ export interface PinListProgress extends Pick<PinManyProgress, 'recorded' | 'cha
   readonly refused: readonly { readonly line: number; readonly cid?: CID; readonly reason: string }[]
 }
 
-/** The options of `ClusterPins.statusAll`. */
-export interface StatusFilter extends ReadOptions {
+/** Which peers are asked for a status, and for how long. */
+export interface PinStatusOptions extends ReadOptions {
   /** Ask only this peer. */
   readonly local?: boolean
+  /** A slower member gets the status `cluster_error`. Can only shorten the usual limit of some seconds. */
+  readonly peerTimeoutMs?: number | undefined
+}
+
+/** The options of `ClusterPins.statusAll`. */
+export interface StatusFilter extends PinStatusOptions {
   /** Only pins that have one of these statuses on at least one peer. */
   readonly statuses?: readonly PinStatus[]
   readonly cids?: readonly CID[]
@@ -212,7 +215,7 @@ export interface ClusterPeers {
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
   /** As `Consensus.changeVote`. */
   changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, the leader begins to do it. */
+  /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
    * Lets this voter lead, or the one with the newest log if `to` is null. Returns the new leader, if this peer knows it.
@@ -267,7 +270,7 @@ export interface ClusterPins {
    *
    * @throws the same errors as `Consensus.logPin`.
    */
-  unpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
+  unpin(cid: CID, options?: UnpinOptions): Promise<Committed<UnpinOutcome>>
   /** Reads the pins of these CIDs at one revision. @throws the same errors as `Consensus.state`. */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
   /**
@@ -285,10 +288,10 @@ export interface ClusterPins {
    * Asks every member whether its IPFS node has the content. An unreachable member gets the status `cluster_error`.
    * With `local`, only this peer is asked.
    */
-  status(cid: CID, options?: ReadOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
+  status(cid: CID, options?: PinStatusOptions): Promise<GlobalPinInfo>
   /** Like `status`, for all pins that match the filter. */
   statusAll(filter?: StatusFilter): AsyncIterable<GlobalPinInfo>
-  /** Lets the members retry a failed pin now. Returns the status without waiting for the content. */
+  /** Lets the members retry a failed pin now, and verify a complete copy. Waits up to two seconds for the result. */
   recover(cid: CID, options?: AbortOptions & { readonly local?: boolean }): Promise<GlobalPinInfo>
 
   /**

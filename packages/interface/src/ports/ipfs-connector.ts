@@ -4,7 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { PinMode } from '../pin.ts'
-import type { PinProgress } from '../status.ts'
+import type { CompleteCopy, PinProgress } from '../status.ts'
+import type { IpfsCopies } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
 export interface IpfsIdentity {
@@ -21,6 +22,8 @@ export interface IpfsPinOptions extends AbortOptions {
   readonly origins?: readonly MultiaddrText[]
   /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. The old pin stays. */
   readonly oldVersion?: CID | null
+  /** The result of an earlier check. If a Kubo still has the pin, its blocks are not read again. */
+  readonly verified?: CompleteCopy | undefined
   /** Called while blocks arrive, with the totals so far. */
   readonly onProgress?: (progress: PinProgress) => void
   /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
@@ -44,19 +47,33 @@ export interface IpfsPin {
   readonly isUpload: boolean
 }
 
-/** A file or directory to add. Directories come before their content. Paths are relative, with `/` between names. */
+/** A file, symbolic link or directory to add. Directories come before their content. */
 export interface AddEntry {
+  /** Relative, with `/` between names. See `pathFromBytes` for names that are not UTF-8. */
   readonly path: string
-  /** Missing for a directory. */
+  /** Only a file has content. */
   readonly content?: AsyncIterable<Uint8Array>
+  /** Only a symbolic link has a target. */
+  readonly linkTarget?: string
   readonly attributes?: FileAttributes | undefined
+}
+
+/** The content type of a CAR file. @see https://ipld.io/specs/transport/car/ */
+export const CAR_TYPE = 'application/vnd.ipld.car'
+
+/** The blocks that an upload has sent to the IPFS node. */
+export interface ImportStats {
+  readonly blocks: number
+  readonly blockBytes: number
 }
 
 /** Stored only with the options `preserveMtime` and `preserveMode`. */
 export interface FileAttributes {
   /** When the file was changed. Stored in whole seconds. */
   readonly mtimeMs: number
-  /** The permissions, such as 0o600. @default 0o644 for a file, 0o755 for a directory */
+  /** The fraction of this second, from 0 to 999 999 999. @default 0 */
+  readonly mtimeNanoseconds?: number | undefined
+  /** The permissions, such as 0o600. Stored as given, like Kubo. Without them, readers use 0o644 for a file and 0o755 for a directory. */
   readonly mode?: number | undefined
 }
 
@@ -65,20 +82,23 @@ export const HASH_NAMES = ['sha2-256', 'sha2-512', 'sha3-256', 'sha3-512', 'blak
 /** The multicodec name of a hash function. @see https://github.com/multiformats/multicodec */
 export type HashName = (typeof HASH_NAMES)[number]
 
+/** The sets of defaults for new CIDs. @see https://specs.ipfs.tech/ipips/ipip-0499/ */
+export const PROFILE_NAMES = ['unixfs-v0-2015', 'unixfs-v1-2025'] as const
+/** The name of a set of defaults for new CIDs. */
+export type ProfileName = (typeof PROFILE_NAMES)[number]
+
 /**
- * How files become blocks. The same options give the same CIDs as `ipfs add`.
+ * How files become blocks. The same options give the same CIDs as `ipfs add` of a Kubo without `Import` settings.
  *
  * @see https://specs.ipfs.tech/unixfs/
  */
-export interface AddOptions extends AbortOptions {
+export interface UnixfsOptions {
   /**
-   * `car`: each file is an archive of blocks with one root, and its blocks are imported. The options below apply only to `unixfs`.
+   * Gives the CIDs of a Kubo with this profile. Other options override it. `unixfs-v1-2025` has CIDs of version 1, raw leaves of 1 MiB, and 1 024 links.
    *
-   * @default 'unixfs'
+   * @default the values of `unixfs-v0-2015`, but `hash` and `cidVersion` change the defaults of `cidVersion` and `rawLeaves`
    */
-  readonly format?: 'unixfs' | 'car' | undefined
-  /** Put everything into one new directory. @default false */
-  readonly wrapWithDirectory?: boolean | undefined
+  readonly profile?: ProfileName | undefined
   /** @default 0, like `ipfs-cluster-ctl add` */
   readonly cidVersion?: 0 | 1 | undefined
   /** @default true if `cidVersion` is 1 and no dates or permissions are stored */
@@ -89,11 +109,34 @@ export interface AddOptions extends AbortOptions {
   readonly layout?: 'balanced' | 'trickle' | undefined
   /** The hash function of the CIDs. All except `sha2-256` need `cidVersion` 1, which is then the default. @default 'sha2-256' */
   readonly hash?: HashName | undefined
+  /** The most links in one block of a file, from 2 to 65 536. @default 174 */
+  readonly maxFileLinks?: number | undefined
+  /** A directory with more entries is sharded. So is any directory of more than 256 KiB. @default 0: no limit */
+  readonly maxDirectoryLinks?: number | undefined
+  /** The most links in one block of a sharded directory: a power of 2 from 8 to 1 024. @default 256 */
+  readonly maxHamtFanout?: number | undefined
   /** Store the dates of files and directories. The same file with another date then has another CID. Excludes `rawLeaves`. @default false */
   readonly preserveMtime?: boolean | undefined
   /** Store the permissions of files and directories. Excludes `rawLeaves`. @default false */
   readonly preserveMode?: boolean | undefined
-  /** Called during the upload, with the number of bytes that the IPFS node has read of this file. */
+}
+
+/** How the entries of an upload become content. */
+export interface AddOptions extends UnixfsOptions, AbortOptions {
+  /**
+   * `car`: each file is an archive of blocks with any number of roots. All blocks are stored first, and then each root must be complete, with blocks
+   * of this upload or of earlier ones. The options about CIDs and directories apply only to `unixfs`.
+   *
+   * @default 'unixfs'
+   */
+  readonly format?: 'unixfs' | 'car' | undefined
+  /** Put everything into one new directory. @default false */
+  readonly wrapWithDirectory?: boolean | undefined
+  /** False: leave out directories without entries, except roots. @default true */
+  readonly emptyDirectories?: boolean | undefined
+  /** Called once, when the IPFS node has stored all blocks. */
+  readonly onImported?: (stats: ImportStats) => void
+  /** Called during the upload, with the number of bytes that have been read of this file. */
   readonly onProgress?: (path: string, bytes: number) => void
 }
 
@@ -103,14 +146,25 @@ export interface AddedEntry {
   readonly cid: CID
   /** The size of the file. 0 for a directory and for an archive. */
   readonly contentBytes: number
-  /** Bytes of all blocks of the entry. */
+  /** Bytes of all blocks of the entry. For the root of an archive: of all blocks of the upload. */
   readonly dagBytes: number
 }
 
 /** `path` leads from the CID to an entry below it, such as `album/one.jpg`. Without `path`, the CID itself is used. */
 export interface ContentOptions extends AbortOptions {
   readonly path?: string
+  /** The pin that contains the content. The peer checks this pin if a block is damaged. @default the CID */
+  readonly pin?: CID | undefined
 }
+
+/** The options of `IpfsContent.blocks`. */
+export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
+  /** The idle timeout for blocks that have to come from other nodes. */
+  readonly waitMs?: number | undefined
+}
+
+/** The limit for the CIDs in one request for blocks. */
+export const MAX_BLOCKS_ASKED = 128
 
 /** The range of bytes to read. The default is the whole file. */
 export interface CatOptions extends ContentOptions {
@@ -127,6 +181,15 @@ export interface GetOptions extends ContentOptions {
    */
   readonly format?: 'tar' | 'car' | 'raw'
 }
+
+/** The options of `IpfsContent.has`. */
+export interface HasOptions extends AbortOptions {
+  /** Ask only for the block of each CID, and not for the blocks that it links to. @default false */
+  readonly blocks?: boolean | undefined
+}
+
+/** The limit for the CIDs in one request that asks which content is stored. */
+export const MAX_CIDS_ASKED = 500
 
 /** The kind and the size of a UnixFS file or directory. */
 export interface IpfsStat {
@@ -156,32 +219,28 @@ export interface IpfsGarbage {
   readonly freedBytes: number | null
 }
 
-/** The limit for the CIDs in the result of a garbage collection or a verification. */
+/** The limit for the CIDs in the result of a garbage collection. */
 export const MAX_GARBAGE_LISTED = 1000
 
-/** What a check of stored blocks has found. */
-export interface IpfsVerification {
-  /** Blocks that were read. */
-  readonly blocks: number
-  /** Damaged or missing blocks that came again from other nodes. */
-  readonly repaired: number
-  /** Damaged or missing blocks that no other node has, at most `MAX_GARBAGE_LISTED`. */
-  readonly lost: readonly CID[]
-}
 /** The limit for the ids that `IpfsConnector.neighbours` returns. */
 export const MAX_NEIGHBOURS_LISTED = 1000
 
 /** The advice in the error of a pin whose content does not arrive. */
 export const CHECK_THE_CID = 'Check the CID, or name a node that has the content: `pinset pin add CID --origin ADDRESS`'
 
+/** The error of a pin begins with this text if the peer has no space for it. */
+export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
+
 /** The disk usage of an IPFS node. */
 export interface IpfsStorage {
   readonly usedBytes: number
   /** Bytes that the node can still store. */
   readonly freeBytes: number
+  /** Names the setting that limits `freeBytes`, for people. Missing if the disk does. */
+  readonly limit?: string
 }
 
-/** Reads content, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
+/** Reads content, checks its hashes, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
 export interface IpfsContent {
   /** @throws {IpfsError} when the content is neither a file nor a directory. */
   stat(cid: CID, options?: ContentOptions): Promise<IpfsStat>
@@ -189,8 +248,18 @@ export interface IpfsContent {
   cat(cid: CID, options?: CatOptions): AsyncIterable<Uint8Array>
   /** A file or a whole directory as one archive. */
   get(cid: CID, options?: GetOptions): AsyncIterable<Uint8Array>
+  /**
+   * One frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing or
+   * damaged block is empty.
+   */
+  blocks(cids: readonly CID[], options?: BlocksOptions): AsyncIterable<Uint8Array>
   /** The entries of a directory. Empty for a file. */
   list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
+  /**
+   * For each CID, in order: whether the node stores its whole DAG. A block with known damage counts as missing. Fetches
+   * nothing. Garbage collection may delete unpinned blocks right afterwards.
+   */
+  has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
   /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. */
   resolve(path: string, options?: AbortOptions): Promise<CID>
 }
@@ -227,18 +296,18 @@ export interface IpfsRpc {
  * Every call ends when its signal is aborted, and with an error when the node is silent for too long. Every call may throw `StoppedError`, and
  * `IpfsError` if the node fails, is unreachable or cannot find the content. The message says what to do.
  */
-export interface IpfsConnector extends IpfsContent {
+export interface IpfsConnector extends IpfsContent, IpfsCopies {
   /** Ends all calls. */
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
 
   /**
-   * Resolves when all blocks are on the node and pinned (for `direct`, only the first block).
+   * Resolves when all blocks are on the node, verified and pinned (for `direct`, only the first block). Repairs known damage.
    *
-   * Does nothing if anybody has already pinned the CID in this mode or recursively. A direct pin becomes recursive and keeps its owner.
+   * An existing pin keeps its owner. A direct pin may become recursive, but a recursive pin stays recursive.
    */
-  pin(cid: CID, options: IpfsPinOptions): Promise<void>
+  pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy>
   /** Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin. */
   unpin(cid: CID, options?: AbortOptions): Promise<void>
   /** One state for each CID, in order. Ask for a few hundred at a time. */
@@ -247,22 +316,18 @@ export interface IpfsConnector extends IpfsContent {
   pins(options?: AbortOptions): AsyncIterable<IpfsPin>
 
   /**
-   * Imports content. A directory comes after its content, and the root comes last.
+   * Imports content. A directory comes after its content, and the roots come last.
    *
    * A temporary pin protects the content from garbage collection. It is removed when all added roots are pinned. Until then it is in `pins()` with
    * `isOwn`, but not in the pinset.
+   *
+   * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */
   add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncIterable<AddedEntry>
   /** How many bytes the node stores, and how many more fit. */
   storage(options?: AbortOptions): Promise<IpfsStorage>
   /** Deletes unpinned blocks. May take hours. */
   collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
-  /**
-   * Reads the blocks of these pins again, compares them with their hashes, and fetches damaged ones from other nodes. May take hours.
-   *
-   * @param cids - empty: all pins. Kubo can only check everything that it stores.
-   */
-  verify(cids: readonly CID[], options?: AbortOptions): Promise<IpfsVerification>
 
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>

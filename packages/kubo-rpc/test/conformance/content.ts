@@ -6,6 +6,7 @@ import {
   InvalidRequestError,
   type IpfsConnector,
   IpfsError,
+  type IpfsRpc,
   NotFoundError,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
@@ -55,6 +56,23 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       return found
     }
 
+    it('tells which blocks and which whole DAGs it stores, and fetches nothing', async () => {
+      const added = await add([file('has/file', bytesOf(600_000, 77))], { cidVersion: 1 })
+      const [whole, folder] = [must(added.at(0)).cid, must(added.at(-1)).cid]
+      const small = await addFile(bytesOf(10, 78))
+      const form = new FormData()
+      form.set('file', new Blob([Buffer.concat(await collect(ipfs.get(whole, { format: 'raw' })))]))
+      const request = new Response(form)
+      const headers = { 'content-type': must(request.headers.get('content-type') ?? undefined) }
+      const put = { command: 'block/put?cid-codec=dag-pb', headers, body: streamOf([await request.bytes()]) }
+      await collect((await (other as IpfsConnector & IpfsRpc).call(put)).bytes)
+
+      expect(await ipfs.has([folder, MISSING, whole, small])).toEqual([true, false, true, true])
+      expect(await other.has([whole, folder])).toEqual([false, false])
+      expect(await other.has([whole, folder], { blocks: true })).toEqual([true, false])
+      expect(await ipfs.has([small, MISSING], { blocks: true })).toEqual([true, false])
+    })
+
     it('adds files and directories with the CIDs of `ipfs add`, and yields the content of a directory before the directory', async () => {
       const entries = (): AddEntry[] => [
         { path: 'site' },
@@ -69,13 +87,20 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
         ['site/a b%20+.txt', 1],
         ['site/deep/ü.txt', 600_000],
         ['top.txt', 0],
-        ['site/deep', 0],
         ['site/empty', 0],
+        ['site/deep', 0],
         ['site', 0],
         ['', 0],
       ])
       expect(added.at(-1)?.cid.toString()).toBe('bafybeielkql3n2qc7bcwnmwbypx6gkrz2hwqdtqtwtoxfkeoeb6pokvfse')
-      expect((await add(entries())).map(({ path }) => path)).toEqual(added.map(({ path }) => path).slice(0, -1))
+      expect((await add(entries())).map(({ path }) => path)).toEqual([
+        'site/a b%20+.txt',
+        'site/deep/ü.txt',
+        'site/empty',
+        'site/deep',
+        'site',
+        'top.txt',
+      ])
       const [hello] = await add([file('hello', 'hello\n')])
       expect(hello?.cid.toString()).toBe('QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN')
     })
@@ -193,14 +218,22 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       expect(archive.indexOf(bytesOf(300_000, 4))).not.toBe(-1)
     })
 
-    it('checks the content that it stores', async () => {
-      const cid = await addFile(bytesOf(600_000, 9))
-      await ipfs.pin(cid, RECURSIVE)
-      for (const only of [[], [cid]]) {
-        const { blocks, ...damage } = await ipfs.verify(only)
-        expect(blocks).toBeGreaterThan(2)
-        expect(damage).toEqual({ repaired: 0, lost: [] })
-      }
+    it('checks the content that it stores, skips what was checked lately, and keeps its rate', async () => {
+      const pin = { cid: await addFile(bytesOf(600_000, 9)), mode: 'recursive', name: '' } as const
+      const { bytes } = await ipfs.pin(pin.cid, pin)
+      expect(bytes).toBe((await ipfs.stat(pin.cid)).dagBytes)
+      const options = { sinceMs: Date.now(), repairTimeoutMs: 1, maxBytesPerSecond: 3_000_000 }
+      const startMs = performance.now()
+      expect(await ipfs.verify(pin, options)).toMatchObject({
+        blocks: 4,
+        repaired: 0,
+        lost: [],
+        copy: { state: 'complete', bytes },
+      })
+      expect(performance.now() - startMs).toBeGreaterThan(190)
+      expect(await ipfs.verify(pin, { ...options, sinceMs: options.sinceMs - 1 })).toMatchObject({ blocks: 0 })
+      await ipfs.unpin(pin.cid)
+      expect(await ipfs.verify(pin, options)).toMatchObject({ blocks: 0, copy: { state: 'missing' } })
     })
 
     it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {

@@ -1,10 +1,7 @@
 /** `block/*` and `dag/*`. */
-import { CarBlockIterator, CarBufferWriter } from '@ipld/car'
-import { blockLinks, CidSet, type Codec } from '@pinset/dag'
+import { exportDag, MAX_BLOCK_BYTES, type Codec, cidOf, codecOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
-import { varints } from '../../bitswap/keys.ts'
-import { cidOf, codecOf, isBlockOf } from '../../blockstore/codecs.ts'
 import { NodeError, toError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import { Reader } from '../../unixfs/reader.ts'
@@ -12,9 +9,6 @@ import type { Call, Command } from '../command.ts'
 import { uploadedParts } from '../uploaded-parts.ts'
 import { mapped, once, value, values } from './responses.ts'
 
-/** The largest block that other nodes accept in one message, without the frame. */
-const MAX_BLOCK_BYTES = 2 * 1024 * 1024
-const MAX_CAR_HEADER_BYTES = 1024
 const JSON_CODEC = 'dag-json'
 const CID_ARGUMENT = { name: 'cid', count: 'one' } as const
 
@@ -71,12 +65,7 @@ export function blockCommands(node: IpfsNode): Record<string, Command> {
     'dag/export': {
       argument: { name: 'root', count: 'one' },
       options: { progress: 'bool' },
-      run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportDag(node, call) }),
-    },
-    'dag/import': {
-      options: { 'pin-roots': 'bool', stats: 'bool', silent: 'bool' },
-      fixed: { 'allow-big-block': 'false' },
-      run: (call) => values(importDag(node, call)),
+      run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportPath(node, call) }),
     },
   }
 }
@@ -121,7 +110,8 @@ async function* putBlocks(
       const { codec, bytes } = blockOf(await readBlock(content))
       const cid = cidOf(bytes, codec, hash, 1)
       await transfer.put(cid, bytes)
-      await transfer.settle()
+      await transfer.flush()
+      await node.store.sync()
       if (options.bool('pin', false)) await node.pins.add(cid, { isRecursive: true, name: '', signal })
       yield { cid, size: bytes.byteLength }
     }
@@ -140,55 +130,7 @@ function convert(bytes: Uint8Array, from: Codec, to: Codec): Uint8Array {
   }
 }
 
-/** A CAR file. Each block comes after a block that links to it, depth first, in the order of Kubo. */
-async function* exportDag(node: IpfsNode, { args: [path = ''], signal }: Call): AsyncGenerator<Uint8Array> {
+async function* exportPath(node: IpfsNode, { args: [path = ''], signal }: Call): AsyncGenerator<Uint8Array> {
   const reader = new Reader(node, signal)
-  const root = await reader.resolve(path)
-  // Fail now if the root is missing, because an archive that has begun cannot report this.
-  await reader.getBlock(root)
-  yield CarBufferWriter.createWriter(new ArrayBuffer(MAX_CAR_HEADER_BYTES), { roots: [root] }).close({ resize: true })
-  const visited = new CidSet()
-  const waiting = [root]
-  for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
-    if (!visited.add(cid)) continue
-    const bytes = await reader.getBlock(cid)
-    yield Buffer.concat([varints(cid.bytes.byteLength + bytes.byteLength), cid.bytes, bytes])
-    waiting.push(...blockLinks(cid, bytes).toReversed())
-  }
-}
-
-async function* importDag(node: IpfsNode, call: Call): AsyncGenerator {
-  const { options, signal } = call
-  const transfer = node.store.begin()
-  const roots: CID[] = []
-  let blocks = 0
-  let blockBytes = 0
-  try {
-    for await (const { content } of uploadedParts(call)) {
-      const car = await CarBlockIterator.fromIterable(content)
-      roots.push(...(await car.getRoots()))
-      for await (const { cid, bytes } of car) {
-        signal.throwIfAborted()
-        if (!isBlockOf(cid, bytes)) throw new NodeError(`block ${cid.toString()} in the archive is damaged`)
-        await transfer.put(cid, bytes)
-        blocks += 1
-        blockBytes += bytes.byteLength
-      }
-    }
-    await transfer.settle()
-    if (options.bool('pin-roots', true)) {
-      for (const root of roots) {
-        let message = ''
-        try {
-          await node.pins.add(root, { isRecursive: true, name: '', signal })
-        } catch (err) {
-          message = toError(err).message
-        }
-        if (!options.bool('silent', false)) yield { Root: { Cid: { '/': root.toString() }, PinErrorMsg: message } }
-      }
-    }
-    if (options.bool('stats', false)) yield { Stats: { BlockCount: blocks, BlockBytesCount: blockBytes } }
-  } finally {
-    transfer.end()
-  }
+  yield* exportDag(reader.getBlock, await reader.resolve(path))
 }

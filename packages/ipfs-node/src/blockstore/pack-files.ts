@@ -1,0 +1,230 @@
+/**
+ * The files with the bytes of the blocks. Each pack is a CAR file, so other IPFS tools can read it without Pinset.
+ *
+ * Only the newest pack of this process grows. Call the methods that write one at a time.
+ */
+import { type Block, carHeader, carSection, IDENTITY, isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import { CID } from 'multiformats/cid'
+import { type FileHandle, open, readdir, readFile, rm, stat, truncate } from 'node:fs/promises'
+import { join } from 'node:path'
+import pLimit from 'p-limit'
+
+import { NodeError } from '../errors.ts'
+
+/** Where the bytes of a block are. */
+export interface Location {
+  readonly pack: number
+  readonly start: number
+  readonly length: number
+}
+
+export interface ScannedBlock extends Block {
+  readonly location: Location
+}
+
+interface Read extends Location, PromiseWithResolvers<Uint8Array> {}
+
+interface OpenPack {
+  readonly id: number
+  readonly file: FileHandle
+  bytes: number
+  syncedBytes: number
+}
+
+export const PACK_NAME = /^(\d{1,15})\.car$/
+/** Some readers need a root. The CAR specification suggests this empty one. */
+const HEADER = carHeader([CID.parse('bafkqaaa')])
+/** A read from a dying disk may never return. Node's thread pool has more threads than this. */
+const MAX_READS = 40
+const MAX_RANGE_BYTES = 2 << 20
+/** Reading this many unwanted bytes is cheaper than a second read. */
+const MAX_GAP_BYTES = 16 << 10
+/** Limits the work of a scan: it ends when it has hashed this many bytes of damaged blocks. */
+const MAX_WASTED_BYTES = 256 << 20
+
+export class PackFiles {
+  readonly #directory: string
+  readonly #limitReads = pLimit(MAX_READS)
+  #reads: Read[] = []
+  #open: OpenPack | undefined
+  #lastId = 0
+
+  constructor(directory: string) {
+    this.#directory = directory
+  }
+
+  /** The pack that grows. */
+  get current(): Readonly<Omit<OpenPack, 'file'>> | undefined {
+    return this.#open
+  }
+
+  async list(): Promise<number[]> {
+    const ids = (await readdir(this.#directory)).flatMap((name) => PACK_NAME.exec(name)?.slice(1).map(Number) ?? [])
+    for (const id of ids) this.#lastId = Math.max(this.#lastId, id)
+    return ids
+  }
+
+  async size(pack: number): Promise<number> {
+    return (await stat(this.#path(pack))).size
+  }
+
+  /** Reads a block. Reads in the same turn of the event loop are joined. A truncated pack gives fewer bytes. */
+  read({ pack, start, length }: Location): Promise<Uint8Array> {
+    const read = { pack, start, length, ...Promise.withResolvers<Uint8Array>() }
+    if (this.#reads.push(read) === 1) process.nextTick(() => this.#startReads())
+    return read.promise
+  }
+
+  /**
+   * See `scanPack`. Also syncs the pack, because a crashed process may have written it.
+   */
+  async scan(pack: number): Promise<{ readonly bytes: number; readonly blocks: readonly ScannedBlock[] }> {
+    const file = await readFile(this.#path(pack))
+    await syncPath(this.#path(pack))
+    await syncPath(this.#directory)
+    return { bytes: file.length, blocks: scanPack(pack, file) }
+  }
+
+  /** Writes the blocks to the end of the current pack, or of a new one. */
+  async append(blocks: readonly Block[]): Promise<Location[]> {
+    const pack = (this.#open ??= await this.#create())
+    const parts: Uint8Array[] = pack.bytes === 0 ? [HEADER] : []
+    let end = pack.bytes || HEADER.byteLength
+    const locations = blocks.map((block) => {
+      const [head, bytes] = carSection(block)
+      parts.push(head, bytes)
+      end += head.byteLength + bytes.byteLength
+      return { pack: pack.id, start: end - bytes.byteLength, length: bytes.byteLength }
+    })
+    try {
+      const { bytesWritten } = await pack.file.writev(parts, pack.bytes)
+      if (pack.bytes + bytesWritten < end) throw Object.assign(new Error('the disk is full'), { code: 'ENOSPC' })
+    } catch (err) {
+      await pack.file.truncate(pack.bytes).catch(() => {}) // otherwise the next write replaces these bytes
+      throw err
+    }
+    pack.bytes = end
+    return locations
+  }
+
+  /** Resolves when the current pack survives a power cut. */
+  async sync(): Promise<void> {
+    const pack = this.#open
+    if (pack === undefined) return
+    await pack.file.datasync()
+    // Writes to an open file succeed even if it was deleted.
+    if ((await this.size(pack.id).catch(() => 0)) < pack.bytes)
+      throw new NodeError(`${this.#path(pack.id)} was deleted or replaced while it was written; try again`)
+    if (pack.syncedBytes === 0) await syncPath(this.#directory)
+    pack.syncedBytes = pack.bytes
+  }
+
+  /** Closes the current pack without a sync. The next `append` creates a new one. */
+  async close(): Promise<void> {
+    const pack = this.#open
+    this.#open = undefined
+    await pack?.file.close()
+  }
+
+  /** Deletes the pack if `bytes` is 0. Never makes it longer. */
+  async truncate(pack: number, bytes: number): Promise<void> {
+    if (bytes === 0) await rm(this.#path(pack), { force: true })
+    else if ((await this.size(pack).catch(() => 0)) > bytes) await truncate(this.#path(pack), bytes)
+  }
+
+  /** The id is the time, so a new pack never gets the name of a pack that is missing and may come back. */
+  async #create(): Promise<OpenPack> {
+    const id = (this.#lastId = Math.max(this.#lastId + 1, Date.now()))
+    return { id, file: await open(this.#path(id), 'wx'), bytes: 0, syncedBytes: 0 }
+  }
+
+  #startReads(): void {
+    const reads = this.#reads.sort((a, b) => a.pack - b.pack || a.start - b.start)
+    this.#reads = []
+    let range: Read[] = []
+    for (const read of reads) {
+      const [first = read] = range
+      const last = range.at(-1) ?? read
+      const isNear = read.pack === last.pack && read.start - endOf(last) <= MAX_GAP_BYTES
+      if (!isNear || (first !== read && endOf(read) - first.start > MAX_RANGE_BYTES)) {
+        void this.#readRange(range)
+        range = []
+      }
+      range.push(read)
+    }
+    void this.#readRange(range)
+  }
+
+  async #readRange(reads: readonly Read[]): Promise<void> {
+    const [first, last] = [reads[0] as Read, reads.at(-1) as Read]
+    try {
+      const bytes = await this.#limitReads(async () => {
+        await using file = await open(this.#path(first.pack))
+        const buffer = Buffer.allocUnsafe(endOf(last) - first.start)
+        const { bytesRead } = await file.read(buffer, 0, buffer.byteLength, first.start)
+        return buffer.subarray(0, bytesRead)
+      })
+      for (const read of reads) read.resolve(bytes.subarray(read.start - first.start, endOf(read) - first.start))
+    } catch (err) {
+      // One bad sector must not hide the other blocks.
+      if (reads.length === 1) first.reject(err)
+      else for (const read of reads) void this.#readRange([read])
+    }
+  }
+
+  #path(pack: number): string {
+    return join(this.#directory, `${pack}.car`)
+  }
+}
+
+export function endOf({ start, length }: Location): number {
+  return start + length
+}
+
+/** The size of a pack that has only these blocks. */
+export function packBytes(blocks: Iterable<Block>): number {
+  let bytes = HEADER.byteLength
+  for (const block of blocks) bytes += carSection(block)[0].byteLength + block.bytes.byteLength
+  return bytes
+}
+
+/** Finds the undamaged blocks of a pack. After damage, it tries each byte as the start of the next block. */
+export function scanPack(pack: number, file: Uint8Array): ScannedBlock[] {
+  const blocks: ScannedBlock[] = []
+  for (let at = 0, wastedBytes = 0; at < file.length && wastedBytes < MAX_WASTED_BYTES;) {
+    const block = blockAt(pack, file, at)
+    if (block !== undefined && isBlockOf(block.cid, block.bytes)) {
+      blocks.push(block)
+      at = endOf(block.location)
+    } else {
+      wastedBytes += block?.bytes.byteLength ?? 0
+      at += 1
+    }
+  }
+  return blocks
+}
+
+/** Reads a length, a CID and a block. Undefined if the bytes at this place do not have this form. */
+function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | undefined {
+  let [next, length] = [at, 0]
+  for (let byte = 0x80; byte >= 0x80; next += 1) {
+    if (next === at + 4) return undefined
+    byte = file[next] ?? 0
+    length += (byte & 0x7f) << (7 * (next - at))
+  }
+  // Refuse most places here, because exceptions are slow. A CID starts with 1, or in version 0 with 0x12 0x20.
+  const isCid = file[next] === 1 || (file[next] === 0x12 && file[next + 1] === 0x20)
+  if (!isCid || length < 20 || next + length > file.length) return undefined
+  try {
+    const [cid, bytes] = CID.decodeFirst(file.subarray(next, next + length))
+    if (cid.multihash.code === IDENTITY || bytes.length > MAX_BLOCK_BYTES) return undefined
+    return { cid, bytes, location: { pack, start: next + length - bytes.length, length: bytes.length } }
+  } catch {
+    return undefined
+  }
+}
+
+async function syncPath(path: string): Promise<void> {
+  await using file = await open(path)
+  await file.sync()
+}

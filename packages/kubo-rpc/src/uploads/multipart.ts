@@ -1,0 +1,136 @@
+/**
+ * Reads multipart/form-data as a stream of parts (RFC 7578, RFC 2046 §5.1).
+ *
+ * The parser is Dicer from @fastify/busboy. It gets the next chunk only when the reader needs it, so at most one chunk is in memory. The class
+ * `Busboy` would read ahead without a limit, and would silently skip each part that is not a field of a form.
+ *
+ * - A part must be read before the next part. The rest of an unread part is skipped.
+ * - An upload without its closing boundary is refused as incomplete.
+ *
+ * This module needs the `Buffer` of Node.js.
+ */
+import { Dicer } from '@fastify/busboy'
+import { InvalidRequestError, pathFromBytes } from '@pinset/interface'
+import type { Readable } from 'node:stream'
+
+/** A file or a directory of an upload. */
+export interface Part {
+  /** Names in lower case. */
+  readonly headers: ReadonlyMap<string, string>
+  /** Readable once, and only until the next part is requested. */
+  readonly body: AsyncIterable<Uint8Array>
+}
+
+/** For all headers of one part. */
+const MAX_HEADER_BYTES = 16_384
+const MAX_HEADERS = 32
+const MAX_PREAMBLE_BYTES = 65_536
+
+/** The values of each header, with one character for each byte. */
+type RawHeaders = Readonly<Record<string, readonly string[]>>
+
+/** @throws {InvalidRequestError} when the content type is not multipart/form-data with a boundary. */
+export function boundaryOf(contentType: string | undefined): string {
+  const match = /^multipart\/form-data\s*;(?:.*;)?\s*boundary=(?:"([^"]+)"|([^\s;]+))/iu.exec(contentType ?? '')
+  const boundary = match?.[1] ?? match?.[2]
+  if (boundary === undefined || boundary.length > 200) {
+    throw new InvalidRequestError('send files as multipart/form-data, for example `curl -F file=@cat.jpg …/add`')
+  }
+  return boundary
+}
+
+/**
+ * Yields the parts of `source`, and closes `source` at the end.
+ *
+ * @throws {InvalidRequestError} when the upload is malformed or incomplete, or has more than `maxParts` parts.
+ */
+export async function* multipartParts(
+  source: AsyncIterable<Uint8Array>,
+  boundary: string,
+  { maxParts }: { readonly maxParts: number },
+): AsyncGenerator<Part> {
+  const chunks = source[Symbol.asyncIterator]()
+  const queue: { readonly stream: Readable; headers?: RawHeaders }[] = []
+  let isComplete = false
+  // With this buffer size, the parser never pauses: `write()` parses the whole chunk at once.
+  const config = { boundary, partHwm: 2 ** 30 }
+  const parser = new Dicer(config)
+  refuseBadHeaders(parser)
+  parser.on('finish', () => (isComplete = true))
+  parser.on('part', (stream) => {
+    const part: (typeof queue)[number] = { stream }
+    stream.on('header', (headers) => (part.headers = headers as RawHeaders))
+    queue.push(part)
+  })
+
+  /** Parses the next chunk. @returns its size in bytes. */
+  const feed = async (): Promise<number> => {
+    const next = await chunks.next()
+    if (next.done === true) throw new InvalidRequestError('the upload ended before its closing boundary; send it again')
+    try {
+      parser.write(next.value)
+    } catch (error) {
+      throw error instanceof InvalidRequestError ? error : malformed('text after a boundary')
+    }
+    return next.value.length
+  }
+
+  try {
+    for (let count = 0; ; count += 1) {
+      for (let bytes = 0; queue[0]?.headers === undefined; bytes += await feed()) {
+        if (isComplete && queue.length === 0) return
+        if (isComplete || queue.length > 1) throw malformed('bad part headers')
+        if (queue.length === 1 && bytes > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
+        if (bytes > MAX_PREAMBLE_BYTES) throw malformed('no boundary found')
+      }
+      if (count >= maxParts) throw new InvalidRequestError(`the upload has more than ${maxParts} parts`)
+      const { stream, headers } = queue[0]
+      queue.shift()
+      const body = readPart(stream, feed)
+      // Without `return`, a reader that stops early does not end the body, so the rest can be skipped.
+      yield { headers: decodeHeaders(headers), body: { [Symbol.asyncIterator]: () => ({ next: () => body.next() }) } }
+      while ((await body.next()).done !== true);
+    }
+  } finally {
+    await chunks.return?.()
+  }
+}
+
+/**
+ * Dicer drops a malformed header line and all text up to the next empty line, and reports nothing. That text may be the beginning of a file. This
+ * patch uses private members, so the library has an exact version.
+ */
+function refuseBadHeaders(parser: Dicer): void {
+  const headerParser = Reflect.get(parser, '_hparser') as { readonly buffer: string }
+  const parse = Reflect.get(headerParser, '_parseHeader') as () => void
+  Reflect.set(headerParser, '_parseHeader', () => {
+    const lines = headerParser.buffer.split('\r\n')
+    if (!lines.every((line) => /^(?:[^:\r\n]+:[^\r\n]*)?$/u.test(line))) throw malformed('bad part headers')
+    parse.call(headerParser)
+  })
+}
+
+async function* readPart(stream: Readable, feed: () => Promise<unknown>): AsyncGenerator<Uint8Array> {
+  for (;;) {
+    const chunk = stream.read() as Buffer | null
+    if (chunk !== null) {
+      yield chunk
+      continue
+    }
+    // A stream reports its end in the tick after the last read.
+    await new Promise((resolve) => process.nextTick(resolve))
+    if (stream.readableEnded) return
+    await feed()
+  }
+}
+
+function decodeHeaders(raw: RawHeaders): Map<string, string> {
+  const lines = Object.entries(raw).flatMap(([name, values]) => values.map((value) => [name, value] as const))
+  if (lines.length === 0 || lines.length > MAX_HEADERS) throw malformed('bad part headers')
+  if (lines.flat().join('').length > MAX_HEADER_BYTES) throw malformed('the headers of a part are too long')
+  return new Map(lines.map(([name, value]) => [name.trim(), pathFromBytes(Buffer.from(value, 'latin1')).trim()]))
+}
+
+function malformed(reason: string): InvalidRequestError {
+  return new InvalidRequestError(`the upload is malformed: ${reason}`)
+}
