@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
+import { must } from '../../../packages/kubo-rpc/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
 import { crash, damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'
@@ -101,7 +102,7 @@ class Campaign {
   async play(round: Round): Promise<void> {
     const { random, operation } = round
     const { peers } = this.#cluster
-    const folder = shuffled(random, [...this.#folders.values()])[0]
+    const folder = must(shuffled(random, [...this.#folders.values()])[0])
     const holders = shuffled(random, await this.#reporting(folder)) as [TestPeer, ...TestPeer[]]
     const others = shuffled(random, peers).filter((peer) => !holders.includes(peer))
     const [source, target] = [holders.at(-1), others[0]] as [TestPeer, TestPeer]

@@ -1,4 +1,5 @@
 /** The rounds of a content campaign. The same seed gives the same plan. */
+import { must } from '../../../packages/kubo-rpc/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 
 export const PEERS = 5
@@ -32,8 +33,8 @@ export function planOf(seed: number, rounds: number): Round[] {
   const random = new Random(seed)
   const [faults, operations] = [shuffled(random, DISK_FAULTS), shuffled(random, OPERATIONS)]
   return Array.from({ length: rounds }, (_, at) => ({
-    fault: faults[at % faults.length],
-    operation: operations[at % operations.length],
+    fault: must(faults[at % faults.length]),
+    operation: must(operations[at % operations.length]),
     kill: random.chance(0.5) ? 'peer' : 'node',
     victim: random.chance(0.5) ? 'source' : 'target',
     afterChanges: 1 + random.int(8),
