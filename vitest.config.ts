@@ -11,9 +11,10 @@ const ssr = { resolve: { conditions } }
 /** The files that `npm test` leaves to `npm run test:all`: the longest simulations, and most tests with real processes. */
 const LONG = [
   'test/simulator/*/{seeds-to-*,crash-points}.test.ts',
-  'test/end-to-end/**/!(clients|content|dates|local-cluster|nginx|open-api).test.ts',
+  'test/end-to-end/**/!(clients|dates|local-cluster|nginx|open-api).test.ts',
   'test/machines/*.test.ts',
   'packages/cli/test/add-again.test.ts',
+  'packages/kubo-rpc/test/generated-trees.test.ts',
 ]
 
 /** Files that take more than 40 seconds. After all others, they would leave a core without work. */
