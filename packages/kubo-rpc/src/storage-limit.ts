@@ -56,7 +56,10 @@ export class StorageLimit {
       await pin.undo()
       throw noSpace(after)
     } catch (error) {
-      throw ended.signal.aborted ? ended.signal.reason : error
+      if (!ended.signal.aborted) throw error
+      // Kubo may have finished the pin. Only near the limit is it known that there was no pin before.
+      if (isNear) await pin.undo()
+      throw ended.signal.reason
     } finally {
       ended.abort()
     }
