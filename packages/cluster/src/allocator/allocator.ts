@@ -100,7 +100,8 @@ export class Allocator {
   #recent = NO_CANDIDATES
   #stuck: StuckPins
   #surveyMs = 0
-  #isLeading = false
+  /** The signal of the running leader task. */
+  #leadership: AbortSignal | null = null
   /** The moves that are under way, by CID. */
   readonly #moves = new Map<string, Move>()
 
@@ -129,14 +130,14 @@ export class Allocator {
     this.#attempts.clear()
     this.#stuck = new StuckPins(this.#components)
     this.#recent = NO_CANDIDATES
-    this.#isLeading = true
+    this.#leadership = signal
     const ending = new AbortController()
     const following = this.#reports.follow(AbortSignal.any([signal, ending.signal]))
     try {
       await this.#watchAllocatedPeers(signal)
     } finally {
       // A leader task that has failed is started again, so nothing of it may go on.
-      this.#isLeading = false
+      this.#leadership = null
       ending.abort()
       await following
     }
@@ -163,7 +164,7 @@ export class Allocator {
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
     const { clock, consensus } = this.#components
     while (!this.#reports.isReady) {
-      if (!this.#isLeading) throw new NoLeaderError('the leader has changed; try again in a moment')
+      if (this.#leadership === null) throw new NoLeaderError('the leader has changed; try again in a moment')
       await delay(clock, RECENT_MS, signal)
     }
     const stuck = await this.#survey(signal)
@@ -177,8 +178,10 @@ export class Allocator {
     if (!dryRun && plan.pins > 0) {
       const isMisplaced = (pin: Pin): boolean =>
         pin.allocations.length > 0 && allocationsOf(pin).join() !== pin.allocations.join()
-      const { failures, problem } = await this.#movePins(null, (pin) => (isMisplaced(pin) ? moveOf(pin) : null), signal)
-      if (!this.#isLeading) throw new NoLeaderError('the leader has changed during the rebalance; run it again')
+      const { failures, problem } = await this.#moveWhileLeading((pin) =>
+        !signal.aborted && isMisplaced(pin) ? moveOf(pin) : null,
+      )
+      signal.throwIfAborted()
       if (failures > 0) throw new RefusedError(`${countText(failures, 'pin')} could not be moved: ${problem}`)
     }
     const pinBytes = averagePinBytes(this.#reports.responses)
@@ -234,6 +237,20 @@ export class Allocator {
         this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
       }
     }
+  }
+
+  /** The writes use the signal of the leadership. With any other signal, they would be forwarded to the next leader. */
+  async #moveWhileLeading(moveOf: (pin: Pin) => Move | null): Promise<MoveResult> {
+    const leadership = this.#leadership
+    try {
+      if (leadership !== null) {
+        const result = await this.#movePins(null, moveOf, leadership)
+        if (!leadership.aborted) return result
+      }
+    } catch (error) {
+      if (leadership?.aborted !== true) throw error
+    }
+    throw new NoLeaderError('the leader has changed during the rebalance; run it again')
   }
 
   /** Replaces one stuck peer of each pin that has too few copies, if another peer can try. */
