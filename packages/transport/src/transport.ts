@@ -37,11 +37,22 @@ import { SnapshotReceiver } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
 import { createTrafficMeters, readTraffic } from './traffic.ts'
 
+/** How this peer is connected to another peer. */
+export type Route =
+  /** Others can dial `remoteAddress` only if `openedBySelf` is true. It ends with `/p2p/<peer id>`. */
+  | { readonly kind: 'direct'; readonly openedBySelf: boolean; readonly remoteAddress: MultiaddrText }
+  /** Both peers have a direct connection to the member `relay`. */
+  | { readonly kind: 'relayed'; readonly relay: PeerId }
+
 /** Connects one peer with the others. */
 export interface Transport extends RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   /** By the names of the libp2p protocols. */
   traffic(): Readonly<Record<string, Traffic>>
+  /** The route of the connection in use. Null if there is no connection. */
+  route(peer: PeerId): Route | null
+  /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
+  onRouteChange(listener: (peer: PeerId) => void): void
   /**
    * Listen and dial. Raft streams and RPC calls are refused until their handlers are set.
    *
@@ -195,6 +206,15 @@ export class NetworkTransport implements Transport {
 
   setSecrets(secrets: readonly Uint8Array[]): void {
     if (this.#network.setSecrets(secrets)) this.#links.closeNonMembers()
+  }
+
+  route(peer: PeerId): Route | null {
+    const link = this.#links.link(peer)
+    return link && { kind: 'direct', openedBySelf: link.openedBySelf, remoteAddress: link.remoteAddress }
+  }
+
+  onRouteChange(listener: (peer: PeerId) => void): void {
+    this.#links.onChange((peer) => listener(peer))
   }
 
   sinceHeardMs(peer: PeerId): number | null {
