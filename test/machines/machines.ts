@@ -1,25 +1,28 @@
 /**
- * Peers on several machines of one network, simulated with network namespaces. Each machine has its own address, host name, home directory and
- * unprivileged user. So its peer uses the default ports and the default data directory.
+ * Peers on several machines, simulated with network namespaces. Each machine has its own address, host name, home directory and
+ * unprivileged user. So its peer uses the default ports and the default data directory. Machines are on one network, or behind home routers on that network.
  *
  * A shell outside of this process removes the namespaces and all their processes when this process closes its end of a pipe. This also happens after
  * Ctrl-C and after a crash.
  */
-import { type ChildProcess, execFileSync, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
+import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { chmodSync, chownSync, mkdirSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 import { type Host, TestCluster, TestPeer } from '../end-to-end/harness.ts'
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
+import { addBridge, addNamespace, ip, nft, replaceAddress } from './namespaces.ts'
+import { Router } from './router.ts'
 
 const NOBODY = 65_534
 const REQUEST_AGENT = join(import.meta.dirname, 'request-agent.ts')
 
-/** Sets the host name, then runs a command as an unprivileged user who can read the project in any directory. */
+/** Sets the host name and the names of the network, then runs a command as an unprivileged user who can read the project in any directory. */
 const LOG_IN = `
   echo "$1" >/proc/sys/kernel/hostname; shift
+  [ ! -f ../hosts ] || mount --bind ../hosts /etc/hosts
   exec setpriv --reuid=${NOBODY} --regid=${NOBODY} --clear-groups \
     --inh-caps=-all,+dac_read_search --ambient-caps=-all,+dac_read_search -- "$@"`
 
@@ -48,7 +51,7 @@ const TRY_EVERYTHING = `
   ip -n "$1" link add bridge0 type bridge
   ip -n "$1" link add eth0 type veth peer name eth1
   ip netns exec "$1" nft add table inet faults
-  ip netns exec "$1" unshare --uts sh -c '${LOG_IN}' sh probe true`
+  ip netns exec "$1" unshare --uts --mount sh -c '${LOG_IN}' sh probe true`
 
 /** Checks whether this computer can run the tests. If not, prints the reason in one line. */
 export function canMakeMachines(): boolean {
@@ -64,20 +67,19 @@ class Machine implements Host {
   readonly initArguments = []
   readonly namespace: string
   readonly home: string
+  readonly router: Router | null
   address = ''
   readonly #name: string
   readonly #image: string | null
   readonly #agent: ChildProcess
   #requests = 0
 
-  constructor(
-    name: string,
-    init: { readonly namespace: string; readonly home: string; readonly image: string | null },
-  ) {
+  constructor(name: string, init: Pick<Machine, 'namespace' | 'home' | 'router'> & { readonly image: string | null }) {
     this.#name = name
     this.#image = init.image
     this.namespace = init.namespace
     this.home = init.home
+    this.router = init.router
     const stdio: SpawnOptions['stdio'] = ['ignore', 'inherit', 'inherit', 'ipc']
     this.#agent = this.#enter(['sh', '-c', LOG_IN, 'sh', name, process.execPath, REQUEST_AGENT], { stdio })
     this.#agent.setMaxListeners(0)
@@ -127,6 +129,7 @@ export class MachineCluster extends TestCluster {
   readonly #id = uniqueName()
   readonly #lan = `${this.#id}-lan`
   readonly #machines = new Map<TestPeer, Machine>()
+  readonly #routers: Router[] = []
   readonly #remover: ChildProcess
   readonly #image: string | null
 
@@ -140,52 +143,88 @@ export class MachineCluster extends TestCluster {
       detached: true,
     })
     ip('netns', 'add', this.#lan)
-    ip('-n', this.#lan, 'link', 'add', 'lan', 'type', 'bridge')
-    ip('-n', this.#lan, 'link', 'set', 'lan', 'up')
+    addBridge(this.#lan)
+    this.setNames({})
   }
 
   /** Adds a machine with an empty home directory. The test creates the peer itself. */
-  addMachine(name: string): TestPeer {
-    const peer = this.createPeer(name)
+  addMachine(name: string, { behind }: { readonly behind?: Router } = {}): TestPeer {
+    const peer = this.createPeer(name, behind)
     this.peers.push(peer)
     return peer
   }
 
-  protected override createPeer(name: string): TestPeer {
+  /** Adds a home router. The first has the address 10.77.0.101, and the home network 192.168.1.0/24. */
+  addRouter(): Router {
+    const number = this.#routers.length + 1
+    const router = new Router(`${this.#id}-router${number}`, {
+      network: this.#lan,
+      port: `router${number}`,
+      subnet: `192.168.${number}`,
+      address: `10.77.0.${100 + number}`,
+    })
+    this.#routers.push(router)
+    return router
+  }
+
+  protected override createPeer(name: string, router: Router | null = null): TestPeer {
     const namespace = `${this.#id}-${name}`
     const home = this.directoryOf(name)
     mkdirSync(home)
     chownSync(home, NOBODY, NOBODY)
     const number = this.#machines.size + 1
-    ip('netns', 'add', namespace)
-    ip('-n', namespace, 'link', 'set', 'lo', 'up')
-    ip('-n', namespace, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', `port${number}`, 'netns', this.#lan)
-    ip('-n', this.#lan, 'link', 'set', `port${number}`, 'master', 'lan', 'up')
-    ip('-n', namespace, 'link', 'set', 'eth0', 'up')
-    nft(namespace, 'add table inet faults')
-    nft(namespace, 'add chain inet faults arriving { type filter hook input priority 0; }')
-    const machine = new Machine(name, { namespace, home, image: this.#image })
+    addNamespace(namespace, { network: router?.namespace ?? this.#lan, port: `port${number}` })
+    nft(namespace, 'add table inet faults; add chain inet faults arriving { type filter hook input priority 0; }')
+    const machine = new Machine(name, { namespace, home, router, image: this.#image })
     const peer = new TestPeer(name, join(home, '.pinset'), machine)
     this.#machines.set(peer, machine)
-    this.setAddress(peer, `10.77.0.${number}`)
+    this.setAddress(peer, `${router?.subnet ?? '10.77.0'}.${number}`)
     return peer
+  }
+
+  /** The network namespace of a machine. Its device is `eth0`. */
+  namespaceOf(peer: TestPeer): string {
+    return this.#machine(peer).namespace
   }
 
   addressOf(peer: TestPeer): string {
     return this.#machine(peer).address
   }
 
+  /** @param address - IPv4 or IPv6. */
   setAddress(peer: TestPeer, address: string): void {
     const machine = this.#machine(peer)
-    ip('-n', machine.namespace, 'address', 'flush', 'dev', 'eth0')
-    ip('-n', machine.namespace, 'address', 'add', `${address}/24`, 'dev', 'eth0')
+    replaceAddress(machine.namespace, address)
+    if (machine.router !== null)
+      ip('-n', machine.namespace, 'route', 'add', 'default', 'via', `${machine.router.subnet}.254`)
     machine.address = address
+  }
+
+  /** Replaces the DNS names that all machines know. @param addresses - by name. */
+  setNames(addresses: Readonly<Record<string, string>>): void {
+    const lines = Object.entries({ localhost: '127.0.0.1', ...addresses }).map(([name, at]) => `${at} ${name}\n`)
+    writeFileSync(join(this.directory, 'hosts'), lines.join(''))
+  }
+
+  /** Forwards a port of the machine's router to port 9096 of the machine. @returns the multiaddr for `cluster.announce`. */
+  forwardPort(peer: TestPeer, port = 9096): string {
+    const { router, address } = this.#machine(peer)
+    if (router === null) throw new Error(`${peer.name} is not behind a router`)
+    router.forward(port, { address, port: 9096 })
+    return `/ip4/${router.address}/tcp/${port}`
+  }
+
+  /** Drops new connections from other machines, except to these TCP ports, until `heal`. */
+  firewall(peer: TestPeer, { open }: { readonly open: readonly number[] }): void {
+    const except = open.length === 0 ? '' : `tcp dport != { ${open.join()} }`
+    nft(this.namespaceOf(peer), `add rule inet faults arriving iifname eth0 tcp flags == syn ${except} drop`)
   }
 
   /** Pulls out the network cable, or plugs it in again. Connections stay open and silent. */
   setCable(peer: TestPeer, state: 'in' | 'out'): void {
     const port = [...this.#machines.keys()].indexOf(peer) + 1
-    ip('-n', this.#lan, 'link', 'set', `port${port}`, state === 'in' ? 'up' : 'down')
+    const network = this.#machine(peer).router?.namespace ?? this.#lan
+    ip('-n', network, 'link', 'set', `port${port}`, state === 'in' ? 'up' : 'down')
   }
 
   /** Drops all packets in one direction, or a percentage of them, until `heal`. */
@@ -219,18 +258,7 @@ export class MachineCluster extends TestCluster {
   }
 
   destinationsOf(peer: TestPeer): readonly string[] {
-    const list = [
-      'netns',
-      'exec',
-      this.#machine(peer).namespace,
-      'nft',
-      'list',
-      'set',
-      'inet',
-      'faults',
-      'destinations',
-    ]
-    return execFileSync('ip', list, { encoding: 'utf8' }).match(/\d+(?:\.\d+){3}/g) ?? []
+    return nft(this.namespaceOf(peer), 'list set inet faults destinations').match(/\d+(?:\.\d+){3}/g) ?? []
   }
 
   /** Ends all faults of the network. */
@@ -257,12 +285,4 @@ export class MachineCluster extends TestCluster {
 
 function uniqueName(): string {
   return `pinset-${randomUUID().slice(0, 8)}`
-}
-
-function ip(...args: readonly string[]): void {
-  execFileSync('ip', args)
-}
-
-function nft(namespace: string, command: string): void {
-  ip('netns', 'exec', namespace, 'nft', command)
 }
