@@ -106,6 +106,7 @@ describe('three peers', () => {
     const [one, two, three] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
     const { cid, chunks } = await addFile(one, '--wait')
     const [first, second] = chunks
+    const rotten = blocksWith(three, second)
     // Only the first peer has the first chunk, and nobody has the second one.
     for (const peer of [two, three]) blocksWith(peer, first).forEach(rot)
     for (const peer of cluster.peers) blocksWith(peer, second).forEach(rot)
@@ -118,7 +119,9 @@ describe('three peers', () => {
     expect(blocksWith(one, first)).toHaveLength(1)
 
     const path = join(cluster.directory, 'file')
-    // `add` sends a stored block only if the peer has found its damage.
+    // `add` sends a stored block only if the node has found its damage, and a read finds it.
+    for (const { cid: block } of rotten)
+      await callIpfsNode(three, `block/get?arg=${block}&offline=true`).catch(() => {})
     const flags = ['--chunker', `size-${CHUNK_BYTES}`, '--replication', '1', '--allocations', 'peer-3']
     await until('the file is added again', () => three.must('add', path, ...flags))
     await until('the first peer lets go', async () => (await one.statuses(cid))[one.runFile.peerId] === 'remote')

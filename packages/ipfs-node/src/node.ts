@@ -75,9 +75,9 @@ export async function openNode(
       logger,
       maxBytes,
       onBroken,
-      onPut: (cid) => {
+      onPut: ({ cid, bytes }) => {
         garbage.blockAdded()
-        bitswap.offer(cid)
+        bitswap.offer(cid, bytes)
       },
       freeUpSpace: (isNew) => {
         if (isNew) garbage.pinRemoved()

@@ -103,8 +103,9 @@ export class Bitswap {
     return bytes
   }
 
-  /** Sends a new block to the nodes that wait for it. */
-  offer(cid: CID): void {
+  /** Gives a new block to everybody who waits for it, here and on other nodes. */
+  offer(cid: CID, bytes: Uint8Array): void {
+    this.#wants.stored(cid, bytes)
     for (const peer of this.#peers.values()) peer.offer(cid)
   }
 

@@ -122,7 +122,19 @@ export class Wants {
     const sender = this.#peers.get(peer)
     if (sender !== undefined && want.asked?.peer === peer)
       sender.lastBlock = { atMs: performance.now(), askedAtMs: want.asked.atMs }
-    this.#end(key, want, peer)
+    this.#resolve(key, want, bytes, peer)
+  }
+
+  /** The block has come in another way, such as an upload. */
+  stored(cid: CID, bytes: Uint8Array): void {
+    if (this.#wants.size === 0) return
+    const key = blockKey(cid)
+    const want = this.#wants.get(key)
+    if (want !== undefined) this.#resolve(key, want, bytes)
+  }
+
+  #resolve(key: string, want: Want, bytes: Uint8Array, sender?: string): void {
+    this.#end(key, want, sender)
     want.block.resolve(bytes)
     for (const waiting of this.#waiting) {
       this.#ask(waiting, performance.now())

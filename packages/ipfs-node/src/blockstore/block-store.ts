@@ -40,7 +40,7 @@ export interface BlockStoreInit {
   /** Space on the disk that blocks must not use. @default 64 MiB */
   readonly reservedBytes?: number
   /** Called for every stored block. */
-  readonly onPut?: (cid: CID) => void
+  readonly onPut?: (block: Block) => void
   /** Called when the store has to be closed and opened again. */
   readonly onBroken?: ((err: unknown) => void) | undefined
   /**
@@ -295,7 +295,7 @@ export class BlockStore {
       if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return false
       throw err
     }
-    for (const { cid } of blocks) onPut?.(cid)
+    for (const block of blocks) onPut?.(block)
     return true
   }
 
