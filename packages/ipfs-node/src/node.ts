@@ -8,7 +8,7 @@ import { identify } from '@libp2p/identify'
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { kadDHT } from '@libp2p/kad-dht'
 import { ping } from '@libp2p/ping'
-import { isPrivate } from '@libp2p/utils'
+import { isPrivate as isPrivateAddress } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
@@ -16,6 +16,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
+import { Access } from './access.ts'
 import { Bitswap } from './bitswap/bitswap.ts'
 import { BlockStore } from './blockstore/block-store.ts'
 import { collectGarbage } from './blockstore/collect-garbage.ts'
@@ -35,6 +36,8 @@ export interface IpfsNode {
   readonly publicKey: Uint8Array
   readonly libp2p: Libp2p
   readonly store: BlockStore
+  readonly access: Access
+  readonly reprovider: Reprovider | undefined
   readonly bitswap: Bitswap
   readonly pins: Pins
   readonly garbage: GarbageCollector
@@ -99,13 +102,26 @@ export async function openNode(
     closers.push(() => libp2p.stop())
     const routing = new Routing({ libp2p, logger }, { servers, usesDht: dht.length > 0 })
     closers.push(() => routing.stop())
-    const bitswap = new Bitswap({ libp2p, store, logger }, { search: (cid, signal) => routing.search(cid, signal) })
+    const isPrivate = settings.isPrivate === true
+    const access = new Access(store, {
+      isPrivate,
+      onChange: () => bitswap.reconsider(),
+      onRemoved: (node) => {
+        for (const connection of libp2p.getConnections())
+          if (connection.remotePeer.toString() === node) connection.abort(new Error('the node is no longer a member'))
+      },
+    })
+    const bitswap: Bitswap = new Bitswap(
+      { libp2p, store, access, logger },
+      { search: (cid, signal) => routing.search(cid, signal) },
+    )
     await bitswap.start()
     closers.push(() => bitswap.stop(new Error('the IPFS node is stopping')))
     const peering = new Peering({ libp2p, logger })
     closers.push(() => peering.stop())
     const bootstrap = dht.map(parsePeerAddress)
-    const isMember = (peer: string): boolean => peering.has(peer) && !bootstrap.some(({ id }) => id.equals(peer))
+    const isMember = (peer: string): boolean =>
+      isPrivate ? access.isMember(peer) : peering.has(peer) && !bootstrap.some(({ id }) => id.equals(peer))
     const dagTransfer = new DagTransfer({ libp2p, store, logger, isMember })
     await dagTransfer.start()
     await Promise.resolve(libp2p.start()).catch(explainListenError)
@@ -114,7 +130,7 @@ export async function openNode(
       { store, bitswap, dagTransfer },
       { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
     )
-    const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, logger }) : undefined
+    const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
     closers.push(() => reprovider?.stop())
     const garbage = new GarbageCollector({
       collect: (options) => collectGarbage(store, options),
@@ -124,7 +140,20 @@ export async function openNode(
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
     const publicKey = publicKeyToProtobuf(privateKey.publicKey)
-    return { version: VERSION, directory, publicKey, libp2p, store, bitswap, pins, garbage, peering, close }
+    return {
+      version: VERSION,
+      directory,
+      publicKey,
+      libp2p,
+      store,
+      access,
+      reprovider,
+      bitswap,
+      pins,
+      garbage,
+      peering,
+      close,
+    }
   } catch (err) {
     await close()
     throw err
@@ -153,7 +182,7 @@ async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnT
   if (bootstrap.length === 0) return {}
   const library = await import('@libp2p/kad-dht')
   // A private network has its own DHT, whose nodes all have private addresses.
-  const isLocal = bootstrap.some((address) => isPrivate(multiaddr(address)))
+  const isLocal = bootstrap.some((address) => isPrivateAddress(multiaddr(address)))
   return {
     dht: library.kadDHT({
       protocol: isLocal ? '/ipfs/lan/kad/1.0.0' : '/ipfs/kad/1.0.0',

@@ -18,6 +18,8 @@ export interface NodeSettings {
   readonly maxBytes?: number | undefined
   /** Delete no block before the call `pinset/reconciled`. @default false */
   readonly awaitReconciliation?: boolean
+  /** Keep content from outsiders. `pinset/members` and `pinset/roots` name the members and the public pins. @default false */
+  readonly isPrivate?: boolean
 }
 
 export function settingsToArguments({
@@ -29,6 +31,7 @@ export function settingsToArguments({
   announcePins = false,
   maxBytes,
   awaitReconciliation = false,
+  isPrivate = false,
 }: NodeSettings): string[] {
   return [
     `--directory=${directory}`,
@@ -39,6 +42,7 @@ export function settingsToArguments({
     ...(announcePins ? ['--announce'] : []),
     ...(maxBytes === undefined ? [] : [`--max-bytes=${maxBytes}`]),
     ...(awaitReconciliation ? ['--await-reconciliation'] : []),
+    ...(isPrivate ? ['--private'] : []),
   ]
 }
 
@@ -55,6 +59,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
       announce: { type: 'boolean' },
       'max-bytes': { type: 'string' },
       'await-reconciliation': { type: 'boolean', default: false },
+      private: { type: 'boolean', default: false },
     },
   })
   const { directory, listen = [], api, routing = [], dht = [], announce = false } = values
@@ -64,5 +69,15 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
   const maxBytes = values['max-bytes'] === undefined ? undefined : Number(values['max-bytes'])
   if (Number.isNaN(maxBytes)) throw new Error('--max-bytes needs a number')
   const awaitReconciliation = values['await-reconciliation']
-  return { directory, listen, api, routing, dht, announcePins: announce, maxBytes, awaitReconciliation }
+  return {
+    directory,
+    listen,
+    api,
+    routing,
+    dht,
+    announcePins: announce,
+    maxBytes,
+    isPrivate: values.private,
+    awaitReconciliation,
+  }
 }

@@ -17,7 +17,8 @@ it('stops reading blocks for a node that does not read the responses', async () 
   const stream = { status: 'open', send: () => false, addEventListener() {}, removeEventListener() {}, abort() {} }
   const connection = { status: 'open', newStream: async () => stream }
   const libp2p = { getConnections: () => [connection] } as unknown as Libp2p
-  const peer = new RemotePeer({ libp2p, store, logger: silentLogger }, {} as PeerId)
+  const access = { isMember: () => true, isPublic: () => true }
+  const peer = new RemotePeer({ libp2p, store, access, logger: silentLogger }, {} as PeerId)
   peer.useNewestConnection()
   for (let round = 0; round < ROUNDS; round += 1) {
     const cids = Array.from({ length: WANTS }, (_, n) => cidOf(Buffer.from(`${round} ${n}`), 'raw', 'sha2-256', 1))

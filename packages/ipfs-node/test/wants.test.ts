@@ -35,7 +35,11 @@ describe('Wants', () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] })
     slow = new RecordingPeer()
     other = new RecordingPeer()
-    wants = new Wants({ peers: new Map(Object.entries({ slow, other })) }, { search: async () => '', onDead() {} })
+    const access = { isMember: () => true, mayAskOutsiders: () => true, addUndecided() {} }
+    wants = new Wants(
+      { peers: new Map(Object.entries({ slow, other })), access },
+      { search: async () => '', onDead() {} },
+    )
     const session = new Session()
     session.havers.add('slow')
     for (const cid of cids) wants.get(cid, session, undefined).catch(() => {})

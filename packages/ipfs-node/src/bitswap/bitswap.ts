@@ -9,6 +9,7 @@ import type { Logger } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 
+import type { Access } from '../access.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import { NodeError, toError } from '../errors.ts'
 import { readHashFunction } from './keys.ts'
@@ -33,6 +34,7 @@ interface GetOptions {
 export interface BitswapComponents {
   readonly libp2p: Libp2p
   readonly store: BlockStore
+  readonly access: Access
   readonly logger: Logger
 }
 
@@ -45,9 +47,9 @@ export class Bitswap {
 
   constructor(components: BitswapComponents, init: { readonly search: Search }) {
     this.#components = components
-    const { libp2p, logger } = components
+    const { libp2p, access, logger } = components
     this.#wants = new Wants(
-      { peers: this.#peers },
+      { peers: this.#peers, access },
       {
         search: init.search,
         onDead: ({ id }) => {
@@ -107,6 +109,12 @@ export class Bitswap {
   offer(cid: CID, bytes: Uint8Array): void {
     this.#wants.stored(cid, bytes)
     for (const peer of this.#peers.values()) peer.offer(cid)
+  }
+
+  /** Call this when nodes have got more rights. Requests that were held back are sent and served now. */
+  reconsider(): void {
+    this.#wants.askAgain()
+    for (const peer of this.#peers.values()) peer.offerAll()
   }
 
   /** Call this when bytes from a node arrive. On a slow line, a whole message can take a minute. */

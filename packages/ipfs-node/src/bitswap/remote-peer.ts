@@ -5,6 +5,7 @@
  *   slow peer needs little memory.
  * - Messages use the newest connection. After a change of address, older connections are dead but still open.
  * - If a requested block is missing, it is sent when it arrives. At most `MAX_MISSING` such requests are remembered.
+ * - For an outsider, a private block looks like a missing block.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'
@@ -12,6 +13,7 @@ import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 import { Uint8ArrayList } from 'uint8arraylist'
 
+import type { Access } from '../access.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import { toError } from '../errors.ts'
 import { blockKey, cidPrefix, varints } from './keys.ts'
@@ -52,6 +54,7 @@ interface Request {
 export interface RemotePeerComponents {
   readonly libp2p: Libp2p
   readonly store: Pick<BlockStore, 'get' | 'size'>
+  readonly access: Pick<Access, 'isMember' | 'isPublic'>
   readonly logger: Logger
 }
 
@@ -141,10 +144,16 @@ export class RemotePeer {
   offer(cid: CID): void {
     const key = blockKey(cid)
     const request = this.#missing.get(key)
-    if (request === undefined) return
+    if (request === undefined || !this.#mayGet(cid)) return
     this.#missing.delete(key)
     this.#requests.set(key, request)
     this.#serve()
+  }
+
+  /** Serves the waiting requests that are allowed now. */
+  offerAll(): void {
+    for (const { cid } of [...this.#missing.values()])
+      if (this.#components.store.size(cid) !== undefined) this.offer(cid)
   }
 
   close(): void {
@@ -152,6 +161,11 @@ export class RemotePeer {
     this.#stream?.abort(new Error('the connection has ended'))
     this.#requests.clear()
     this.#missing.clear()
+  }
+
+  #mayGet(cid: CID): boolean {
+    const { access } = this.#components
+    return access.isMember(this.id.toString()) || access.isPublic(cid)
   }
 
   #queue(entry: WantEntry): void {
@@ -177,7 +191,7 @@ export class RemotePeer {
     const { store, logger } = this.#components
     let bytes: Uint8Array | undefined
     try {
-      const size = request.wantsBlock ? 0 : store.size(cid)
+      const size = this.#mayGet(cid) ? (request.wantsBlock ? 0 : store.size(cid)) : undefined
       if (size !== undefined && size > SMALL_BLOCK_BYTES) {
         this.#presences.push({ cid, kind: HAVE })
         this.#send()

@@ -7,12 +7,14 @@
  * - A block is requested from one peer at a time. The request moves if this peer does not have the block, or is silent while another peer has it.
  * - A request is repeated only if it seems lost. A slow line does not cause that, as long as a block arrives every two minutes.
  * - At most `MAX_PENDING` blocks are requested from a peer at the same time. The other requests wait here.
+ * - Outsiders and routing servers hear of a block only if `Access.mayAskOutsiders` allows it.
  * - When the last caller stops waiting for a block, all requests for it are cancelled.
  */
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
+import type { Access } from '../access.ts'
 import { blockKey } from './keys.ts'
 import type { RemotePeer } from './remote-peer.ts'
 import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
@@ -29,6 +31,12 @@ export class Session {
   readonly havers = new Set<string>()
   /** The result of the last search for nodes, as a sentence for people. */
   searched = ''
+  /** Undefined for a download. */
+  readonly pin: CID | undefined
+
+  constructor(pin?: CID) {
+    this.pin = pin
+  }
 }
 
 interface Want {
@@ -45,8 +53,13 @@ interface Want {
   search: AbortController | undefined
 }
 
-/** Finds other nodes that have a block, and connects to them. @returns the result as a sentence for people. */
+/** Finds other nodes that have a block, and connects to them. Never called for private content. @returns the result as a sentence for people. */
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
+
+export type WantsAccess = Pick<Access, 'addUndecided' | 'isMember' | 'mayAskOutsiders'>
+
+const ONLY_MEMBERS =
+  'the pin is private, so only members are asked; `pinset pin set CID --public` also asks other nodes'
 
 const TICK_MS = 500
 const MAX_PENDING = 256
@@ -65,6 +78,7 @@ const SEARCH_AGAIN_MS = 60_000
 
 export class Wants {
   readonly #peers: ReadonlyMap<string, RemotePeer>
+  readonly #access: WantsAccess
   readonly #wants = new Map<string, Want>()
   /** Requests for which every peer that has the block is busy. */
   readonly #waiting = new Set<Want>()
@@ -75,10 +89,11 @@ export class Wants {
 
   /** @param init.onDead - called when a peer was asked but has sent nothing for a long time. */
   constructor(
-    components: { readonly peers: ReadonlyMap<string, RemotePeer> },
+    components: { readonly peers: ReadonlyMap<string, RemotePeer>; readonly access: WantsAccess },
     init: { readonly search: Search; readonly onDead: (peer: RemotePeer) => void },
   ) {
     this.#peers = components.peers
+    this.#access = components.access
     this.#search = init.search
     this.#onDead = init.onDead
   }
@@ -117,7 +132,7 @@ export class Wants {
   /** @param bytes - already checked against the multihash in `key`. */
   receiveBlock(peer: string, key: string, bytes: Uint8Array): void {
     const want = this.#wants.get(key)
-    if (want === undefined) return
+    if (want === undefined || !this.#mayAsk(peer, want)) return
     want.session.havers.add(peer)
     const sender = this.#peers.get(peer)
     if (sender !== undefined && want.asked?.peer === peer)
@@ -144,7 +159,8 @@ export class Wants {
 
   receivePresence(peer: string, cid: CID, has: boolean): void {
     const want = this.#wants.get(blockKey(cid))
-    if (want === undefined) return
+    // A reaction would tell an outsider that this node wants the block.
+    if (want === undefined || !this.#mayAsk(peer, want)) return
     if (has) {
       want.session.havers.add(peer)
       want.queried.delete(peer)
@@ -166,6 +182,11 @@ export class Wants {
     }
   }
 
+  /** Call this when more nodes may be asked. */
+  askAgain(): void {
+    for (const want of this.#wants.values()) if (want.asked === undefined) this.#ask(want, performance.now())
+  }
+
   disconnected(peer: string): void {
     for (const want of this.#wants.values()) {
       want.session.havers.delete(peer)
@@ -183,12 +204,21 @@ export class Wants {
     this.#wants.clear()
   }
 
+  #mayAsk(peer: string, want: Want): boolean {
+    return this.#access.isMember(peer) || this.#mayAskOutsiders(want)
+  }
+
+  #mayAskOutsiders({ cid, session }: Want): boolean {
+    return this.#access.mayAskOutsiders(cid, session.pin)
+  }
+
   #ask(want: Want, nowMs: number): void {
     let best: [string, RemotePeer] | undefined
     let isSomebodyBusy = false
     for (const name of want.session.havers) {
       const peer = this.#peers.get(name)
       if (peer === undefined || nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
+      if (!this.#mayAsk(name, want)) continue
       if (peer.pending >= MAX_PENDING) isSomebodyBusy = true
       else if (best === undefined || peer.pending < best[1].pending) best = [name, peer]
     }
@@ -203,9 +233,11 @@ export class Wants {
   }
 
   #query(want: Want, nowMs: number): void {
+    let isPublic: boolean | undefined
     for (const [name, peer] of this.#peers) {
       if (name === want.asked?.peer) continue
       if (nowMs - (want.queried.get(name) ?? Number.NEGATIVE_INFINITY) < QUERY_AGAIN_MS) continue
+      if (!this.#access.isMember(name) && !(isPublic ??= this.#mayAskOutsiders(want))) continue
       want.queried.set(name, nowMs)
       peer.want(want.cid, WANT_HAVE)
     }
@@ -221,7 +253,9 @@ export class Wants {
       this.#withdraw(want, nowMs)
       this.#ask(want, nowMs)
       if (want.asked !== undefined || this.#waiting.has(want) || nowMs < want.searchAtMs) continue
-      void this.#searchFor(want)
+      if (this.#mayAskOutsiders(want)) void this.#searchFor(want)
+      else if (want.session.pin === undefined) this.#access.addUndecided(want.cid)
+      else want.session.searched = ONLY_MEMBERS
     }
     for (const peer of this.#peers.values()) if (peer.unansweredMs >= DEAD_MS) this.#onDead(peer)
     if (this.#wants.size > 0) return
@@ -251,6 +285,7 @@ export class Wants {
 
   async #searchFor(want: Want): Promise<void> {
     want.searchAtMs = Number.POSITIVE_INFINITY
+    if (want.session.searched === ONLY_MEMBERS) want.session.searched = ''
     want.search = new AbortController()
     want.session.searched = await this.#search(want.cid, want.search.signal)
     want.searchAtMs = performance.now() + SEARCH_AGAIN_MS

@@ -50,6 +50,16 @@ const SCHEMA = `
     name TEXT NOT NULL
   ) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS pinsByBlock ON pins (block);
+  CREATE TABLE IF NOT EXISTS roots (
+    id INTEGER PRIMARY KEY,
+    cid BLOB NOT NULL UNIQUE,
+    multihash BLOB NOT NULL,
+    codec INTEGER NOT NULL,
+    kind TEXT NOT NULL,
+    isRecursive INTEGER NOT NULL
+  );
+  CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
+  CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
   COMMIT;
 `
 

@@ -81,7 +81,7 @@ export class Pins {
     checkName(name)
     const transfer = store.begin(cid)
     try {
-      progress.session = new Session()
+      progress.session = new Session(cid)
       // A read or a failed sync may find new damage in the meantime.
       do {
         if (this.copy(pin) === undefined)

@@ -34,7 +34,7 @@ export class Verification {
   readonly #store: BlockStore
   readonly #bitswap: Pick<Bitswap, 'get'>
   readonly #options: VerifyOptions
-  readonly #session = new Session()
+  #session = new Session()
   /** Visited DAGs that are incomplete. The index has the time of a check only for complete DAGs. */
   readonly #incomplete = new CidSet()
   readonly #startMs = performance.now()
@@ -52,6 +52,7 @@ export class Verification {
   }
 
   async run({ cid, isRecursive }: Omit<Pin, 'name'>): Promise<void> {
+    this.#session = new Session(cid)
     const transfer = this.#store.begin(cid)
     try {
       await (isRecursive ? this.#checkDags([cid], undefined, transfer) : this.#checkBlock(cid, undefined, transfer))

@@ -1,5 +1,5 @@
 /**
- * Announces the pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements after two days, so they are
+ * Announces the public pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements after two days, so they are
  * repeated.
  */
 import type { Libp2p } from '@libp2p/interface'
@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
+import type { Access } from '../access.ts'
 import type { PinTable } from '../pins/pin-table.ts'
 
 const MAX_ANNOUNCED = 8
@@ -20,12 +21,19 @@ export class Reprovider {
   readonly #libp2p: Libp2p
   readonly #logger: Logger
   readonly #table: PinTable
+  readonly #access: Pick<Access, 'isPublic'>
   readonly #limit = pLimit(MAX_ANNOUNCED)
   readonly #stopped = new AbortController()
 
-  constructor(components: { readonly libp2p: Libp2p; readonly table: PinTable; readonly logger: Logger }) {
+  constructor(components: {
+    readonly libp2p: Libp2p
+    readonly table: PinTable
+    readonly access: Pick<Access, 'isPublic'>
+    readonly logger: Logger
+  }) {
     this.#libp2p = components.libp2p
     this.#table = components.table
+    this.#access = components.access
     this.#logger = components.logger
     void this.#repeat().catch(() => {}) // rejects only when the node stops
   }
@@ -50,6 +58,7 @@ export class Reprovider {
   async #provide(cid: CID): Promise<void> {
     if (this.#stopped.signal.aborted) return
     try {
+      if (!this.#access.isPublic(cid) || this.#table.get(cid) === undefined) return
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
       await this.#libp2p.contentRouting.provide(cid, { signal })
     } catch (err) {

@@ -7,6 +7,7 @@ import { writeBlockStream } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
+import type { RootChange } from '../../access.ts'
 import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import type { Copy, PinProgress } from '../../pins/pins.ts'
@@ -18,6 +19,7 @@ import { value, values, whileRunning } from './responses.ts'
 
 const MAX_BODY_BYTES = 4 << 20
 const MAX_LISTED = 1000
+const UNDECIDED_WAIT_MS = 10_000
 
 interface PinItem {
   readonly Cid: string
@@ -26,8 +28,14 @@ interface PinItem {
   readonly WasComplete?: boolean
 }
 
+interface RootItem {
+  readonly Cid: string
+  readonly State: RootChange['state']
+  readonly Recursive: boolean
+}
+
 export function clusterCommands(node: IpfsNode): Record<string, Command> {
-  const { store, pins, garbage } = node
+  const { store, access, pins, garbage } = node
   /** Differs after each start of the node. */
   const instance = randomUUID()
   return {
@@ -49,6 +57,36 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         garbage.allow()
         return value({})
       },
+    },
+    // Items: the ids of the nodes of all other members.
+    'pinset/members': {
+      run: async (call) => {
+        access.setMembers(await itemsOf<string>(call))
+        return value([])
+      },
+    },
+    // See `Access.changeRoots`. With `listing`, the pins are not new, and are announced with all others.
+    'pinset/roots': {
+      options: { first: 'bool', listing: 'bool' },
+      run: async (call) => {
+        const changes = (await itemsOf<RootItem>(call)).map(({ Cid, State, Recursive }) => ({
+          cid: CID.parse(Cid),
+          state: State,
+          isRecursive: Recursive,
+        }))
+        access.changeRoots(changes, call.options.bool('first', false))
+        if (!call.options.bool('listing', false))
+          for (const { cid, state } of changes) if (state === 'public') node.reprovider?.announce(cid)
+        return value([])
+      },
+    },
+    // Items: CIDs. See `Access.provenance`.
+    'pinset/provenance': {
+      run: async (call) => value((await itemsOf<string>(call)).map((text) => access.provenance(CID.parse(text)))),
+    },
+    // A long poll. See `Access.addUndecided`.
+    'pinset/undecided': {
+      run: async ({ signal }) => value(await access.takeUndecided(UNDECIDED_WAIT_MS, signal)),
     },
     // Items: CIDs. `Copy` is for the mode of the pin, or for the whole DAG if there is no pin.
     'pinset/copies': {

@@ -1,0 +1,146 @@
+/**
+ * Decides which nodes get a block, and which nodes may learn that this node wants it.
+ *
+ * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
+ * pins after each start of the node. Until then, there are none.
+ */
+import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
+
+import type { BlockStore } from './blockstore/block-store.ts'
+
+/** What the peer says about a CID. `foreign`: not pinned, and no member has it as private content. */
+export interface RootChange {
+  readonly cid: CID
+  readonly state: 'public' | 'private' | 'unpinned' | 'foreign'
+  readonly isRecursive: boolean
+}
+
+/** A row of the table `roots`. `unpinned`: a private pin was removed. A removed public pin becomes `foreign`. */
+type Kind = Exclude<RootChange['state'], 'private'>
+
+/** The node remembers this many CIDs that are not pinned. */
+const MAX_REMEMBERED = 10_000
+const MAX_UNDECIDED = 128
+
+export interface AccessInit {
+  /** False: all content is public, as in Kubo. */
+  readonly isPrivate: boolean
+  /** Called when a node may have got more rights. */
+  readonly onChange: () => void
+  /** Called with the id of a node that is no longer a member. */
+  readonly onRemoved: (node: string) => void
+}
+
+export class Access {
+  readonly #store: Pick<BlockStore, 'db'>
+  readonly #init: AccessInit
+  #members: ReadonlySet<string> = new Set()
+  /** False until the rows of the last process are deleted. A pin may have become private since then. */
+  #isCurrent = false
+  readonly #undecided = new Set<string>()
+  #onUndecided = (): void => {}
+
+  constructor(store: Pick<BlockStore, 'db'>, init: AccessInit) {
+    this.#store = store
+    this.#init = init
+  }
+
+  isMember(node: string): boolean {
+    return this.#members.has(node)
+  }
+
+  setMembers(nodes: readonly string[]): void {
+    const before = this.#members
+    this.#members = new Set(nodes)
+    for (const node of before) if (!this.#members.has(node)) this.#init.onRemoved(node)
+    if (nodes.some((node) => !before.has(node))) this.#init.onChange()
+  }
+
+  /** Whether a public pin contains the block. Reads only the index rows above this block. */
+  isPublic(cid: CID): boolean {
+    return !this.#init.isPrivate || this.#isIn(cid, 'public')
+  }
+
+  /**
+   * Whether outsiders, gateways and routing servers may learn this CID.
+   *
+   * @param pin - the pin that needs the block. Undefined: somebody reads the block.
+   */
+  mayAskOutsiders(cid: CID, pin: CID | undefined): boolean {
+    if (!this.#init.isPrivate) return true
+    if (pin === undefined) return this.#isIn(cid, 'public') || this.#isIn(cid, 'foreign')
+    // The index may not have the newest links of a running fetch yet.
+    const sql = `SELECT 1 FROM roots WHERE cid = ? AND kind = 'public' AND isRecursive`
+    return (this.#isCurrent && this.#store.db.get(sql, pin.bytes) !== undefined) || this.#isIn(cid, 'public')
+  }
+
+  /** `private`: the node knows the block, and nothing says that it is public. */
+  provenance(cid: CID): 'private' | 'foreign' | 'unknown' {
+    const { db } = this.#store
+    const { bytes } = cid.multihash
+    if (this.isPublic(cid)) return 'unknown'
+    if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
+    if (this.#isIn(cid, 'foreign')) return 'foreign'
+    return db.get('SELECT 1 FROM blocks WHERE multihash = ?', bytes) === undefined ? 'unknown' : 'private'
+  }
+
+  /** @param isFirst - forget all public pins. The caller names them again. */
+  changeRoots(changes: readonly RootChange[], isFirst: boolean): void {
+    const { db } = this.#store
+    // If the disk refuses the change, nothing is public.
+    const isCurrent = this.#isCurrent || isFirst
+    this.#isCurrent = false
+    db.transaction(() => {
+      if (isFirst) db.run(`DELETE FROM roots WHERE kind = 'public'`)
+      for (const change of changes) this.#change(change)
+      if (changes.every(({ state }) => state === 'public' || state === 'private')) return
+      db.run(`DELETE FROM roots WHERE kind <> 'public' AND id <= (
+        SELECT id FROM roots WHERE kind <> 'public' ORDER BY id DESC LIMIT 1 OFFSET ${MAX_REMEMBERED})`)
+    })
+    this.#isCurrent = isCurrent
+    if (changes.some(({ state }) => state === 'public' || state === 'foreign')) this.#init.onChange()
+  }
+
+  /** Somebody reads a block that no member sends. Only the peer can find out whether it is private. */
+  addUndecided(cid: CID): void {
+    if (this.#undecided.size < MAX_UNDECIDED) this.#undecided.add(cid.toString())
+    this.#onUndecided()
+  }
+
+  /** Waits up to `waitMs` for the first CID. */
+  async takeUndecided(waitMs: number, signal: AbortSignal): Promise<readonly string[]> {
+    if (this.#undecided.size === 0) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      this.#onUndecided = resolve
+      const timer = setTimeout(resolve, waitMs)
+      await raceSignal(promise, signal).finally(() => clearTimeout(timer))
+    }
+    const cids = [...this.#undecided]
+    this.#undecided.clear()
+    return cids
+  }
+
+  #change({ cid, state, isRecursive }: RootChange): void {
+    const { db } = this.#store
+    const known = db.get<{ readonly kind: Kind }>('SELECT kind FROM roots WHERE cid = ?', cid.bytes)?.kind
+    db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
+    if (state === 'private') return
+    const kind = state === 'unpinned' && known === 'public' ? 'foreign' : state
+    const sql = 'INSERT INTO roots (cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?)'
+    db.run(sql, cid.bytes, cid.multihash.bytes, cid.code, kind, Number(isRecursive))
+  }
+
+  /** Whether the block is a root of this kind, or below one. */
+  #isIn({ multihash: { bytes } }: CID, kind: Kind): boolean {
+    if (!this.#isCurrent) return false
+    const { db } = this.#store
+    const above = `WITH RECURSIVE above (id) AS (
+        SELECT parent FROM blocks JOIN links ON child = id WHERE multihash = ?
+        UNION SELECT parent FROM links JOIN above ON child = id)
+      SELECT 1 FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
+      WHERE kind = ? AND isRecursive LIMIT 1`
+    const self = 'SELECT 1 FROM roots WHERE multihash = ? AND kind = ?'
+    return db.get(self, bytes, kind) !== undefined || db.get(above, bytes, kind) !== undefined
+  }
+}
