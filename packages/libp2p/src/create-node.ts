@@ -72,7 +72,8 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
         node.services.network.addresses().some((own) => own.toString() === withoutPeerId(address)),
       denyInboundConnection: (connection) => {
         limitNegotiation(connection)
-        pending.add(connection)
+        // A relay has a limit of its own, and several circuits can have the same address.
+        if (!connection.remoteAddr.toString().includes('/p2p-circuit')) pending.add(connection)
         return false
       },
       denyOutboundConnection: (_peer, connection) => {

@@ -1,35 +1,22 @@
 /**
- * Keeps connections to the other peers open, and chooses one of them for each peer.
+ * Has the connections to the other peers, and chooses one of them for each peer.
  *
- * Two peers can dial each other at the same time. Both then use the connection that the peer with the smaller id has opened. The other connection is
- * closed when it is not in use any more.
+ * A direct connection is better than a relayed one. Two peers can dial each other at the same time. Both then use the connection that the peer with the
+ * smaller id has opened. The other connection is closed when it is not in use any more.
  */
-import {
-  type Logger,
-  messageOf,
-  type MultiaddrText,
-  type PeerAddresses,
-  type PeerId,
-  PeerUnreachableError,
-} from '@pinset/interface'
+import type { Logger, MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
 
-import type { TransportLimits } from './limits.ts'
-import type { Link, Network } from './network/network.ts'
-import type { NoticeLog } from './notice-log.ts'
+import { DirectDialer, type DirectDialerInit, NOT_REACHED } from './direct-dialer.ts'
+import type { Link } from './network/network.ts'
 
 /** A connection that ends sooner counts as a failed dial, so that the time between dials grows. */
 const GOOD_LINK_MS = 1_000
-/** The peer with the larger id dials this much later, so that two peers rarely dial each other at once. */
-const HEAD_START_MS = 100
-/** The topics of notices about failed dials begin with this text. */
-const NOT_REACHED = 'dial'
+/** Circuits of a removed member last this long, so that it gets the response to its own removal. */
+const LAST_CIRCUITS_MS = 2_000
 
-export interface LinksInit {
-  readonly network: Network
+export interface LinksInit extends DirectDialerInit {
   readonly isMember: (peer: PeerId) => boolean
   readonly logger: Logger
-  readonly notices: NoticeLog
-  readonly limits: TransportLimits
 }
 
 interface OpenLink {
@@ -39,18 +26,14 @@ interface OpenLink {
   busy: number
   /** Being closed because there are too many connections of non-members. */
   leaving: boolean
+  /** Is closed as soon as it is idle, and gets no new calls. */
+  isSpare: boolean
 }
 
 interface PeerState {
   readonly peer: PeerId
-  addresses: readonly MultiaddrText[]
-  wanted: boolean
   links: readonly OpenLink[]
-  failures: number
-  notBeforeMs: number
-  timer: NodeJS.Timeout | null
   spareTimer: NodeJS.Timeout | null
-  dialling: Promise<Link> | null
   /** The connection on which the other side sends its Raft messages. */
   raftLink: Link | null
   /** When the newest frame of a Raft or snapshot stream arrived. Null while there is no connection. */
@@ -60,14 +43,17 @@ interface PeerState {
 export type LinkListener = (peer: PeerId, link: Link | null) => void
 
 export class ConnectionManager {
+  readonly dialer: DirectDialer
   readonly #init: LinksInit
+  /** Only peers that have a connection. */
   readonly #peers = new Map<PeerId, PeerState>()
   readonly #listeners: LinkListener[] = []
-  readonly #stopping = new AbortController()
-  #started = false
+  /** Callers that wait for any connection to a peer. */
+  readonly #waiting = new Map<PeerId, Set<(link: Link) => void>>()
 
   constructor(init: LinksInit) {
     this.#init = init
+    this.dialer = new DirectDialer(init, (peer) => this.link(peer))
   }
 
   /** Call the listener when a peer gets another connection, or loses its last one. */
@@ -75,45 +61,23 @@ export class ConnectionManager {
     this.#listeners.push(listener)
   }
 
-  start(): void {
-    this.#started = true
-    for (const state of this.#peers.values()) this.#schedule(state)
-  }
-
+  /** Call this after the signal `stopping` was aborted. */
   stop(): void {
-    this.#stopping.abort(new Error('the transport was stopped'))
+    this.dialer.setPeers([])
     for (const state of this.#peers.values()) {
-      if (state.timer !== null) clearTimeout(state.timer)
       if (state.spareTimer !== null) clearTimeout(state.spareTimer)
-      state.wanted = false
       for (const { link } of state.links) link.close()
     }
   }
 
   setPeers(peers: readonly PeerAddresses[]): void {
-    const wanted = new Map(peers.map((peer) => [peer.peerId, peer.addresses]))
-    wanted.delete(this.#init.network.localPeer)
-    for (const state of this.#peers.values()) {
-      if (wanted.has(state.peer)) continue
-      state.wanted = false
-      if (state.timer !== null) clearTimeout(state.timer)
-      state.timer = null
+    const before = this.dialer.wanted()
+    this.dialer.setPeers(peers)
+    for (const peer of before.filter((each) => !this.isWanted(each))) {
+      setTimeout(() => {
+        if (!this.#init.isMember(peer)) for (const { link } of this.#peers.get(peer)?.links ?? []) link.endCircuits()
+      }, LAST_CIRCUITS_MS).unref()
     }
-    for (const [peer, addresses] of wanted) {
-      const state = this.#state(peer)
-      const changed = !state.wanted || !sameList(state.addresses, addresses)
-      const yields = !state.wanted && this.#init.network.localPeer > peer
-      state.wanted = true
-      state.addresses = [...addresses]
-      if (changed) {
-        state.failures = 0
-        state.notBeforeMs = 0
-        if (state.timer !== null) clearTimeout(state.timer)
-        state.timer = null
-      }
-      this.#schedule(state, yields ? HEAD_START_MS : 0)
-    }
-    this.#forgetOld()
   }
 
   /** Close the connections of all peers that are not members, also of a removed one that still sends messages. */
@@ -123,7 +87,7 @@ export class ConnectionManager {
   }
 
   isWanted(peer: PeerId): boolean {
-    return this.#peers.get(peer)?.wanted ?? false
+    return this.dialer.isWanted(peer)
   }
 
   /** The connection to use; null if there is none. */
@@ -138,29 +102,15 @@ export class ConnectionManager {
    * @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago.
    */
   async acquire(peer: PeerId, patience: 'now' | 'backoff'): Promise<Link> {
-    const open = this.link(peer)
-    if (open !== null) return open
-    const state = this.#peers.get(peer)
-    if (state === undefined || state.addresses.length === 0)
-      throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`, peer)
-    if (state.dialling === null && patience === 'backoff' && performance.now() < state.notBeforeMs) {
-      throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`, peer)
-    }
-    const dialled = await this.#dial(state)
-    return this.link(peer) ?? dialled
+    return this.link(peer) ?? (await this.#firstLink(peer, () => this.dialer.dial(peer, patience)))
   }
 
   /** Dial the peer at this address, and remember the address. A connection to another address does not show that this one is right. */
   async acquireAt(peer: PeerId, address: MultiaddrText): Promise<Link> {
-    const known = this.#peers.get(peer)
     const open = this.link(peer)
-    if (open !== null && known?.links.some(({ link }) => link.remoteAddress === address) === true) return open
-    if (open === null && known?.addresses.includes(address) === true) return await this.#dial(known)
-    const link = await this.#connect(peer, [address])
-    const state = this.#state(peer)
-    if (!state.wanted) state.addresses = [address]
-    this.#forgetOld()
-    return this.link(peer) ?? link
+    const isOpenThere = this.#peers.get(peer)?.links.some(({ link }) => link.remoteAddress === address) === true
+    if (open !== null && isOpenThere) return open
+    return await this.#firstLink(peer, () => this.dialer.dialAt(peer, address))
   }
 
   /** Keep the connection open until the returned function is called. */
@@ -193,15 +143,14 @@ export class ConnectionManager {
   }
 
   opened(link: Link): void {
-    if (this.#stopping.signal.aborted) {
+    if (this.#init.stopping.aborted) {
       link.close()
       return
     }
     const state = this.#state(link.remotePeer)
     const before = this.link(link.remotePeer)
-    state.links = [...state.links, { link, openedMs: performance.now(), busy: 0, leaving: false }]
-    if (state.timer !== null) clearTimeout(state.timer)
-    state.timer = null
+    state.links = [...state.links, { link, openedMs: performance.now(), busy: 0, leaving: false, isSpare: false }]
+    if (link.relay === null) this.dialer.connected(link)
     const now = this.link(link.remotePeer)
     this.#init.logger.debug('A connection was opened', {
       peer: state.peer,
@@ -223,34 +172,31 @@ export class ConnectionManager {
     const now = this.link(state.peer)
     this.#init.logger.debug('A connection was closed', { peer: state.peer, address: link.remoteAddress })
     if (now === null) {
-      state.heardMs = null
-      if (performance.now() - open.openedMs >= GOOD_LINK_MS) {
-        state.failures = 0
-        state.notBeforeMs = 0
-      } else {
-        this.#backOff(state)
-      }
-      this.#schedule(state)
+      if (state.spareTimer !== null) clearTimeout(state.spareTimer)
+      this.#peers.delete(state.peer)
     }
+    if (now === null || (link.relay === null && now.relay !== null))
+      this.dialer.disconnected(state.peer, performance.now() - open.openedMs < GOOD_LINK_MS)
     if (now !== before) this.#changed(state.peer, now)
-    this.#forgetOld()
+  }
+
+  /** Waits for the dial, or for another connection: the other side may dial in the meantime, or a member may relay. */
+  async #firstLink(peer: PeerId, dial: () => Promise<Link>): Promise<Link> {
+    const { promise, resolve } = Promise.withResolvers<Link>()
+    const waiting = this.#waiting.get(peer) ?? new Set()
+    this.#waiting.set(peer, waiting.add(resolve))
+    try {
+      const link = await Promise.race([promise, dial()])
+      return this.link(peer) ?? link
+    } finally {
+      waiting.delete(resolve)
+      if (waiting.size === 0) this.#waiting.delete(peer)
+    }
   }
 
   #state(peer: PeerId): PeerState {
-    let state = this.#peers.get(peer)
-    if (state === undefined) {
-      const none = {
-        addresses: [],
-        wanted: false,
-        links: [],
-        failures: 0,
-        notBeforeMs: 0,
-        timer: null,
-        spareTimer: null,
-      }
-      state = { peer, ...none, dialling: null, raftLink: null, heardMs: null }
-      this.#peers.set(peer, state)
-    }
+    const state = this.#peers.get(peer) ?? { peer, links: [], spareTimer: null, raftLink: null, heardMs: null }
+    this.#peers.set(peer, state)
     return state
   }
 
@@ -260,40 +206,58 @@ export class ConnectionManager {
 
   #best(state: PeerState): OpenLink | undefined {
     const selfIsSmaller = this.#init.network.localPeer < state.peer
-    const bySmaller = state.links.findLast(({ link }) => link.openedBySelf === selfIsSmaller)
-    return bySmaller ?? state.links.at(-1)
+    const rank = ({ link, isSpare }: OpenLink): number =>
+      (isSpare ? 0 : 4) + (link.relay === null ? 2 : 0) + (link.openedBySelf === selfIsSmaller ? 1 : 0)
+    let best: OpenLink | undefined
+    for (const open of state.links) if (best === undefined || rank(open) >= rank(best)) best = open
+    return best
   }
 
   #changed(peer: PeerId, link: Link | null): void {
     if (link !== null) {
-      const said = this.#init.notices.forget(peer)
-      if (said.some((topic) => topic.startsWith(NOT_REACHED)))
-        this.#init.logger.info('A peer can be reached again', { peer, address: link.remoteAddress })
+      const { notices, logger } = this.#init
+      const said = notices.forget(peer)
+      if (link.relay !== null)
+        logger.info('A peer has no direct connection, so a member relays', { peer, relay: link.relay })
+      else if (said.some((topic) => topic.startsWith(NOT_REACHED)))
+        logger.info('A peer can be reached again', { peer, address: link.remoteAddress })
+      for (const resolve of this.#waiting.get(peer) ?? []) resolve(link)
     }
     for (const listener of this.#listeners) listener(peer, link)
   }
 
-  /** Close the connections that are not in use any more. The other side may have chosen another one for its Raft messages: keep that. */
+  /** Close the connections that are not in use any more. The other side may have chosen another one for its Raft messages, because ours is dead: keep that. */
   #closeSpare(state: PeerState): void {
+    const { spareLinkMs, handshakeMs } = this.#init.limits
     state.spareTimer ??= setTimeout(() => {
       state.spareTimer = null
-      const kept = state.links.find(({ link }) => link === state.raftLink) ?? this.#best(state)
-      for (const open of state.links) {
-        if (open !== kept && open.busy === 0) open.link.close()
+      const best = this.#best(state)
+      const kept = state.links.find(({ link }) => link === state.raftLink) ?? best
+      if (best === undefined || kept === undefined || state.links.length === 1) return
+      // The other side may not have moved to the new direct connection yet.
+      const isMoving =
+        best.link.relay === null &&
+        kept.link.relay !== null &&
+        kept.openedMs < best.openedMs &&
+        performance.now() - best.openedMs < handshakeMs
+      if (!isMoving) {
+        for (const open of state.links) open.isSpare = open !== kept
+        if (kept !== best) this.#changed(state.peer, kept.link)
+        for (const { link, isSpare, busy } of state.links) if (isSpare && busy === 0) link.close()
       }
-      if (state.links.some((open) => open !== kept && open.busy > 0)) this.#closeSpare(state)
-    }, this.#init.limits.spareLinkMs)
+      this.#closeSpare(state)
+    }, spareLinkMs).unref()
   }
 
   #isNonMember(state: PeerState): boolean {
-    return !state.wanted && state.raftLink === null && !this.#init.isMember(state.peer)
+    return !this.isWanted(state.peer) && state.raftLink === null && !this.#init.isMember(state.peer)
   }
 
   /** Close the oldest idle connection if non-members have too many. Connections of members, and those that this peer has dialled, are never closed here. */
   #limitNonMembers(newest: Link): void {
     const { limits, notices } = this.#init
     const open = [...this.#peers.values()]
-      .filter((state) => state.links.length > 0 && this.#isNonMember(state))
+      .filter((state) => this.#isNonMember(state))
       .flatMap((state) => state.links.filter(({ link, leaving }) => !link.openedBySelf && !leaving))
     if (open.length <= limits.nonMemberLinks) return
     const rivals = open.filter(({ link }) => link !== newest).sort((a, b) => a.openedMs - b.openedMs)
@@ -304,74 +268,4 @@ export class ConnectionManager {
     closed.leaving = true
     closed.link.close()
   }
-
-  /** Dial a member again after a while, until it is connected. */
-  #schedule(state: PeerState, atLeastMs = 0): void {
-    const idle = state.timer === null && state.dialling === null && state.links.length === 0
-    if (!this.#started || this.#stopping.signal.aborted || !state.wanted || !idle || state.addresses.length === 0)
-      return
-    const delayMs = Math.max(atLeastMs, state.notBeforeMs - performance.now())
-    state.timer = setTimeout(() => {
-      state.timer = null
-      this.#dial(state).catch((error: Error) => this.#notReached(state, messageOf(error.cause)))
-    }, delayMs)
-  }
-
-  /** Only for members that this peer keeps dialling. In other cases, the caller gets the error. */
-  #notReached({ peer, addresses, wanted }: PeerState, why: string): void {
-    if (wanted && this.link(peer) === null)
-      this.#init.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
-  }
-
-  #dial(state: PeerState): Promise<Link> {
-    state.dialling ??= this.#connect(state.peer, state.addresses)
-      .catch((err: unknown) => {
-        this.#backOff(state)
-        throw err
-      })
-      .finally(() => {
-        state.dialling = null
-        this.#schedule(state)
-      })
-    return state.dialling
-  }
-
-  async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Link> {
-    const { network, limits } = this.#init
-    const before = this.link(peer)
-    try {
-      return await network.dial(
-        peer,
-        addresses,
-        AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(limits.dialTimeoutMs * addresses.length)]),
-      )
-    } catch (err) {
-      const opened = this.link(peer)
-      if (opened !== null && opened !== before) return opened // the other side has dialled in the meantime
-      throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, peer, { cause: err })
-    }
-  }
-
-  #backOff(state: PeerState): void {
-    const { dialBackoffMinMs, dialBackoffMaxMs } = this.#init.limits
-    const delayMs = Math.min(dialBackoffMaxMs, dialBackoffMinMs * 2 ** Math.min(state.failures, 16))
-    state.failures++
-    state.notBeforeMs = performance.now() + delayMs * (0.5 + Math.random() / 2)
-  }
-
-  /** Drop the oldest addresses of peers that are not members. */
-  #forgetOld(): void {
-    let excess = this.#peers.size - this.#init.limits.rememberedPeers
-    for (const state of this.#peers.values()) {
-      const idle = !state.wanted && state.links.length === 0 && state.dialling === null
-      if (idle && (state.addresses.length === 0 || excess > 0)) {
-        this.#peers.delete(state.peer)
-        excess--
-      }
-    }
-  }
-}
-
-function sameList(a: readonly string[], b: readonly string[]): boolean {
-  return a.length === b.length && a.every((value, position) => value === b[position])
 }

@@ -23,6 +23,8 @@ export interface TransportInit extends NetworkTransportInit {
   readonly listen: readonly string[]
   /** Addresses to tell other peers. @default the addresses in `listen` */
   readonly announce?: readonly string[]
+  /** Search the local network with multicast DNS while a member has no direct connection. @default false */
+  readonly mdns?: boolean
 }
 
 /**
@@ -39,12 +41,12 @@ export interface TransportInit extends NetworkTransportInit {
  * ```
  */
 export async function createTransport({ logger }: TransportComponents, init: TransportInit): Promise<Transport> {
-  const { privateKey, secrets } = init
+  const { privateKey, secrets, mdns = false } = init
   if (secrets.some(({ length }) => length !== SECRET_BYTES))
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
   const { pendingLinks: maxPending } = { ...DEFAULT_LIMITS, ...init.limits }
-  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, maxPending }, logger)
+  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, maxPending, mdns }, logger)
   return new NetworkTransport({ network, logger }, init)
 }

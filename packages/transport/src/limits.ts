@@ -30,6 +30,14 @@ export interface TransportLimits {
   readonly dialTimeoutMs: number
   readonly dialBackoffMinMs: number
   readonly dialBackoffMaxMs: number
+  /** The same for direct dials to a member that has a relayed connection. */
+  readonly relayedBackoffMaxMs: number
+  /** A member is dialled through a relay after this time without a connection. */
+  readonly relayAfterMs: number
+  /** Dials through relays at the same time. */
+  readonly relayDials: number
+  /** The search in the local network begins after this time without a direct connection to a member. */
+  readonly discoverAfterMs: number
   /** The connection of a member is closed after this time without a message, but not before 10 election timeouts. */
   readonly silentLinkMs: number
   /** How long a second connection to the same peer is kept. */
@@ -60,6 +68,10 @@ export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   dialTimeoutMs: 10_000,
   dialBackoffMinMs: 100,
   dialBackoffMaxMs: 5_000,
+  relayedBackoffMaxMs: 20_000,
+  relayAfterMs: 500,
+  relayDials: 8,
+  discoverAfterMs: 3_000,
   silentLinkMs: 5_000,
   spareLinkMs: 1_000,
   pendingLinks: 1_000,

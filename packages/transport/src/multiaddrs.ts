@@ -1,5 +1,6 @@
 /** Checks multiaddrs that people have typed. */
-import { multiaddr } from '@multiformats/multiaddr'
+import { isLoopback, isPrivate } from '@libp2p/utils'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { InvalidRequestError, type MultiaddrText, type PeerId } from '@pinset/interface'
 
 import { parsePeerId, shown } from './keys.ts'
@@ -49,6 +50,17 @@ export function parsePeerMultiaddr(text: string): ParsedMultiaddr & { readonly p
   const parsed = parseMultiaddr(text)
   if (parsed.peerId === null) throw invalid(text, 'its /p2p/<peer id> part is missing, which says whom to expect there')
   return { ...parsed, peerId: parsed.peerId }
+}
+
+/** Whether this is a TCP address of a private network. */
+export function isLocal(address: Multiaddr): boolean {
+  return (
+    /^\/ip[46]\/[^/]+\/tcp\/\d+(?:\/p2p\/[^/]+)?$/.test(String(address)) && isPrivate(address) && !isLoopback(address)
+  )
+}
+
+export function withoutPeerId(address: MultiaddrText): MultiaddrText {
+  return address.replace(/\/p2p\/[^/]+$/, '')
 }
 
 function canonical(address: string, text: string): string {

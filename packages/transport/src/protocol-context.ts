@@ -5,6 +5,7 @@ import type { ConnectionManager } from './connection-manager.ts'
 import type { Side } from './handshake.ts'
 import { helloOf } from './handshake.ts'
 import type { TransportLimits } from './limits.ts'
+import type { MemberLinks } from './member-links.ts'
 import type { NoticeLog } from './notice-log.ts'
 import type { Processes } from './processes.ts'
 import type { TrafficMeters } from './traffic.ts'
@@ -14,6 +15,7 @@ export interface ProtocolContext {
   /** `start` sets it. */
   admission: Admission
   readonly links: ConnectionManager
+  readonly memberLinks: MemberLinks
   readonly limits: TransportLimits
   readonly logger: Logger
   readonly notices: NoticeLog

@@ -3,6 +3,7 @@ import {
   type AbortOptions,
   type Admission,
   type Dialer,
+  type LinkReport,
   type Logger,
   type MultiaddrText,
   type PeerAddresses,
@@ -24,8 +25,10 @@ import { randomUUID } from 'node:crypto'
 
 import type { StreamedMessage } from './codec/raft-codec.ts'
 import { ConnectionManager } from './connection-manager.ts'
+import type { AddressBook } from './direct-dialer.ts'
 import { DEFAULT_LIMITS } from './limits.ts'
 import type { TransportLimits } from './limits.ts'
+import { MemberLinks } from './member-links.ts'
 import type { ByteStream, Link, Network, Protocol } from './network/network.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
@@ -53,6 +56,10 @@ export interface Transport extends RaftTransport, Rpc, Dialer {
   route(peer: PeerId): Route | null
   /** Calls the listener whenever the connection in use changes, even if the new one has the same route. */
   onRouteChange(listener: (peer: PeerId) => void): void
+  /** By peer, the newest reports of this peer and of the connected members. */
+  linkReports(): ReadonlyMap<PeerId, LinkReport>
+  /** Why the last direct dial has failed, for people. Null if the peer has had a direct connection since. */
+  dialProblem(peer: PeerId): string | null
   /**
    * Listen and dial. Raft streams and RPC calls are refused until their handlers are set.
    *
@@ -69,6 +76,7 @@ export interface NetworkTransportInit {
   /** Release of the program, for error messages of other peers. @default 'unknown' */
   readonly release?: string
   readonly limits?: Partial<TransportLimits>
+  readonly addressBook?: AddressBook
 }
 
 /** Before the start, nobody may connect. */
@@ -102,11 +110,13 @@ export class NetworkTransport implements Transport {
     const limits = { ...DEFAULT_LIMITS, ...init.limits }
     const notices = new NoticeLog(logger)
     const isMember = (peer: PeerId): boolean => this.#context.admission.isMember(peer)
-    this.#links = new ConnectionManager({ network, isMember, logger, notices, limits })
+    const shared = { network, logger, limits, stopping: this.#stopping.signal }
+    this.#links = new ConnectionManager({ ...shared, isMember, notices, addressBook: init.addressBook })
     this.#context = {
       localPeer: network.localPeer,
       admission: NOBODY,
       links: this.#links,
+      memberLinks: new MemberLinks({ ...shared, links: this.#links, admission: () => this.#context.admission }),
       limits,
       logger,
       notices,
@@ -140,9 +150,11 @@ export class NetworkTransport implements Transport {
       onLink: (link) => this.#links.opened(link),
       onLinkClosed: (link) => this.#links.closed(link),
       onStream: (protocol, stream, link) => this.#accept(protocol, stream, link),
+      members: { isMember: (peer) => admission.isMember(peer), link: (peer) => this.#links.link(peer) },
     })
     this.#raft?.start()
-    this.#links.start()
+    this.#links.dialer.start()
+    this.#context.memberLinks.start()
   }
 
   async stop(): Promise<void> {
@@ -201,6 +213,7 @@ export class NetworkTransport implements Transport {
 
   setPeers(peers: readonly PeerAddresses[]): void {
     this.#links.setPeers(peers)
+    this.#context.memberLinks.peersChanged()
     this.#raft?.peersChanged(peers.map((peer) => peer.peerId).filter((peer) => peer !== this.peerId))
   }
 
@@ -210,7 +223,17 @@ export class NetworkTransport implements Transport {
 
   route(peer: PeerId): Route | null {
     const link = this.#links.link(peer)
-    return link && { kind: 'direct', openedBySelf: link.openedBySelf, remoteAddress: link.remoteAddress }
+    if (link === null) return null
+    const { relay, openedBySelf, remoteAddress } = link
+    return relay === null ? { kind: 'direct', openedBySelf, remoteAddress } : { kind: 'relayed', relay }
+  }
+
+  linkReports(): ReadonlyMap<PeerId, LinkReport> {
+    return this.#context.memberLinks.reports()
+  }
+
+  dialProblem(peer: PeerId): string | null {
+    return this.#links.dialer.problem(peer)
   }
 
   onRouteChange(listener: (peer: PeerId) => void): void {

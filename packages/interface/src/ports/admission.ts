@@ -32,6 +32,9 @@ export interface PeerAddresses {
   readonly addresses: readonly MultiaddrText[]
 }
 
+/** The members to which one peer has no direct connection. `relay` is null if there is no connection at all. */
+export type LinkReport = readonly { readonly peerId: PeerId; readonly relay: PeerId | null }[]
+
 /** Keeps connections to peers. Never stops dialling, with growing pauses. */
 export interface Dialer {
   /** Sets the peers to stay connected to, without this peer. Replaces the earlier list. */

@@ -1,5 +1,5 @@
 /** The frames of a Raft stream after the handshake. They do not name the sender and the receiver, because the connection is authenticated. */
-import { CorruptError } from '@pinset/interface'
+import { CorruptError, type LinkReport, type PeerId } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { Entry, InstallSnapshot, Message, NodeId } from '@pinset/raft'
 import * as z from 'zod'
@@ -8,6 +8,7 @@ import * as z from 'zod'
 export type StreamedMessage = Exclude<Message, InstallSnapshot>
 
 const MAX_ENTRIES_PER_MESSAGE = 65_536
+const MAX_REPORTED_LINKS = 1_024
 
 const term = field.int()
 const index = field.int()
@@ -19,11 +20,14 @@ const entry = z.object({ term, index, kind: field.word(pb.Entry.Kind), data: fie
 const entries = field.list(entry, MAX_ENTRIES_PER_MESSAGE)
 const rejected = z.object({ rejectedIndex: index, hint: entryId })
 
+const indirectLink = z.object({ peerId: field.peerId, relay: field.id<PeerId | ''>(/^[\w-]{0,128}$/) })
+
 const raftFrame = createCodec(
   'a Raft frame',
   pb.RaftFrame,
   field.oneof({
     keepAlive: field.empty,
+    linkReport: z.object({ links: field.list(indirectLink, MAX_REPORTED_LINKS) }),
     appendEntries: z.object({ term, prev: entryId, entries, commitIndex: index, readRound }).check(checkOrder),
     appendEntriesResponse: z.object({ term, readRound, matchIndex: index.nullable(), rejected: rejected.nullable() }),
     heartbeat: z.object({ term, commitIndex: index, readRound }),
@@ -41,11 +45,26 @@ export function encodeRaftMessage(message: StreamedMessage): Uint8Array {
   return raftFrame.encode(messageToFrame(message))
 }
 
-/** @returns null for a keep-alive frame. @throws {CorruptError} */
-export function decodeRaftFrame(bytes: Uint8Array, from: NodeId, to: NodeId): StreamedMessage | null {
+export function encodeLinkReport(report: LinkReport): Uint8Array {
+  const links = report
+    .slice(0, MAX_REPORTED_LINKS)
+    .map(({ peerId, relay }) => ({ peerId, relay: relay ?? ('' as const) }))
+  return raftFrame.encode({ kind: 'linkReport', links })
+}
+
+/** @returns null for a keep-alive frame, and for a link report, which goes to `onReport`. @throws {CorruptError} */
+export function decodeRaftFrame(
+  bytes: Uint8Array,
+  from: NodeId,
+  to: NodeId,
+  onReport?: (report: LinkReport) => void,
+): StreamedMessage | null {
   const frame = raftFrame.decode(bytes)
   switch (frame.kind) {
     case 'keepAlive':
+      return null
+    case 'linkReport':
+      onReport?.(frame.links.map(({ peerId, relay }) => ({ peerId, relay: relay === '' ? null : relay })))
       return null
     case 'appendEntriesResponse': {
       const { matchIndex, rejected, ...rest } = frame

@@ -1,5 +1,8 @@
 /** Explains libp2p's errors to people. */
+import { multiaddr } from '@multiformats/multiaddr'
 import { InvalidRequestError, messageOf, type MultiaddrText, type PeerId } from '@pinset/interface'
+
+import { isLocal } from '../multiaddrs.ts'
 
 /** An address at which the peer was not found. */
 export interface FailedAddress {
@@ -23,7 +26,7 @@ export function dialFailure(peer: PeerId, failed: readonly FailedAddress[]): Err
 }
 
 /** The message for people. The caller replaces `%` with the addresses. */
-function resultOf(peer: PeerId, { error, responded }: FailedAddress): string {
+function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): string {
   const text = messagesOf(error).join('; ')
   const [, another] = /(\S+) does not match expected remote identity key/i.exec(text) ?? []
   if (another !== undefined) return `the peer at % is ${another}, not ${peer}: check the address`
@@ -33,9 +36,19 @@ function resultOf(peer: PeerId, { error, responded }: FailedAddress): string {
   if (responded && isSilent) return '% accepts connections but does not answer: is the peer there too busy?'
   if (responded) return '% closed the connection at once: does another program use this port?'
   if (/ECONNREFUSED/.test(text)) return 'nobody listens at %: is Pinset running there?'
-  if (isSilent) return 'no answer from %: is that machine on, and does its firewall let this port through?'
-  if (/ENETUNREACH/.test(text)) return 'this machine has no network that leads to %'
+  if (/ENOTFOUND|EAI_AGAIN|ENODATA/.test(text)) return 'the name in % has no address: check its DNS record'
+  const port = `TCP port ${/\/tcp\/(\d+)/.exec(address)?.[1] ?? 9096}`
+  const router = isLocal(multiaddr(address))
+    ? ` This address works only in its own network. From another network, forward ${port} on the router there, and put the address of that router into \`cluster.announce\` of that peer`
+    : ''
+  if (isSilent) return `no answer from %: is that machine on, and does its firewall let ${port} through?${router}`
+  if (/ENETUNREACH/.test(text)) return `this machine has no network that leads to %${router && '.'}${router}`
   return `no connection to %: ${text}`
+}
+
+/** The error of a dial to an address of this peer. Many machines have the same addresses in their container networks. */
+export function ownAddressError(): Error {
+  return Object.assign(new Error('this is an address of this peer'), { name: 'DialDeniedError' })
 }
 
 function isOwnAddress(error: unknown): boolean {

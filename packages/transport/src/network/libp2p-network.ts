@@ -5,18 +5,20 @@
  */
 import type { Connection, PrivateKey } from '@libp2p/interface'
 import { isLoopback } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger, MultiaddrText, PeerId } from '@pinset/interface'
 import { createNode, type Node } from '@pinset/libp2p'
 
 import { peerIdOf } from '../keys.ts'
-import { parsePeerMultiaddr } from '../multiaddrs.ts'
+import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
-import { dialFailure, listenFailure } from './dial-failure.ts'
-import type { FailedAddress } from './dial-failure.ts'
+import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
+import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream } from './libp2p-stream.ts'
+import { startDiscovery } from './local-discovery.ts'
 import { PROTOCOLS } from './network.ts'
-import type { ByteStream, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
+import type { ByteStream, DiscoveryInit, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
+import { dialInParallel } from './parallel-dial.ts'
 
 export interface Libp2pNetworkInit {
   readonly privateKey: PrivateKey
@@ -25,6 +27,8 @@ export interface Libp2pNetworkInit {
   readonly announce: readonly string[]
   /** Connections from other machines that are not encrypted yet. */
   readonly maxPending: number
+  /** Whether to search for members in the local network. @default false */
+  readonly mdns?: boolean
 }
 
 /** `ConnectionManager` limits the connections. libp2p cannot tell members from non-members. */
@@ -37,8 +41,8 @@ const STREAM_WINDOW_BYTES = 256 * 1024
 
 export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logger): Promise<Network> {
   const notices = new NoticeLog(logger)
-  /** Addresses at which a TCP connection was made. */
-  const reached = new Set<string>()
+  const onDialed = new Map<string, () => void>()
+  const created = Promise.withResolvers<RelayComponents>()
   const node = await createNode({
     privateKey: init.privateKey,
     listen: init.listen,
@@ -51,7 +55,8 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
       reconnectRetries: 0,
     },
     peerStore: { maxAddressAge: Number.POSITIVE_INFINITY, maxPeerAge: Number.POSITIVE_INFINITY },
-    onDialed: (address) => reached.add(address.toString()),
+    services: { components: (components: RelayComponents) => ({ isUsed: created.resolve(components) }) },
+    onDialed: (address) => onDialed.get(address.toString())?.(),
     onHandshakeFailed: ({ host, address: remoteAddress }) =>
       notices.warn(
         'inbound',
@@ -60,7 +65,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
         { remoteAddress },
       ),
   })
-  return new Libp2pNetwork(node, { localPeer: peerIdOf(init.privateKey), announce: init.announce, reached })
+  return new Libp2pNetwork(node, { ...init, components: await created.promise, onDialed })
 }
 
 class Libp2pNetwork implements Network {
@@ -68,22 +73,32 @@ class Libp2pNetwork implements Network {
   readonly #node: Node
   readonly #announce: readonly MultiaddrText[]
   readonly #links = new WeakMap<Connection, Libp2pLink>()
-  readonly #reached: Set<string>
+  readonly #components: RelayComponents
+  /** By the address of a pending dial: what to call when the TCP connection is made. */
+  readonly #onDialed: Map<string, () => void>
+  readonly #relay: CircuitRelay
+  readonly #mdns: boolean
+  #endDiscovery: (() => Promise<void>) | null = null
   #handler: NetworkHandler | null = null
   #ownAddresses: readonly MultiaddrText[] = []
 
   constructor(
     node: Node,
-    init: {
-      readonly localPeer: PeerId
-      readonly announce: readonly MultiaddrText[]
-      readonly reached: Set<string>
-    },
+    init: Libp2pNetworkInit & { readonly components: RelayComponents; readonly onDialed: Map<string, () => void> },
   ) {
     this.#node = node
-    this.localPeer = init.localPeer
+    this.localPeer = peerIdOf(init.privateKey)
     this.#announce = init.announce
-    this.#reached = init.reached
+    this.#components = init.components
+    this.#onDialed = init.onDialed
+    this.#mdns = init.mdns ?? false
+    this.#relay = new CircuitRelay(init.components, {
+      isMember: (peer) => this.#handler?.members?.isMember(peer) ?? false,
+      directConnection: (peer) => {
+        const link = this.#handler?.members?.link(peer)
+        return link instanceof Libp2pLink && link.relay === null ? link.connection : undefined
+      },
+    })
   }
 
   async start(handler: NetworkHandler): Promise<void> {
@@ -97,6 +112,7 @@ class Libp2pNetwork implements Network {
         { maxInboundStreams: MAX_STREAMS_PER_PROTOCOL, maxOutboundStreams: MAX_STREAMS_PER_PROTOCOL },
       )
     }
+    await this.#relay.start()
     try {
       await this.#node.start()
     } catch (err) {
@@ -106,25 +122,49 @@ class Libp2pNetwork implements Network {
   }
 
   async stop(): Promise<void> {
+    await this.#endDiscovery?.()
+    await this.#relay.stop()
     await this.#node.stop()
   }
 
-  async dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link> {
-    const failed: FailedAddress[] = []
-    for (const text of addresses) {
-      const address = text.replace(/\/p2p\/[^/]+$/, '')
-      const target = `${address}/p2p/${peer}`
-      this.#reached.delete(target)
+  async dial(
+    peer: PeerId,
+    addresses: readonly MultiaddrText[],
+    signal: AbortSignal,
+    timeoutMs = 10_000,
+  ): Promise<Link> {
+    const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
+      if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
+      const target = multiaddr(`${address}/p2p/${peer}`)
+      const options = { signal: AbortSignal.any([stop, AbortSignal.timeout(timeoutMs)]) }
+      options.signal.throwIfAborted()
+      this.#onDialed.set(String(target), onResponse)
       try {
-        return this.#linkOf(await this.#node.dial(multiaddr(target), { force: true, signal }))
-      } catch (error) {
-        failed.push({ address, error, responded: this.#reached.has(target) })
-        if (signal.aborted) break
+        // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
+        return address.startsWith('/dnsaddr/')
+          ? await this.#node.dial(target, { ...options, force: true })
+          : await this.#components.transportManager.dial(target, options)
       } finally {
-        this.#reached.delete(target)
+        this.#onDialed.delete(String(target))
       }
     }
-    throw dialFailure(peer, failed)
+    return this.#linkOf(await dialInParallel({ peer, addresses: addresses.map(withoutPeerId) }, dialOne, signal))
+  }
+
+  async dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link> {
+    return this.#linkOf(await this.#relay.dial(peer, relay, signal))
+  }
+
+  discover(init: DiscoveryInit): (() => void) | null {
+    const addresses = (): readonly Multiaddr[] => this.#node.getMultiaddrs()
+    // So a peer that listens only on loopback sends nothing into the network.
+    if (!this.#mdns || !addresses().some(isLocal)) return null
+    const end = startDiscovery({ logger: this.#components.logger, addresses }, init)
+    this.#endDiscovery = end
+    return () => {
+      this.#endDiscovery = null
+      void end()
+    }
   }
 
   setSecrets(secrets: readonly Uint8Array[]): boolean {
@@ -172,27 +212,33 @@ class Libp2pLink implements Link {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
+  readonly relay: PeerId | null
+  readonly connection: Connection
   closed = false
-  readonly #connection: Connection
 
   constructor(connection: Connection) {
-    this.#connection = connection
+    this.connection = connection
     this.remotePeer = connection.remotePeer.toString() as PeerId
     this.openedBySelf = connection.direction === 'outbound'
     this.remoteAddress = connection.remoteAddr.toString()
+    this.relay = relayOf(connection)
   }
 
   async openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream> {
-    const stream = await this.#connection.newStream([PROTOCOLS[protocol]], {
+    const stream = await this.connection.newStream([PROTOCOLS[protocol]], {
       signal,
       maxOutboundStreams: MAX_STREAMS_PER_PROTOCOL,
     })
     return new Libp2pByteStream(stream)
   }
 
+  endCircuits(): void {
+    endCircuits(this.connection)
+  }
+
   close(): void {
-    this.#connection.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) }).catch((err: unknown) => {
-      this.#connection.abort(err as Error)
+    this.connection.close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) }).catch((err: unknown) => {
+      this.connection.abort(err as Error)
     })
   }
 }

@@ -40,7 +40,11 @@ export interface Link {
   readonly remotePeer: PeerId
   readonly openedBySelf: boolean
   readonly remoteAddress: MultiaddrText
+  /** The member that relays this connection. Null if it is direct. */
+  readonly relay: PeerId | null
   openStream(protocol: Protocol, signal: AbortSignal): Promise<ByteStream>
+  /** Ends the relayed connections that pass through this connection. */
+  endCircuits(): void
   /** Start to close the connection. May be called again. */
   close(): void
 }
@@ -49,6 +53,19 @@ export interface NetworkHandler {
   onLink(link: Link): void
   onLinkClosed(link: Link): void
   onStream(protocol: Protocol, stream: ByteStream, link: Link): void
+  /** Without it, this peer neither relays nor accepts relayed connections. */
+  readonly members?: {
+    isMember(peer: PeerId): boolean
+    /** The connection in use. */
+    link(peer: PeerId): Link | null
+  }
+}
+
+export interface DiscoveryInit {
+  readonly clusterId: string
+  readonly intervalMs: number
+  /** Anybody in the local network can cause this call. */
+  readonly onFound: (peer: PeerId, addresses: readonly MultiaddrText[]) => void
 }
 
 export interface PeerAddress {
@@ -61,8 +78,12 @@ export interface Network {
   /** Start to listen. */
   start(handler: NetworkHandler): Promise<void>
   stop(): Promise<void>
-  /** Connect to a peer and verify its identity. The error says what happened at each address. */
-  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link>
+  /** Connect to a peer and verify its identity. The error says what happened at each address. @param timeoutMs - for each address. */
+  dial(peer: PeerId, addresses: readonly MultiaddrText[], signal: AbortSignal, timeoutMs?: number): Promise<Link>
+  /** Connect through a member that has direct connections to both peers. */
+  dialRelayed(peer: PeerId, relay: PeerId, signal: AbortSignal): Promise<Link>
+  /** Search the local network until the returned function is called, or the network stops. Null: this peer does not search now. */
+  discover(init: DiscoveryInit): (() => void) | null
   /** @throws {InvalidRequestError} */
   parseAddress(text: string): PeerAddress
   /** New connections need one of these secrets. Returns false if nothing has changed. */

@@ -89,7 +89,7 @@ export class RaftReceiver {
 
   /** An error that is thrown here aborts the stream. */
   #received(frame: Uint8Array, inbound: Inbound): void {
-    const { admission, links, localPeer, logger, processes } = this.#context
+    const { admission, links, localPeer, logger, memberLinks, processes } = this.#context
     const peer = inbound.link.remotePeer
     const refusal =
       processes.refusal(peer, inbound.hello) ??
@@ -98,7 +98,7 @@ export class RaftReceiver {
     if (refusal !== null) throw new Error(refusal)
     let message
     try {
-      message = decodeRaftFrame(frame, peer, localPeer)
+      message = decodeRaftFrame(frame, peer, localPeer, (report) => memberLinks.received(peer, report))
     } catch (err) {
       logger.warn('A peer sent an invalid Raft message; its stream is closed', { peer, err })
       throw err

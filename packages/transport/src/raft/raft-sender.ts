@@ -41,6 +41,8 @@ export class RaftSender {
   #backlogBytes = 0
   /** The database of the other peer when the newest stream was opened. */
   #storageId: string | null = null
+  /** The last link report on the present stream. */
+  #report: Uint8Array | null = null
   #failures = 0
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
@@ -109,11 +111,18 @@ export class RaftSender {
     const { frames } = this.#state
     const { electionTimeoutMs } = this.#context
     if (this.#context.links.isWanted(this.#peer)) {
+      this.#sendReport(frames)
       if (nowMs - frames.lastSentMs >= electionTimeoutMs / 4 && frames.queuedBytes === 0) frames.send(KEEP_ALIVE_FRAME)
     } else if (nowMs - this.#lastMessageMs > 4 * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
       frames.finish()
     }
+  }
+
+  #sendReport(frames: FrameStream): void {
+    const { frame } = this.#context.memberLinks
+    const isSent = this.#report !== null && (this.#report === frame || Buffer.compare(this.#report, frame) === 0)
+    if (isSent || frames.send(frame)) this.#report = frame
   }
 
   #wait(frame: Uint8Array): void {
@@ -207,6 +216,8 @@ export class RaftSender {
     this.#dropBacklog()
     if (isAnother) this.#onUnreachable()
     for (const frame of backlog) frames.send(frame)
+    this.#report = null
+    this.#sendReport(frames)
     if (links.link(this.#peer) !== link) this.#end(frames)
   }
 
@@ -215,6 +226,8 @@ export class RaftSender {
     this.#state = { kind: 'idle' }
     this.#notBeforeMs = performance.now() + Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** Math.min(this.#failures, 10))
     this.#failures++
+    // Without a stream, nothing else would notice that the connection is dead.
+    if (err.name === 'TimeoutError') attempt.link?.close()
     // A new member may not know yet that it was added, so warn only if the refusals continue.
     if (err instanceof NotAdmittedError && this.#failures >= FAILURES_WORTH_A_WARNING) {
       this.#context.notices.warn(

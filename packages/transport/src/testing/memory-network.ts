@@ -105,7 +105,13 @@ export class MemoryNetwork implements Network {
     for (const link of this.#links) link.close()
   }
 
-  async dial(peer: PeerId, _addresses: readonly MultiaddrText[], signal: AbortSignal): Promise<Link> {
+  async dial(
+    peer: PeerId,
+    _addresses: readonly MultiaddrText[],
+    stopping: AbortSignal,
+    timeoutMs = 10_000,
+  ): Promise<Link> {
+    const signal = AbortSignal.any([stopping, AbortSignal.timeout(timeoutMs)])
     await new Promise((resolve) => setImmediate(resolve))
     signal.throwIfAborted()
     while (this.#hub.isStalled(this.localPeer, peer)) await wait(STALL_POLL_MS, undefined, { signal })
@@ -115,6 +121,15 @@ export class MemoryNetwork implements Network {
     other.opened(there)
     this.opened(here)
     return here
+  }
+
+  /** A cut separates two peers completely. */
+  async dialRelayed(): Promise<Link> {
+    throw new Error('this network has no relays')
+  }
+
+  discover(): null {
+    return null
   }
 
   parseAddress(text: string): PeerAddress {
@@ -171,6 +186,7 @@ class MemoryLink implements Link {
   readonly remotePeer: PeerId
   readonly remoteAddress: MultiaddrText
   readonly openedBySelf: boolean
+  readonly relay = null
   /** All data is lost, but neither side has noticed. */
   dead = false
   readonly #network: MemoryNetwork
@@ -211,6 +227,8 @@ class MemoryLink implements Link {
     setImmediate(() => other.healed())
     return here
   }
+
+  endCircuits(): void {}
 
   #isStuck(): boolean {
     return this.dead || this.#network.isStalled(this.remotePeer)

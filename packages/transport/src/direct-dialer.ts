@@ -1,0 +1,250 @@
+/** Knows the addresses of other peers, and dials each member until it has a direct connection. */
+import { messageOf, type MultiaddrText, type PeerAddresses, type PeerId, PeerUnreachableError } from '@pinset/interface'
+
+import type { TransportLimits } from './limits.ts'
+import { withoutPeerId } from './multiaddrs.ts'
+import type { Link, Network } from './network/network.ts'
+import type { NoticeLog } from './notice-log.ts'
+
+/** The peer with the larger id dials this much later, so that two peers rarely dial each other at once. */
+const HEAD_START_MS = 100
+/** The topics of notices about failed dials begin with this text. */
+export const NOT_REACHED = 'dial'
+
+/** Keeps the addresses at which this peer has reached the members the last time, for its next start. */
+export interface AddressBook {
+  readonly lastGood: ReadonlyMap<PeerId, MultiaddrText>
+  /** Called after each change, with the addresses of all members. */
+  save(lastGood: ReadonlyMap<PeerId, MultiaddrText>): void
+}
+
+export interface DirectDialerInit {
+  readonly network: Network
+  readonly notices: NoticeLog
+  readonly limits: TransportLimits
+  readonly stopping: AbortSignal
+  readonly addressBook?: AddressBook | undefined
+}
+
+interface Target {
+  readonly peer: PeerId
+  /** Without `/p2p/`. */
+  addresses: readonly MultiaddrText[]
+  /** Is dialled first, even if the peer does not list it. */
+  lastGood: MultiaddrText | null
+  wanted: boolean
+  failures: number
+  notBeforeMs: number
+  timer: NodeJS.Timeout | null
+  dialling: Promise<Link> | null
+  isTryingHint: boolean
+  /** Why the last dial has failed. */
+  problem: string | null
+}
+
+export class DirectDialer {
+  readonly #init: DirectDialerInit
+  readonly #link: (peer: PeerId) => Link | null
+  readonly #targets = new Map<PeerId, Target>()
+  #started = false
+
+  /** @param link - gets the connection in use. */
+  constructor(init: DirectDialerInit, link: (peer: PeerId) => Link | null) {
+    this.#init = init
+    this.#link = link
+  }
+
+  start(): void {
+    this.#started = true
+    for (const target of this.#targets.values()) this.#schedule(target)
+  }
+
+  setPeers(peers: readonly PeerAddresses[]): void {
+    const { localPeer } = this.#init.network
+    const wanted = new Map(peers.map(({ peerId, addresses }) => [peerId, addresses.map(withoutPeerId)]))
+    wanted.delete(localPeer)
+    for (const target of this.#targets.values()) {
+      if (wanted.has(target.peer)) continue
+      target.wanted = false
+      cancel(target)
+    }
+    for (const [peer, addresses] of wanted) {
+      const target = this.#target(peer)
+      const isNew = !target.wanted
+      const added = addresses.filter((address) => !target.addresses.includes(address))
+      target.wanted = true
+      target.addresses = addresses
+      if (isNew || added.length > 0) reset(target)
+      if (isNew && target.lastGood !== (this.#init.addressBook?.lastGood.get(peer) ?? null)) this.#save()
+      // The present dial may wait a long time for the old addresses.
+      if (target.dialling !== null) this.tryHint(peer, added)
+      this.#schedule(target, isNew && localPeer > peer ? HEAD_START_MS : 0)
+    }
+    this.#forgetOld()
+  }
+
+  isWanted(peer: PeerId): boolean {
+    return this.#targets.get(peer)?.wanted ?? false
+  }
+
+  /** The members to stay connected to. */
+  wanted(): readonly PeerId[] {
+    return [...this.#targets.values()].filter(({ wanted }) => wanted).map(({ peer }) => peer)
+  }
+
+  /** Why the last dial has failed. Null if the peer has had a direct connection since. */
+  problem(peer: PeerId): string | null {
+    return this.#targets.get(peer)?.problem ?? null
+  }
+
+  /** @param patience - `now` dials at once; `backoff` fails if the last dial failed a short time ago. */
+  async dial(peer: PeerId, patience: 'now' | 'backoff'): Promise<Link> {
+    const target = this.#targets.get(peer)
+    if (target === undefined || addressesOf(target).length === 0)
+      throw new PeerUnreachableError(`${peer} is not connected and its addresses are not known`, peer)
+    if (target.dialling === null && patience === 'backoff' && performance.now() < target.notBeforeMs)
+      throw new PeerUnreachableError(`${peer} cannot be reached; the last attempt was a moment ago`, peer)
+    return await this.#dial(target)
+  }
+
+  /** Dial the peer at this address, and remember the address. */
+  async dialAt(peer: PeerId, address: MultiaddrText): Promise<Link> {
+    const known = this.#targets.get(peer)
+    if (this.#link(peer) === null && known?.addresses.includes(withoutPeerId(address)) === true)
+      return await this.#dial(known)
+    const link = await this.#connect(peer, [withoutPeerId(address)])
+    this.#forgetOld()
+    return link
+  }
+
+  /** Dial a member once at addresses that may be new, unless it has a direct connection. */
+  tryHint(peer: PeerId, addresses: readonly MultiaddrText[]): void {
+    const target = this.#targets.get(peer)
+    if (target?.wanted !== true || target.isTryingHint || addresses.length === 0 || this.#isDirect(peer)) return
+    target.isTryingHint = true
+    const pauseMs = this.#init.limits.dialBackoffMaxMs / 5
+    const end = (): void => void setTimeout(() => (target.isTryingHint = false), pauseMs).unref()
+    this.#connect(peer, addresses).then(end, end)
+  }
+
+  /** A direct connection was opened, by either side. */
+  connected({ remotePeer, remoteAddress, openedBySelf }: Link): void {
+    const target = openedBySelf ? this.#target(remotePeer) : this.#targets.get(remotePeer)
+    if (target === undefined) return
+    cancel(target)
+    target.problem = null
+    if (!openedBySelf || target.lastGood === withoutPeerId(remoteAddress)) return
+    target.lastGood = withoutPeerId(remoteAddress)
+    if (target.wanted) this.#save()
+  }
+
+  /** The peer has lost its last direct connection, or its relayed one. @param isFailure - the connection has ended too soon. */
+  disconnected(peer: PeerId, isFailure: boolean): void {
+    const target = this.#targets.get(peer)
+    if (target === undefined) return
+    if (isFailure) this.#backOff(target)
+    else reset(target)
+    cancel(target)
+    this.#schedule(target)
+  }
+
+  #target(peer: PeerId): Target {
+    let target = this.#targets.get(peer)
+    if (target === undefined) {
+      const lastGood = this.#init.addressBook?.lastGood.get(peer) ?? null
+      const idle = { failures: 0, notBeforeMs: 0, timer: null, dialling: null, isTryingHint: false, problem: null }
+      target = { peer, addresses: [], lastGood, wanted: false, ...idle }
+      this.#targets.set(peer, target)
+    }
+    return target
+  }
+
+  #isDirect(peer: PeerId): boolean {
+    return this.#link(peer)?.relay === null
+  }
+
+  #save(): void {
+    const lastGood = new Map<PeerId, MultiaddrText>()
+    // `setPeers` may not have reached all members yet.
+    queueMicrotask(() => {
+      for (const target of this.#targets.values())
+        if (target.wanted && target.lastGood !== null) lastGood.set(target.peer, target.lastGood)
+      if (!this.#init.stopping.aborted) this.#init.addressBook?.save(lastGood)
+    })
+  }
+
+  /** Dial a member again after a while, until it has a direct connection. */
+  #schedule(target: Target, atLeastMs = 0): void {
+    const idle = target.timer === null && target.dialling === null && !this.#isDirect(target.peer)
+    if (!this.#started || this.#init.stopping.aborted || !target.wanted || !idle || addressesOf(target).length === 0)
+      return
+    const delayMs = Math.max(atLeastMs, target.notBeforeMs - performance.now())
+    target.timer = setTimeout(() => {
+      target.timer = null
+      this.#dial(target).catch((error: Error) => this.#notReached(target, messageOf(error.cause)))
+    }, delayMs)
+  }
+
+  /** Only for members that this peer keeps dialling. In other cases, the caller gets the error. */
+  #notReached({ peer, addresses, wanted }: Target, why: string): void {
+    if (wanted && this.#link(peer) === null)
+      this.#init.notices.warn(peer, `${NOT_REACHED} ${why}`, `A peer cannot be reached: ${why}`, { addresses })
+  }
+
+  #dial(target: Target): Promise<Link> {
+    target.dialling ??= this.#connect(target.peer, addressesOf(target))
+      .catch((err: Error) => {
+        target.problem = this.#isDirect(target.peer) ? null : messageOf(err.cause)
+        this.#backOff(target)
+        throw err
+      })
+      .finally(() => {
+        target.dialling = null
+        this.#schedule(target)
+      })
+    return target.dialling
+  }
+
+  async #connect(peer: PeerId, addresses: readonly MultiaddrText[]): Promise<Link> {
+    const { network, stopping } = this.#init
+    try {
+      return await network.dial(peer, addresses, stopping, this.#init.limits.dialTimeoutMs)
+    } catch (err) {
+      throw new PeerUnreachableError(`${peer} cannot be reached: ${messageOf(err)}`, peer, { cause: err })
+    }
+  }
+
+  #backOff(target: Target): void {
+    const { dialBackoffMinMs, dialBackoffMaxMs, relayedBackoffMaxMs } = this.#init.limits
+    const maxMs = this.#link(target.peer) === null ? dialBackoffMaxMs : relayedBackoffMaxMs
+    const delayMs = Math.min(maxMs, dialBackoffMinMs * 2 ** Math.min(target.failures, 16))
+    target.failures++
+    target.notBeforeMs = performance.now() + delayMs * (0.5 + Math.random() / 2)
+  }
+
+  /** Drop the oldest addresses of peers that are not members. */
+  #forgetOld(): void {
+    let excess = this.#targets.size - this.#init.limits.rememberedPeers
+    for (const { peer, wanted, dialling } of this.#targets.values()) {
+      if (excess <= 0) return
+      if (wanted || dialling !== null || this.#link(peer) !== null) continue
+      this.#targets.delete(peer)
+      excess--
+    }
+  }
+}
+
+function addressesOf({ lastGood, addresses }: Target): readonly MultiaddrText[] {
+  return [...new Set(lastGood === null ? addresses : [lastGood, ...addresses])]
+}
+
+function cancel(target: Target): void {
+  if (target.timer !== null) clearTimeout(target.timer)
+  target.timer = null
+}
+
+function reset(target: Target): void {
+  cancel(target)
+  target.failures = 0
+  target.notBeforeMs = 0
+}

@@ -1,0 +1,140 @@
+/**
+ * Looks after the members that have no direct connection to this peer: dials them through relays, and searches for them in the local network.
+ *
+ * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a complete mesh costs nothing.
+ * A circuit has one relay. Two members without a common neighbour stay disconnected.
+ */
+import type { Admission, LinkReport, Logger, PeerId } from '@pinset/interface'
+
+import { encodeLinkReport } from './codec/raft-codec.ts'
+import type { ConnectionManager } from './connection-manager.ts'
+import type { TransportLimits } from './limits.ts'
+import type { Network } from './network/network.ts'
+
+/** Each member sends a query after this time for each member, so that the number of queries does not grow with the cluster. */
+const QUERY_INTERVAL_MS = 2_000
+
+interface MemberLinksInit {
+  readonly network: Network
+  readonly links: ConnectionManager
+  readonly admission: () => Admission
+  readonly limits: TransportLimits
+  readonly logger: Logger
+  readonly stopping: AbortSignal
+}
+
+interface Outage {
+  notBeforeMs: number
+  failures: number
+  isDialling: boolean
+}
+
+export class MemberLinks {
+  readonly #init: MemberLinksInit
+  readonly #reports = new Map<PeerId, LinkReport>()
+  /** The members without any connection. */
+  readonly #outages = new Map<PeerId, Outage>()
+  #frame: Uint8Array | null = null
+  #dials = 0
+  #lastCompleteMs = performance.now()
+  #endDiscovery: (() => void) | null = null
+
+  constructor(init: MemberLinksInit) {
+    this.#init = init
+    init.links.onChange((peer, link) => {
+      this.#frame = null
+      if (link === null) this.#reports.delete(peer)
+    })
+  }
+
+  start(): void {
+    const { limits, stopping } = this.#init
+    this.#lastCompleteMs = performance.now()
+    const timer = setInterval(() => this.#tick(performance.now()), limits.relayAfterMs / 4).unref()
+    stopping.addEventListener('abort', () => clearInterval(timer))
+  }
+
+  peersChanged(): void {
+    this.#frame = null
+  }
+
+  /** The report of this peer as a frame. It is the same object until something has changed. */
+  get frame(): Uint8Array {
+    return (this.#frame ??= encodeLinkReport(this.#ownReport()))
+  }
+
+  received(peer: PeerId, report: LinkReport): void {
+    if (this.#init.links.link(peer) !== null) this.#reports.set(peer, report)
+  }
+
+  /** The reports of this peer and of the connected members. */
+  reports(): ReadonlyMap<PeerId, LinkReport> {
+    return new Map(this.#reports).set(this.#init.network.localPeer, this.#ownReport())
+  }
+
+  #ownReport(): LinkReport {
+    const { links } = this.#init
+    return links.dialer.wanted().flatMap((peerId) => {
+      const link = links.link(peerId)
+      return link?.relay === null ? [] : [{ peerId, relay: link?.relay ?? null }]
+    })
+  }
+
+  #tick(nowMs: number): void {
+    const { limits, network, links } = this.#init
+    const report = this.#ownReport()
+    const down = new Set(report.filter(({ relay }) => relay === null).map(({ peerId }) => peerId))
+    for (const peer of this.#outages.keys()) if (!down.has(peer)) this.#outages.delete(peer)
+    for (const peer of down) {
+      // A direct dial gets a head start, and so does the peer with the smaller id.
+      const notBeforeMs = nowMs + limits.relayAfterMs * (network.localPeer < peer ? 1 : 2)
+      const outage = this.#outages.get(peer) ?? { notBeforeMs, failures: 0, isDialling: false }
+      this.#outages.set(peer, outage)
+      if (!outage.isDialling && nowMs >= outage.notBeforeMs && this.#dials < limits.relayDials) this.#dial(peer, outage)
+    }
+    if (report.length === 0) this.#lastCompleteMs = nowMs
+    this.#discover(nowMs - this.#lastCompleteMs >= limits.discoverAfterMs, links.dialer.wanted().length + 1)
+  }
+
+  #dial(peer: PeerId, outage: Outage): void {
+    const { network, limits, logger, stopping } = this.#init
+    const relays = this.#relaysTo(peer)
+    const relay = relays[outage.failures % relays.length]
+    if (relay === undefined) return
+    outage.isDialling = true
+    this.#dials++
+    void network
+      .dialRelayed(peer, relay, AbortSignal.any([stopping, AbortSignal.timeout(limits.dialTimeoutMs)]))
+      .catch((err: unknown) => logger.debug('A member could not relay', { peer, relay, err }))
+      .finally(() => {
+        this.#dials--
+        outage.isDialling = false
+        const delayMs = limits.dialBackoffMinMs * 2 ** Math.min(outage.failures++, 16)
+        outage.notBeforeMs = performance.now() + Math.min(limits.dialBackoffMaxMs, delayMs)
+      })
+  }
+
+  /** The members with direct connections to both peers. Those that this peer has dialled come first: a member with an open port is rarely in a home. */
+  #relaysTo(peer: PeerId): readonly PeerId[] {
+    const { links } = this.#init
+    const relays = [...this.#reports]
+      .filter(([relay, report]) => links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === peer))
+      .map(([relay]) => ({ relay, isDialled: links.link(relay)?.openedBySelf === true }))
+    return relays.sort((a, b) => Number(b.isDialled) - Number(a.isDialled)).map(({ relay }) => relay)
+  }
+
+  #discover(isNeeded: boolean, members: number): void {
+    const { network, links, admission } = this.#init
+    const { clusterId } = admission().identity()
+    if (isNeeded && clusterId !== null) {
+      this.#endDiscovery ??= network.discover({
+        clusterId,
+        intervalMs: members * QUERY_INTERVAL_MS,
+        onFound: (peer, addresses) => links.dialer.tryHint(peer, addresses),
+      })
+    } else {
+      this.#endDiscovery?.()
+      this.#endDiscovery = null
+    }
+  }
+}

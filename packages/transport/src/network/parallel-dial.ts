@@ -1,0 +1,64 @@
+/**
+ * Dials the addresses of a peer in parallel, each a little later than the one before it. The first connection wins.
+ *
+ * @see https://www.rfc-editor.org/rfc/rfc8305 (Happy Eyeballs), section 5
+ */
+import type { MultiaddrText, PeerId } from '@pinset/interface'
+
+import { dialFailure, type FailedAddress } from './dial-failure.ts'
+
+const ATTEMPT_DELAY_MS = 250
+/** An address that has accepted the TCP connection gets more time, because a second connection would be closed again. */
+const HANDSHAKE_DELAY_MS = 2_000
+
+/** Dials one address. Calls `onResponse` when the TCP connection is made. */
+type DialOne<Connection> = (address: MultiaddrText, signal: AbortSignal, onResponse: () => void) => Promise<Connection>
+
+/** @throws an error that says what happened at each address. */
+export async function dialInParallel<Connection>(
+  { peer, addresses }: { readonly peer: PeerId; readonly addresses: readonly MultiaddrText[] },
+  dialOne: DialOne<Connection>,
+  signal: AbortSignal,
+): Promise<Connection> {
+  const result = Promise.withResolvers<Connection>()
+  const attempts: AbortController[] = []
+  const failed: FailedAddress[] = []
+  let timer: NodeJS.Timeout | undefined
+  let isDone = false
+  const nextAfter = (delayMs: number): void => {
+    clearTimeout(timer)
+    if (!isDone) timer = setTimeout(next, delayMs)
+  }
+  function next(): void {
+    const address = addresses[attempts.length]
+    if (address === undefined) return
+    const attempt = new AbortController()
+    attempts.push(attempt)
+    let responded = false
+    nextAfter(ATTEMPT_DELAY_MS)
+    dialOne(address, AbortSignal.any([signal, attempt.signal]), () => {
+      responded = true
+      nextAfter(HANDSHAKE_DELAY_MS)
+    }).then(
+      (connection) => {
+        for (const other of attempts) if (other !== attempt && !isDone) other.abort()
+        isDone = true
+        result.resolve(connection)
+      },
+      (error: unknown) => {
+        failed.push({ address, error, responded })
+        if (failed.length < addresses.length) return nextAfter(0)
+        // The same order each time, so that the log has the message only once.
+        failed.sort((a, b) => addresses.indexOf(a.address) - addresses.indexOf(b.address))
+        result.reject(dialFailure(peer, failed))
+      },
+    )
+  }
+  if (addresses.length === 0) throw new Error('its addresses are not known')
+  next()
+  try {
+    return await result.promise
+  } finally {
+    clearTimeout(timer)
+  }
+}
