@@ -9,7 +9,12 @@ const ROUND_MS = 10_000
 
 function running(id: string, ...ipfsDisconnected: string[]): PeerResponse {
   const addresses = [`/ip4/192.0.2.1/udp/9/quic-v1/p2p/${id}`, `/ip4/192.0.2.1/tcp/4002/p2p/${id}`]
-  return toResponse({ ipfs: { id, addresses }, ipfsDisconnected: ipfsDisconnected as PeerId[] })
+  const kind = id === 'kubo' && { isKubo: true as const }
+  return toResponse({
+    addresses: ['/dns4/office/tcp/19096'],
+    ipfs: { id, addresses, ...kind },
+    ipfsDisconnected: ipfsDisconnected as PeerId[],
+  })
 }
 
 describe('IpfsConnections', () => {
@@ -25,7 +30,8 @@ describe('IpfsConnections', () => {
       id: async () => ({ id: 'nas', addresses: ['/ip4/192.0.2.2/tcp/4001/p2p/nas'] }),
       neighbours: async () => (neighbours instanceof Error ? Promise.reject(neighbours) : neighbours),
     }
-    connections = new IpfsConnections({ ipfs, logger: silentLogger }, { peerId: 'nas' as PeerId, name: 'nas' })
+    const dialer = { listenAddresses: () => ['/ip4/192.0.2.2/tcp/9096'] }
+    connections = new IpfsConnections({ ipfs, dialer, logger: silentLogger }, { peerId: 'nas' as PeerId, name: 'nas' })
     connections.onAlert((alert) => alerts.push(alert))
   })
 
@@ -49,13 +55,18 @@ describe('IpfsConnections', () => {
     expect(connections.all).toEqual([])
     await check(3, { office: running('office') })
     const message = expect.stringMatching(
-      /of nas and office cannot connect.*port 4001 of nas or TCP port 4002 of office/,
+      /of nas and office cannot connect.*port 9096 of nas or TCP port 19096 of office$/,
     )
     expect(connections.own).toEqual([{ peerIds: ['nas', 'office'], message }])
     expect(alerts).toMatchObject([{ peerId: 'office', message }])
     neighbours = ['office']
     await check(1, { office: running('office') })
     expect(connections.all).toEqual([])
+  })
+
+  it('names the swarm key and the ports of the IPFS nodes if one is a Kubo', async () => {
+    await check(3, { office: running('kubo') })
+    expect(alerts[0]?.message).toMatch(/swarm key.*port 4001 of nas or TCP port 4002 of office/)
   })
 
   it.each([

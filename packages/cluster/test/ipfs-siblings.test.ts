@@ -1,4 +1,4 @@
-import { silentLogger, NO_MEMBERS } from '@pinset/interface'
+import { silentLogger, NO_MEMBERS, type PeerId } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { followSiblings, type IpfsSiblings } from '../src/monitor/ipfs-siblings.ts'
@@ -12,17 +12,25 @@ const [a, b, c] = [memberOf('a'), memberOf('b'), memberOf('c')]
 const SETTLED_MS = 10_000
 const SEARCHING_MS = 1_000
 
-function withIpfs(...addresses: string[]): PeerResponse {
-  return toResponse({ ipfs: { id: 'ipfs', addresses } })
+function withIpfs(id: string): PeerResponse {
+  return toResponse({ ipfs: { id, addresses: [`/own/p2p/${id}`] } })
 }
 
-const WITHOUT_IPFS: PeerResponse = { ...withIpfs(), ipfs: null, ipfsError: 'it starts' }
+const WITHOUT_IPFS: PeerResponse = toResponse({ ipfs: null, ipfsError: 'it starts' })
+
+/** The addresses of nodes behind their tunnels. The id of a node begins with the name of its member. */
+function tunnelsTo(...ids: string[]): string[] {
+  return ids.map((id) => `/tunnel/${memberOf(id.slice(0, 1)).peerId}/p2p/${id}`)
+}
 
 describe('followSiblings', () => {
   let consensus: FakeConsensus
   let rpc: FakeRpc
   let ipfs: FakeIpfs
   let siblings: IpfsSiblings
+  let absent: Set<PeerId>
+  let onRouteChange: (peer: PeerId) => void
+  let onTunnelClose: (peer: PeerId) => void
 
   beforeEach(() => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
@@ -30,8 +38,9 @@ describe('followSiblings', () => {
     consensus.members.push(a, b, c)
     rpc = new FakeRpc()
     ipfs = new FakeIpfs()
-    rpc.respond(b.peerId, INFO, () => withIpfs('/b/1', '/b/2'))
-    rpc.respond(c.peerId, INFO, () => withIpfs('/c/1'))
+    absent = new Set()
+    rpc.respond(b.peerId, INFO, () => withIpfs('b'))
+    rpc.respond(c.peerId, INFO, () => withIpfs('c'))
   })
 
   afterEach(async () => {
@@ -42,7 +51,18 @@ describe('followSiblings', () => {
 
   function start(): void {
     const ipfsConnections = { check: async () => {} }
-    siblings = followSiblings({ consensus, rpc, ipfs, ipfsConnections, logger: silentLogger }, { ownPeerId: a.peerId })
+    const links = {
+      route: (peer: PeerId) => (absent.has(peer) ? null : ({ kind: 'relayed', relay: a.peerId } as const)),
+      onRouteChange: (listener: typeof onRouteChange) => void (onRouteChange = listener),
+    }
+    const tunnels = {
+      entrance: async (peer: PeerId) => `/tunnel/${peer}`,
+      onClose: (listener: typeof onTunnelClose) => void (onTunnelClose = listener),
+    }
+    siblings = followSiblings(
+      { consensus, rpc, links, tunnels, ipfs, ipfsConnections, logger: silentLogger },
+      { ownPeerId: a.peerId },
+    )
   }
 
   function changeMembers(...members: (typeof a)[]): void {
@@ -55,12 +75,50 @@ describe('followSiblings', () => {
     await vi.advanceTimersByTimeAsync(0)
   }
 
-  it('sends the addresses of all other peers to the IPFS node, and does not ask its own peer', async () => {
+  it('sends only the tunnels to all other peers to the IPFS node, and does not ask its own peer', async () => {
     start()
     await settle()
 
-    expect(ipfs.siblings).toEqual(['/b/1', '/b/2', '/c/1'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
     expect(rpc.calls).toEqual([`${b.peerId} ${INFO.name}`, `${c.peerId} ${INFO.name}`])
+  })
+
+  it('adds the addresses of a node if it is a Kubo, or if the own node is one', async () => {
+    rpc.respond(b.peerId, INFO, () => toResponse({ ipfs: { id: 'b', addresses: ['/own/p2p/b'], isKubo: true } }))
+    start()
+    await settle()
+    const before = ipfs.siblings
+    ipfs.id = async () => ({ id: 'a', addresses: [], isKubo: true })
+    siblings.refresh()
+    await settle()
+
+    expect(before).toEqual([...tunnelsTo('b'), '/own/p2p/b', ...tunnelsTo('c')])
+    expect(ipfs.siblings).toEqual([...before, '/own/p2p/c'])
+  })
+
+  it('an absent member causes no further requests, and is asked at once when it has a link', async () => {
+    absent.add(c.peerId)
+    rpc.respond(c.peerId, INFO, () => Promise.reject(new Error('peer-c is off')))
+    start()
+    await vi.advanceTimersByTimeAsync(SETTLED_MS - 1)
+    const before = rpc.calls.length
+    rpc.respond(c.peerId, INFO, () => withIpfs('c'))
+    onRouteChange(c.peerId)
+    await settle()
+
+    expect([before, rpc.calls.length]).toEqual([2, 3])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
+  })
+
+  it('after the end of a tunnel, the IPFS node gets the addresses at once, even while another member is slow', async () => {
+    rpc.respond(c.peerId, INFO, async () => await new Promise<never>(() => undefined))
+    start()
+    await settle()
+    await ipfs.setSiblings([])
+    onTunnelClose(b.peerId)
+    await settle()
+
+    expect(ipfs.siblings).toEqual(tunnelsTo('b'))
   })
 
   it('a member that does not answer is asked again soon, and the addresses of the others are used meanwhile', async () => {
@@ -70,11 +128,11 @@ describe('followSiblings', () => {
     start()
     await settle()
     const before = ipfs.siblings
-    rpc.respond(b.peerId, INFO, () => withIpfs('/b/1'))
+    rpc.respond(b.peerId, INFO, () => withIpfs('b'))
     await vi.advanceTimersByTimeAsync(SEARCHING_MS)
 
-    expect(before).toEqual(['/c/1'])
-    expect(ipfs.siblings.toSorted()).toEqual(['/b/1', '/c/1'])
+    expect(before).toEqual(tunnelsTo('c'))
+    expect(ipfs.siblings.toSorted()).toEqual(tunnelsTo('b', 'c'))
   })
 
   it('a member whose IPFS node does not run yet is asked again soon', async () => {
@@ -82,23 +140,23 @@ describe('followSiblings', () => {
     start()
     await settle()
     const before = ipfs.siblings
-    rpc.respond(c.peerId, INFO, () => withIpfs('/c/1'))
+    rpc.respond(c.peerId, INFO, () => withIpfs('c'))
     await vi.advanceTimersByTimeAsync(SEARCHING_MS)
 
-    expect(before).toEqual(['/b/1', '/b/2'])
-    expect(ipfs.siblings).toContain('/c/1')
+    expect(before).toEqual(tunnelsTo('b'))
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
   it('after all members have answered, they are asked again later, and new addresses are used', async () => {
     start()
     await settle()
-    rpc.respond(c.peerId, INFO, () => withIpfs('/c/new'))
+    rpc.respond(c.peerId, INFO, () => withIpfs('c2'))
     await vi.advanceTimersByTimeAsync(SETTLED_MS - 1)
     const before = rpc.calls.length
     await vi.advanceTimersByTimeAsync(1)
 
     expect(before).toBe(2)
-    expect(ipfs.siblings).toEqual(['/b/1', '/b/2', '/c/new'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c2'))
   })
 
   it('an IPFS node that has restarted gets the addresses at once', async () => {
@@ -108,7 +166,7 @@ describe('followSiblings', () => {
     siblings.refresh()
     await settle()
 
-    expect(ipfs.siblings).toEqual(['/b/1', '/b/2', '/c/1'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
   it('the addresses of a member stay known while it does not answer', async () => {
@@ -120,40 +178,41 @@ describe('followSiblings', () => {
     await vi.advanceTimersByTimeAsync(SETTLED_MS)
 
     expect(rpc.calls).toHaveLength(4)
-    expect(ipfs.siblings).toContain('/c/1')
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
   it('after a change of the membership, a new member is asked at once and a removed one is forgotten', async () => {
     const d = memberOf('d')
-    rpc.respond(d.peerId, INFO, () => withIpfs('/d/1'))
+    rpc.respond(d.peerId, INFO, () => withIpfs('d'))
     start()
     await settle()
     changeMembers(a, b, d)
     await settle()
 
-    expect(ipfs.siblings).toEqual(['/b/1', '/b/2', '/d/1'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'd'))
   })
 
   it('a change of the membership during a round is not lost', async () => {
     const d = memberOf('d')
-    rpc.respond(d.peerId, INFO, () => withIpfs('/d/1'))
+    rpc.respond(d.peerId, INFO, () => withIpfs('d'))
     const slow = Promise.withResolvers<PeerResponse>()
     rpc.respond(c.peerId, INFO, async () => await slow.promise)
     start()
     await settle()
     changeMembers(a, b, c, d)
-    slow.resolve(withIpfs('/c/1'))
+    slow.resolve(withIpfs('c'))
     await settle()
 
-    expect(ipfs.siblings).toEqual(['/b/1', '/b/2', '/c/1', '/d/1'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c', 'd'))
   })
 
   it('stop() ends a round that waits for a response, and sends nothing to the IPFS node afterwards', async () => {
     rpc.respond(b.peerId, INFO, async () => await new Promise<never>(() => undefined))
-    await ipfs.setSiblings(['/before'])
     start()
     await settle()
     await siblings.stop()
+    await ipfs.setSiblings(['/before'])
+    await vi.advanceTimersByTimeAsync(SETTLED_MS)
 
     expect(rpc.calls).toHaveLength(2)
     expect(ipfs.siblings).toEqual(['/before'])

@@ -80,7 +80,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly #stallMs: number
   readonly #maxBytes: number
   readonly #limit = new StorageLimit(() => this.storage())
-  #siblings: ReadonlySet<string> = new Set()
+  #siblings = new Set<string>()
   /** The program that answers, with its version. */
   #agent = ''
   /** The id of the node. Empty if the node did not respond to the last request for it. */
@@ -136,7 +136,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     if (ID !== this.#nodeId) this.#kuboCopies.reset()
     this.#nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
-    return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)) }
+    const addresses = (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address))
+    return { id: ID, addresses, ...(!this.#hasBatches && { isKubo: true }) }
   }
 
   async #isBuiltIn(options: AbortOptions): Promise<boolean> {
@@ -340,17 +341,30 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     await this.#rpc.value('swarm/connect', { query: { arg }, idleTimeoutMs: CONNECT_MS, signal })
   }
 
-  /** Sends all addresses again, even known ones, because the node forgets them when it restarts. */
+  /** Compares with the list of the node, because the node forgets it when it restarts. While nothing changes, this costs two calls. */
   async setSiblings(addresses: readonly MultiaddrText[], options: AbortOptions = {}): Promise<void> {
     const siblings = Map.groupBy(addresses, (address) => address.split('/').at(-1) ?? '')
     const left = [...this.#siblings].filter((id) => !siblings.has(id))
-    this.#siblings = new Set(siblings.keys())
+    const [{ Peers }, neighbours] = await Promise.all([
+      this.#respond<{ Peers: readonly { ID: string; Addrs: string[] }[] | null }>('swarm/peering/ls', {}, options),
+      this.neighbours(options),
+    ])
+    const listed = new Map(
+      Peers?.map(({ ID, Addrs }) => [
+        ID,
+        Addrs.map((at) => `${at}/p2p/${ID}`)
+          .toSorted()
+          .join(),
+      ]),
+    )
+    const changed = [...siblings].filter(([id, arg]) => listed.get(id) !== arg.toSorted().join())
+    this.#siblings = new Set([...left, ...siblings.keys()])
     const results = await Promise.allSettled([
-      ...[...siblings.values()].map((arg) => this.#respond('swarm/peering/add', { arg }, options)),
-      ...left.map((arg) => this.#respond('swarm/peering/rm', { arg }, options)),
+      ...changed.map(([, arg]) => this.#respond('swarm/peering/add', { arg }, options)),
+      ...left.map((arg) => this.#respond('swarm/peering/rm', { arg }, options).then(() => this.#siblings.delete(arg))),
     ])
     // Connect now. The node itself would wait 5 seconds, and up to 10 minutes if the other node was away.
-    for (const sibling of siblings.values()) this.#connect(sibling, options).catch(() => {})
+    for (const [id, arg] of siblings) if (!neighbours.includes(id)) this.#connect(arg, options).catch(() => {})
     const failed = results.find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }

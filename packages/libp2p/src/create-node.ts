@@ -5,6 +5,7 @@ import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p
 
 import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
 import { limitNegotiation } from './patches/read-limits.ts'
+import { type SharedProtocol, shareListeners } from './patches/shared-listener.ts'
 import { PendingConnections } from './pending-connections.ts'
 
 export interface NodeInit<Services extends ServiceMap = ServiceMap>
@@ -19,6 +20,8 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
   readonly maxPendingConnections?: number
   /** A connection is aborted after this time without data from the other node. Yamux pings every 30 s. @default no limit */
   readonly idleTimeoutMs?: number
+  /** Another protocol on the same TCP ports. @default none */
+  readonly sharedProtocol?: SharedProtocol
   readonly services?: ServiceFactoryMap<Services>
   /** Called when an inbound connection has ended before it was encrypted. */
   readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
@@ -41,7 +44,7 @@ const MAX_PENDING_CONNECTIONS = 1000
 
 /** Creates a libp2p node with TCP, noise and yamux. The caller starts and stops it. */
 export async function createNode<Services extends ServiceMap>(init: NodeInit<Services>): Promise<Node> {
-  const { privateKey, nodeInfo, peerStore, secrets = [undefined] } = init
+  const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined] } = init
   const pending = new PendingConnections({
     max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
     onBroken: (remote) => init.onHandshakeFailed?.(remote),
@@ -63,7 +66,9 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
       announceFilter: () =>
         node.services.network.addresses().map((address) => address.encapsulate(`/p2p/${node.peerId.toString()}`)),
     },
-    transports: [tcp()],
+    transports: [
+      (components) => (sharedProtocol ? shareListeners(tcp()(components), sharedProtocol, pending) : tcp()(components)),
+    ],
     connectionEncrypters: secrets.map((secret) => (components) => createEncrypter(components, secret)),
     streamMuxers: [() => createMuxer(init)],
     connectionGater: {

@@ -38,7 +38,7 @@ export class PendingConnections {
     if (this.#count > this.#init.max) this.#closeOne()
   }
 
-  /** The connection from this address is encrypted and authenticated. */
+  /** The connection from this address is encrypted and authenticated, or has been passed on. */
   succeeded(address: string): void {
     this.#remove(address.replace(/\/p2p\/[^/]+$/, ''))
   }

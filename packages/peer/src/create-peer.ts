@@ -217,8 +217,9 @@ async function startAboveConsensus(
     maxBytes: maxBytesOf(config),
   })
   owned.push(() => ipfs.stop())
+  transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const watch = new IpfsWatch({ ipfs, logger })
-  const ipfsConnections = new IpfsConnections({ ipfs, logger }, { peerId, name: config.name })
+  const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
   const tracker = new PinTracker(
     {
       consensus,
@@ -271,7 +272,16 @@ async function startAboveConsensus(
     { peerId, name: config.name, tags: config.tags, version: VERSION },
   )
   const siblings = followSiblings(
-    { consensus, rpc: transport, ipfs, ipfsConnections, ipfsProblems, logger },
+    {
+      consensus,
+      rpc: transport,
+      links: transport,
+      tunnels: transport.tunnels,
+      ipfs,
+      ipfsConnections,
+      ipfsProblems,
+      logger,
+    },
     { ownPeerId: peerId },
   )
   owned.push(() => siblings.stop())
@@ -311,7 +321,8 @@ async function startIpfsNode(
     {
       directory: directory.ipfs,
       api,
-      listen,
+      // Tunnels need one address.
+      listen: listen.length > 0 ? listen : ['/ip4/127.0.0.1/tcp/0'],
       routing,
       dht,
       announcePins,
@@ -322,6 +333,11 @@ async function startIpfsNode(
   owned.push(() => node.stop())
   await node.start()
   return api
+}
+
+/** @param api - a URL, or the path of a Unix socket. */
+function hostOf(api: string): string {
+  return URL.parse(api)?.hostname.replaceAll(/[[\]]/gu, '') || '127.0.0.1'
 }
 
 function maxBytesOf({ ipfs: { storageMax } }: Config): number | undefined {

@@ -46,7 +46,10 @@ export async function createTransport({ logger }: TransportComponents, init: Tra
     throw new InvalidRequestError(`a secret does not have ${SECRET_BYTES} bytes`)
   const listen = init.listen.map((address) => parseMultiaddr(address).address)
   const announce = (init.announce ?? []).map((address) => parseMultiaddr(address).address)
-  const { pendingLinks: maxPending } = { ...DEFAULT_LIMITS, ...init.limits }
-  const network = await createLibp2pNetwork({ privateKey, secrets, listen, announce, maxPending, mdns }, logger)
+  const { pendingLinks: maxPending, handshakeMs } = { ...DEFAULT_LIMITS, ...init.limits }
+  const network = await createLibp2pNetwork(
+    { privateKey, secrets, listen, announce, maxPending, handshakeMs, mdns },
+    logger,
+  )
   return new NetworkTransport({ network, logger }, init)
 }

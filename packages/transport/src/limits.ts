@@ -24,7 +24,7 @@ export interface TransportLimits {
   readonly rpcInboundCalls: number
   /** Bytes of requests or responses that wait for one peer. */
   readonly rpcOutboxBytes: number
-  /** Longest time for the handshake of a stream. */
+  /** Longest time for the handshake of a stream, and for the first bytes of a connection. */
   readonly handshakeMs: number
   /** Longest time to dial one address. */
   readonly dialTimeoutMs: number
@@ -48,6 +48,12 @@ export interface TransportLimits {
   readonly nonMemberLinks: number
   /** Peers that are not members and whose addresses are kept, to respond to them or call them again. */
   readonly rememberedPeers: number
+  /** Tunnels from the IPFS node of one member to that of another member. One is enough. */
+  readonly tunnelsPerPair: number
+  /** Longest time to open a tunnel, and so the lifetime of a ticket. */
+  readonly tunnelSetUpMs: number
+  /** A tunnel is closed after this time without a byte. IPFS nodes ping every 30 s. */
+  readonly tunnelIdleMs: number
 }
 
 /** The limits that count where `TransportInit.limits` has none. */
@@ -77,6 +83,9 @@ export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   pendingLinks: 1_000,
   nonMemberLinks: 128,
   rememberedPeers: 1_000,
+  tunnelsPerPair: 8,
+  tunnelSetUpMs: 15_000,
+  tunnelIdleMs: 120_000,
 })
 
 /** The largest difference between a frame and its body. */

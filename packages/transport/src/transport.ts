@@ -39,6 +39,7 @@ import { RpcServer } from './rpc/rpc-server.ts'
 import { SnapshotReceiver } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
 import { createTrafficMeters, readTraffic } from './traffic.ts'
+import { MemberTunnels, type Tunnels } from './tunnel/tunnels.ts'
 
 /** How this peer is connected to another peer. */
 export type Route =
@@ -50,6 +51,7 @@ export type Route =
 /** Connects one peer with the others. */
 export interface Transport extends RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
+  readonly tunnels: Tunnels
   /** By the names of the libp2p protocols. */
   traffic(): Readonly<Record<string, Traffic>>
   /** The route of the connection in use. Null if there is no connection. */
@@ -90,6 +92,7 @@ const NOBODY: Admission = {
 
 export class NetworkTransport implements Transport {
   readonly peerId: PeerId
+  readonly tunnels: MemberTunnels
   readonly #network: Network
   readonly #links: ConnectionManager
   readonly #context: ProtocolContext
@@ -129,6 +132,7 @@ export class NetworkTransport implements Transport {
     }
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
+    this.tunnels = new MemberTunnels({ transport: this, isMember, limits, logger })
     this.#links.onChange((peer, link) => {
       this.#raft?.linkChanged(peer, link)
       this.#calls.linkChanged(peer, link)
@@ -151,6 +155,7 @@ export class NetworkTransport implements Transport {
       onLinkClosed: (link) => this.#links.closed(link),
       onStream: (protocol, stream, link) => this.#accept(protocol, stream, link),
       members: { isMember: (peer) => admission.isMember(peer), link: (peer) => this.#links.link(peer) },
+      onTunnel: (socket, ticket) => this.tunnels.accept(socket, ticket),
     })
     this.#raft?.start()
     this.#links.dialer.start()
@@ -165,6 +170,7 @@ export class NetworkTransport implements Transport {
   async #stop(): Promise<void> {
     this.#stopping.abort(new StoppedError('the transport has stopped'))
     this.#raft?.stop()
+    this.tunnels.stop()
     this.#links.stop()
     if (this.#isStarted) await this.#network.stop()
   }
@@ -214,6 +220,7 @@ export class NetworkTransport implements Transport {
   setPeers(peers: readonly PeerAddresses[]): void {
     this.#links.setPeers(peers)
     this.#context.memberLinks.peersChanged()
+    this.tunnels.closeNonMembers()
     this.#raft?.peersChanged(peers.map((peer) => peer.peerId).filter((peer) => peer !== this.peerId))
   }
 

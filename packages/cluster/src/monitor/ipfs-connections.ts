@@ -5,6 +5,7 @@
  */
 import {
   type Alert,
+  type Dialer,
   type IpfsConnector,
   type IpfsDisconnection,
   type IpfsIdentity,
@@ -23,24 +24,27 @@ const GRACE_MS = 15_000
 interface Node {
   readonly peerId: PeerId
   readonly name: string
+  /** Of the peer. */
+  readonly addresses: readonly string[]
   readonly ipfs: IpfsIdentity
 }
 
 export interface IpfsConnectionsComponents {
   readonly ipfs: Pick<IpfsConnector, 'id' | 'neighbours'>
+  readonly dialer: Pick<Dialer, 'listenAddresses'>
   readonly logger: Logger
 }
 
 /** Finds pairs of members whose IPFS nodes run but cannot connect, and raises an alert for each new pair. */
 export class IpfsConnections {
   readonly #components: IpfsConnectionsComponents
-  readonly #self: Omit<Node, 'ipfs'>
+  readonly #self: Pick<Node, 'peerId' | 'name'>
   readonly #listeners = new Set<(alert: Alert) => void>()
   /** Members whose node is not connected to the node of this peer, and since when. */
   #missingSinceMs: ReadonlyMap<PeerId, number> = new Map()
   #disconnections: readonly IpfsDisconnection[] = []
 
-  constructor(components: IpfsConnectionsComponents, self: Omit<Node, 'ipfs'>) {
+  constructor(components: IpfsConnectionsComponents, self: Pick<Node, 'peerId' | 'name'>) {
     this.#components = components
     this.#self = self
   }
@@ -61,10 +65,20 @@ export class IpfsConnections {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Updates the list of disconnected pairs. @param responses - of all other members, from this moment. */
+  /** Updates the list of disconnected pairs. @param responses - the latest of all other members. */
   async check(responses: readonly MemberResponse<PeerResponse>[], signal: AbortSignal): Promise<void> {
     const others = responses.flatMap(({ peerId, peerName: name, response }) =>
-      response?.ipfs ? [{ peerId, name, ipfs: response.ipfs, disconnected: response.ipfsDisconnected }] : [],
+      response?.ipfs
+        ? [
+            {
+              peerId,
+              name,
+              addresses: response.addresses,
+              ipfs: response.ipfs,
+              disconnected: response.ipfsDisconnected,
+            },
+          ]
+        : [],
     )
     const pairs = await this.#ownPairs(others, signal)
     for (const [at, one] of others.entries())
@@ -81,7 +95,7 @@ export class IpfsConnections {
   }
 
   async #ownPairs(others: readonly Node[], signal: AbortSignal): Promise<Pair[]> {
-    const { ipfs } = this.#components
+    const { ipfs, dialer } = this.#components
     const own = await Promise.all([ipfs.id({ signal }), ipfs.neighbours({ signal })]).catch(() => null)
     // A full list may leave out connected nodes.
     if (own === null || own[1].length >= MAX_NEIGHBOURS_LISTED) {
@@ -95,7 +109,7 @@ export class IpfsConnections {
     this.#missingSinceMs = new Map(missing.map(({ peerId }) => [peerId, this.#missingSinceMs.get(peerId) ?? nowMs]))
     return missing
       .filter(({ peerId }) => nowMs - (this.#missingSinceMs.get(peerId) ?? nowMs) >= GRACE_MS)
-      .map((other) => [{ ...this.#self, ipfs: identity }, other])
+      .map((other) => [{ ...this.#self, addresses: dialer.listenAddresses(), ipfs: identity }, other])
   }
 }
 
@@ -103,12 +117,18 @@ type Pair = readonly [Node, Node]
 
 function explain(pair: Pair): string {
   const nodes = pair.toSorted((one, other) => nameOf(one).localeCompare(nameOf(other)))
-  const ports = nodes.map((node) => {
-    const port = /\/tcp\/(\d+)/u.exec(node.ipfs.addresses.join())?.[1]
-    return `${port === undefined ? 'the IPFS port' : `TCP port ${port}`} of ${nameOf(node)}`
-  })
+  const problem = `the IPFS nodes of ${nodes.map(nameOf).join(' and ')} cannot connect, so they cannot exchange content`
+  const clusterPorts = nodes.map((node) => portText(node, node.addresses)).join(' or ')
+  if (!nodes.some(({ ipfs }) => ipfs.isKubo))
+    return `${problem}; allow several connections at a time from the other machine to ${clusterPorts}`
+  const ipfsPorts = nodes.map((node) => portText(node, node.ipfs.addresses)).join(' or ')
   return (
-    `the IPFS nodes of ${nodes.map(nameOf).join(' and ')} cannot connect, so they cannot exchange content; ` +
-    `open ${ports.join(' or ')} for the other machine, or use a VPN if both are behind routers`
+    `${problem}; check that both have the same swarm key, or none. A Kubo on another host or with address filters ` +
+    `may be unable to use the port of the cluster: then open ${ipfsPorts} for the other machine`
   )
+}
+
+function portText(node: Node, addresses: readonly string[]): string {
+  const port = /\/tcp\/(\d+)/u.exec(addresses.join())?.[1]
+  return `${port === undefined ? 'a TCP port' : `TCP port ${port}`} of ${nameOf(node)}`
 }

@@ -45,7 +45,7 @@ export class IpfsProblems {
     return () => this.#listeners.delete(listener)
   }
 
-  /** @param responses - of all other members, from this moment. */
+  /** @param responses - the latest of all other members. */
   update(responses: readonly MemberResponse<PeerResponse>[]): void {
     this.#others = responses.flatMap(({ peerId, peerName: name, response }) =>
       response === null ? [] : { ...response.pins, peerId, name, ipfsError: response.ipfsError },

@@ -87,6 +87,7 @@ const infoMessage = createCodec(
     version: text,
     ipfsId: text,
     ipfsAddresses: addresses,
+    ipfsIsKubo: z.boolean(),
     ipfsError: note,
     pins: field.list(z.object({ status, count }), PIN_STATUSES.length),
     damaged: count,
@@ -110,6 +111,7 @@ const peerResponse: Codec<PeerResponse> = {
       ...reply,
       ipfsId: ipfs?.id ?? '',
       ipfsAddresses: ipfs?.addresses ?? [],
+      ipfsIsKubo: ipfs?.isKubo ?? false,
       pins: PIN_STATUSES.map((status) => ({ status, count: pins.byStatus[status] ?? 0 })).filter(
         (each) => each.count > 0,
       ),
@@ -125,6 +127,7 @@ const peerResponse: Codec<PeerResponse> = {
     const {
       ipfsId,
       ipfsAddresses,
+      ipfsIsKubo,
       pins,
       damaged,
       missing,
@@ -137,7 +140,7 @@ const peerResponse: Codec<PeerResponse> = {
     } = infoMessage.decode(bytes)
     return {
       ...reply,
-      ipfs: ipfsId === '' ? null : { id: ipfsId, addresses: ipfsAddresses },
+      ipfs: ipfsId === '' ? null : { id: ipfsId, addresses: ipfsAddresses, ...(ipfsIsKubo && { isKubo: true }) },
       storage:
         usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes, ...(limit !== '' && { limit }) },
       pins: {

@@ -12,6 +12,8 @@ export interface IpfsIdentity {
   readonly id: string
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
+  /** The node is not the built-in one. */
+  readonly isKubo?: true
 }
 
 /** The options of `IpfsConnector.pin`. */

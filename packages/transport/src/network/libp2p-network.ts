@@ -12,6 +12,7 @@ import { createNode, type Node } from '@pinset/libp2p'
 import { peerIdOf } from '../keys.ts'
 import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
+import { TICKET_BYTES, TUNNEL_PREFIX } from '../tunnel/tickets.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
 import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream } from './libp2p-stream.ts'
@@ -27,6 +28,8 @@ export interface Libp2pNetworkInit {
   readonly announce: readonly string[]
   /** Connections from other machines that are not encrypted yet. */
   readonly maxPending: number
+  /** Time limit for the first bytes of such a connection. */
+  readonly handshakeMs: number
   /** Whether to search for members in the local network. @default false */
   readonly mdns?: boolean
 }
@@ -49,6 +52,12 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
     secrets: init.secrets,
     streamWindowBytes: STREAM_WINDOW_BYTES,
     maxPendingConnections: init.maxPending,
+    sharedProtocol: {
+      prefix: TUNNEL_PREFIX,
+      headerBytes: TICKET_BYTES,
+      timeoutMs: init.handshakeMs,
+      onConnection: (socket, ticket) => network.handler?.onTunnel(socket, ticket),
+    },
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: Number.POSITIVE_INFINITY,
@@ -65,7 +74,8 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
         { remoteAddress },
       ),
   })
-  return new Libp2pNetwork(node, { ...init, components: await created.promise, onDialed })
+  const network: Libp2pNetwork = new Libp2pNetwork(node, { ...init, components: await created.promise, onDialed })
+  return network
 }
 
 class Libp2pNetwork implements Network {
@@ -99,6 +109,10 @@ class Libp2pNetwork implements Network {
         return link instanceof Libp2pLink && link.relay === null ? link.connection : undefined
       },
     })
+  }
+
+  get handler(): NetworkHandler | null {
+    return this.#handler
   }
 
   async start(handler: NetworkHandler): Promise<void> {

@@ -4,6 +4,7 @@
  * There are two implementations: libp2p, and a network in memory for tests.
  */
 import type { MultiaddrText, PeerId } from '@pinset/interface'
+import type { Socket } from 'node:net'
 
 /** The libp2p protocol ids of the streams between peers. */
 export const PROTOCOLS = { raft: '/pinset/raft/1', snapshot: '/pinset/snapshot/1', rpc: '/pinset/rpc/1' } as const
@@ -53,6 +54,8 @@ export interface NetworkHandler {
   onLink(link: Link): void
   onLinkClosed(link: Link): void
   onStream(protocol: Protocol, stream: ByteStream, link: Link): void
+  /** A TCP connection to the listening port has begun like a tunnel. The handler owns the socket. */
+  onTunnel(socket: Socket, ticket: Uint8Array): void
   /** Without it, this peer neither relays nor accepts relayed connections. */
   readonly members?: {
     isMember(peer: PeerId): boolean

@@ -1,0 +1,65 @@
+/** Makes the TCP connections of tunnels. */
+import type { MultiaddrText } from '@pinset/interface'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+
+export interface Endpoint {
+  readonly host: string
+  readonly port: number
+  /** The IP version to which a name resolves. 0: both. */
+  readonly family: 0 | 4 | 6
+}
+
+/** Time limit for one of several addresses of the IPFS node, which is on this machine or near it. */
+const NEAR_MS = 2_000
+
+/** @returns null unless the address is plain TCP. */
+export function endpointOf(address: MultiaddrText): Endpoint | null {
+  const [, version, host, port] = /^\/(?:ip|dns)([46]?)\/([^/]+)\/tcp\/(\d+)(?:\/p2p\/[^/]+)?$/u.exec(address) ?? []
+  return host === undefined ? null : { host, port: Number(port), family: Number(version) as Endpoint['family'] }
+}
+
+/**
+ * Where a peer may reach its own IPFS node, the most likely first.
+ *
+ * @param addresses - what the node tells about itself. On another host or in a container, its loopback addresses are not those of the peer.
+ * @param apiHost - the host at which the peer reaches the node's RPC API.
+ */
+export function nodeEndpoints(addresses: readonly MultiaddrText[], apiHost: string): readonly Endpoint[] {
+  const told = addresses.flatMap((address) => endpointOf(address) ?? [])
+  const local = told.filter(({ host }) => isLoopback(host))
+  const others = told.filter(({ host }) => !isLoopback(host))
+  const besideApi = told.map(({ port }): Endpoint => ({ host: apiHost, port, family: 0 }))
+  // A Kubo that filters loopback connections does not tell a loopback address.
+  const all = isLoopback(apiHost) ? [...local, ...others, ...besideApi] : [...besideApi, ...others]
+  return [...new Map(all.map((endpoint) => [`${endpoint.host} ${endpoint.port}`, endpoint])).values()]
+}
+
+/** Tries the endpoints in order. @throws the error of the last one. */
+export async function connectToFirst(endpoints: readonly Endpoint[], signal: AbortSignal): Promise<Socket> {
+  let failure: unknown = new Error('it listens on no TCP address')
+  for (const endpoint of endpoints) {
+    try {
+      return await connectTo(endpoint, AbortSignal.any([signal, AbortSignal.timeout(NEAR_MS)]))
+    } catch (err) {
+      signal.throwIfAborted()
+      failure = err
+    }
+  }
+  throw failure
+}
+
+export async function connectTo(endpoint: Endpoint, signal: AbortSignal): Promise<Socket> {
+  const socket = connect(endpoint).on('error', () => {}) // `once` reports it
+  try {
+    await once(socket, 'connect', { signal })
+    return socket
+  } catch (err) {
+    socket.destroy()
+    throw err
+  }
+}
+
+function isLoopback(host: string): boolean {
+  return /^(?:127\.[\d.]+|::1|localhost)$/u.test(host)
+}

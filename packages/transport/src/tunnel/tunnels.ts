@@ -1,0 +1,233 @@
+/**
+ * Tunnels carry the connections between the IPFS nodes of members through the cluster port. docs/decisions/tunnels.md explains why.
+ *
+ * The IPFS node dials a local port, the entrance to one member. This peer forwards the bytes on a TCP connection of its own, a leg. The member
+ * forwards them to its IPFS node. A relayed tunnel has two legs, which the relay joins.
+ */
+import {
+  type AbortOptions,
+  InvalidRequestError,
+  type Logger,
+  type MultiaddrText,
+  NotAdmittedError,
+  OverloadedError,
+  type PeerId,
+  PeerUnreachableError,
+  type RpcMethod,
+} from '@pinset/interface'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import * as z from 'zod'
+
+import type { TransportLimits } from '../limits.ts'
+import type { Transport } from '../transport.ts'
+import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
+import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
+import { Tunnel } from './tunnel.ts'
+
+/** The IPFS node of this peer, at which tunnels end. */
+export interface TunnelExit {
+  /** The host at which this peer reaches the node's RPC API. */
+  readonly host: string
+  /** The multiaddrs that the node tells now. Called for each tunnel. */
+  addresses(options: AbortOptions): Promise<readonly MultiaddrText[]>
+}
+
+/** Connects the IPFS node of this peer with those of the other members, through the cluster port. */
+export interface Tunnels {
+  /** Without an exit, this peer only starts and relays tunnels. */
+  setExit(exit: TunnelExit): void
+  /**
+   * A loopback address such as `/ip4/127.0.0.1/tcp/40123`. Connections to it arrive at the IPFS node of the member, or are closed if that node
+   * cannot be reached. The address stays the same until the member is removed or the transport stops.
+   *
+   * @throws {NotAdmittedError} the peer is not a member.
+   */
+  entrance(member: PeerId): Promise<MultiaddrText>
+  /** Calls the listener when a working tunnel between this peer and a member has ended. */
+  onClose(listener: (member: PeerId) => void): void
+}
+
+interface TunnelsComponents {
+  readonly transport: Pick<Transport, 'peerId' | 'call' | 'handle' | 'route' | 'onRouteChange'>
+  readonly isMember: (peer: PeerId) => boolean
+  readonly limits: TransportLimits
+  readonly logger: Logger
+}
+
+const openRequest = z.object({
+  from: field.peerId,
+  to: field.peerId,
+  ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
+  callerConnects: z.boolean(),
+})
+type OpenRequest = ValueOf<typeof openRequest>
+
+/** Asks a member for one leg. It responds when it has the other socket: to its IPFS node, or the second leg. */
+export const OPEN_TUNNEL: RpcMethod<OpenRequest, null> = {
+  name: 'tunnel.open',
+  policy: 'member',
+  request: createCodec('tunnel.open', pb.OpenTunnelRequest, openRequest),
+  response: { encode: () => new Uint8Array(0), decode: () => null },
+  timeoutMs: 60_000, // `tunnelSetUpMs` ends the call earlier.
+}
+
+/** A tunnel that ends sooner has not worked: the nodes may have refused each other. */
+const GOOD_TUNNEL_MS = 1_000
+
+export class MemberTunnels implements Tunnels {
+  readonly #components: TunnelsComponents
+  readonly #self: PeerId
+  readonly #tickets = new Tickets()
+  readonly #tunnels = new Set<Tunnel>()
+  readonly #entrances = new Map<PeerId, { readonly server: Server; readonly address: Promise<MultiaddrText> }>()
+  readonly #listeners: ((member: PeerId) => void)[] = []
+  #exit: TunnelExit | null = null
+  #isStopped = false
+
+  constructor(components: TunnelsComponents) {
+    const { transport } = components
+    this.#components = components
+    this.#self = transport.peerId
+    transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
+    // The old link may be dead without a sign, and then so are its tunnels.
+    transport.onRouteChange((peer) => this.#abort((member) => member === peer, 'the link to a member has changed'))
+  }
+
+  setExit(exit: TunnelExit): void {
+    this.#exit = exit
+  }
+
+  onClose(listener: (member: PeerId) => void): void {
+    this.#listeners.push(listener)
+  }
+
+  async entrance(member: PeerId): Promise<MultiaddrText> {
+    this.#admit(member)
+    let entrance = this.#entrances.get(member)
+    if (entrance === undefined) {
+      const server = createServer({ pauseOnConnect: true }, (socket) => void this.#enter(socket, member))
+      server.on('error', (err) => this.#components.logger.debug('The entrance of a tunnel has failed', { err }))
+      const address = once(server.listen(0, '127.0.0.1'), 'listening').then(
+        () => `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`,
+      )
+      address.catch(() => this.#entrances.delete(member))
+      entrance = { server, address }
+      this.#entrances.set(member, entrance)
+    }
+    return await entrance.address
+  }
+
+  /** Takes a connection to the cluster port that begins like a tunnel. */
+  accept(socket: Socket, ticket: Uint8Array): void {
+    this.#tickets.redeem(ticket, socket)
+  }
+
+  /** Closes the tunnels and the entrances of all peers that are not members any more. */
+  closeNonMembers(): void {
+    this.#abort((peer) => !this.#isAdmitted(peer), 'a member was removed')
+    for (const [member, { server, address }] of this.#entrances) {
+      if (this.#isAdmitted(member)) continue
+      this.#entrances.delete(member)
+      address.then(() => server.close()).catch(() => {})
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.closeNonMembers()
+  }
+
+  /** The IPFS node of this peer has dialled the entrance to a member. */
+  async #enter(socket: Socket, to: PeerId): Promise<void> {
+    const { transport, logger } = this.#components
+    let tunnel: Tunnel | undefined
+    socket.on('error', () => {}) // 'close' follows
+    try {
+      const route = transport.route(to)
+      const next = route?.kind === 'relayed' ? route.relay : to
+      tunnel = this.#create(this.#self, to, [next])
+      tunnel.add(socket, 'node')
+      await this.#requestLeg(tunnel, next, { from: this.#self, to })
+    } catch (err) {
+      logger.debug('A tunnel could not be opened', { peer: to, err })
+      socket.destroy()
+      tunnel?.abort(err)
+    }
+  }
+
+  /** A member asks this peer to be the end of a tunnel, or its relay. */
+  async #serve({ from, to, ticket, callerConnects }: OpenRequest, caller: PeerId): Promise<null> {
+    const isRelay = to !== this.#self
+    if (isRelay && from !== caller) throw new InvalidRequestError('a tunnel has at most one relay')
+    const tunnel = this.#create(from, to, [caller])
+    try {
+      if (isRelay) await this.#requestLeg(tunnel, to, { from, to })
+      else tunnel.add(await this.#connectToNode(tunnel.signal), 'node')
+      if (callerConnects) this.#expectLeg(tunnel, ticket)
+      else await this.#connectLeg(tunnel, caller, ticket)
+      return null
+    } catch (err) {
+      tunnel.abort(err)
+      throw err
+    }
+  }
+
+  /** The side that has opened the link also opens the leg, to the same address. So a leg passes every router and firewall that the link passes. */
+  async #requestLeg(tunnel: Tunnel, next: PeerId, ends: Pick<OpenRequest, 'from' | 'to'>): Promise<void> {
+    const { transport } = this.#components
+    const route = transport.route(next)
+    if (route?.kind !== 'direct') throw new PeerUnreachableError(`there is no direct link to ${next}`, next)
+    const ticket = createTicket()
+    const callerConnects = route.openedBySelf
+    if (!callerConnects) this.#expectLeg(tunnel, ticket)
+    await transport.call(next, OPEN_TUNNEL, { ...ends, ticket, callerConnects }, { signal: tunnel.signal })
+    if (callerConnects) await this.#connectLeg(tunnel, next, ticket)
+  }
+
+  #expectLeg(tunnel: Tunnel, ticket: Uint8Array): void {
+    this.#tickets.expect(ticket, (socket) => tunnel.add(socket, 'network'), tunnel.signal)
+  }
+
+  async #connectLeg(tunnel: Tunnel, member: PeerId, ticket: Uint8Array): Promise<void> {
+    const route = this.#components.transport.route(member)
+    const endpoint = route?.kind === 'direct' && route.openedBySelf ? endpointOf(route.remoteAddress) : null
+    if (endpoint === null) throw new PeerUnreachableError(`${this.#self} has not opened the link to ${member}`, member)
+    const socket = await connectTo(endpoint, tunnel.signal)
+    socket.write(Buffer.concat([TUNNEL_PREFIX, ticket]))
+    tunnel.add(socket, 'network')
+  }
+
+  async #connectToNode(signal: AbortSignal): Promise<Socket> {
+    if (this.#exit === null) throw new PeerUnreachableError(`${this.#self} is still starting`, this.#self)
+    return await connectToFirst(nodeEndpoints(await this.#exit.addresses({ signal }), this.#exit.host), signal)
+  }
+
+  #create(from: PeerId, to: PeerId, neighbours: readonly PeerId[]): Tunnel {
+    const { tunnelsPerPair, tunnelSetUpMs: setUpMs, tunnelIdleMs: idleTimeoutMs } = this.#components.limits
+    for (const peer of [from, to, ...neighbours]) this.#admit(peer)
+    if ([...this.#tunnels].filter((other) => other.connects(from, to)).length >= tunnelsPerPair)
+      throw new OverloadedError(`there are ${tunnelsPerPair} tunnels from ${from} to ${to} already`)
+    const onEnd = (): void => {
+      this.#tunnels.delete(tunnel)
+      if (tunnel.ageMs < GOOD_TUNNEL_MS || (from !== this.#self && to !== this.#self)) return
+      for (const listener of this.#listeners) listener(from === this.#self ? to : from)
+    }
+    const tunnel = new Tunnel({ from, to, neighbours, setUpMs, idleTimeoutMs, onEnd })
+    this.#tunnels.add(tunnel)
+    return tunnel
+  }
+
+  #isAdmitted(peer: PeerId): boolean {
+    return !this.#isStopped && (peer === this.#self || this.#components.isMember(peer))
+  }
+
+  #admit(peer: PeerId): void {
+    if (!this.#isAdmitted(peer)) throw new NotAdmittedError(`${peer} is not a member, as far as ${this.#self} knows`)
+  }
+
+  #abort(isAffected: (member: PeerId) => boolean, reason: string): void {
+    for (const tunnel of this.#tunnels) if (tunnel.members.some(isAffected)) tunnel.abort(new Error(reason))
+  }
+}

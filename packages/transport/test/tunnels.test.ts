@@ -1,0 +1,237 @@
+/** Tunnels between real transports. Plain TCP servers and clients stand for the IPFS nodes. */
+import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { generateSecret } from '../src/index.ts'
+import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
+import { createTicket, TUNNEL_PREFIX } from '../src/tunnel/tickets.ts'
+import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
+import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
+import { createLibp2pAdapter } from './libp2p-adapter.ts'
+
+const WAIT = { timeout: 15_000, interval: 10 }
+
+describe('tunnels', () => {
+  let lab: Lab
+  const servers: Server[] = []
+  const sockets: Socket[] = []
+
+  beforeEach(() => {
+    lab = new Lab(createLibp2pAdapter(generateSecret()))
+  })
+
+  afterEach(async () => {
+    await lab.close()
+    for (const socket of sockets.splice(0)) socket.destroy()
+    for (const server of servers.splice(0)) server.close()
+  })
+
+  function keep(socket: Socket): Socket {
+    sockets.push(socket.on('error', () => {}))
+    return socket
+  }
+
+  function dial(address: string): Socket {
+    return keep(connect(Number(address.split('/')[4]), '127.0.0.1'))
+  }
+
+  function closed(socket: Socket): Promise<unknown> {
+    return new Promise((resolve) => (socket.closed ? resolve(null) : socket.resume().once('close', resolve)))
+  }
+
+  /** Gives the peer an IPFS node. By default, the node returns what it gets. */
+  async function startNode(peer: LabPeer, serve = (socket: Socket): unknown => socket.pipe(socket)): Promise<Server> {
+    const server = createServer((socket) => void serve(keep(socket))).listen(0, '127.0.0.1')
+    servers.push(server)
+    await once(server, 'listening')
+    const address = `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`
+    peer.transport.tunnels.setExit({ host: '127.0.0.1', addresses: async () => [address] })
+    return server
+  }
+
+  /** Only `dialler` knows an address, like a peer behind a router. */
+  async function link(dialler: LabPeer, ...others: LabPeer[]): Promise<void> {
+    dialler.transport.setPeers(others.map((other) => ({ peerId: other.id, addresses: [addressOf(other)] })))
+    for (const other of others) {
+      await vi.waitUntil(() => dialler.transport.route(other.id) && other.transport.route(dialler.id), WAIT)
+    }
+  }
+
+  async function pair(init: PeerInit = {}): Promise<[LabPeer, LabPeer]> {
+    const peers: [LabPeer, LabPeer] = [
+      await lab.peer('home', { electionTimeoutMs: 5_000, ...init }),
+      await lab.peer('server', { electionTimeoutMs: 5_000, ...init }),
+    ]
+    await link(...peers)
+    return peers
+  }
+
+  async function echoes(socket: Socket): Promise<boolean> {
+    socket.write('ping')
+    const response = new Promise((resolve) => socket.once('data', resolve))
+    return String(await Promise.race([response, closed(socket)])) === 'ping'
+  }
+
+  async function enter(from: LabPeer, to: LabPeer): Promise<Socket> {
+    return dial(await from.transport.tunnels.entrance(to.id))
+  }
+
+  /** Asks for a leg like a member, and leaves the connection to the test. @returns the first bytes of that connection. */
+  async function ticketFor(caller: LabPeer, called: LabPeer, to = called): Promise<Buffer> {
+    const ticket = createTicket()
+    await caller.transport.call(called.id, OPEN_TUNNEL, { from: caller.id, to: to.id, ticket, callerConnects: true })
+    return Buffer.concat([TUNNEL_PREFIX, ticket])
+  }
+
+  function present(peer: LabPeer, header: Uint8Array): Socket {
+    const socket = dial(addressOf(peer))
+    socket.write(header)
+    return socket
+  }
+
+  it('carry all bytes unchanged and in order, whichever side has opened the link', async () => {
+    const [home, server] = await pair()
+    const bytes = randomBytes(12 << 20)
+    const hashOf = (data: Buffer): string => createHash('sha256').update(data).digest('hex')
+    for (const [from, to] of [
+      [home, server],
+      [server, home],
+    ] as const) {
+      const arrived = Promise.withResolvers<Buffer>()
+      await startNode(to, (socket) => arrived.resolve(buffer(socket)))
+      ;(await enter(from, to)).end(bytes)
+      expect(hashOf(await arrived.promise)).toBe(hashOf(bytes))
+    }
+  })
+
+  it('stop the sender while the receiving node hangs, do not delay calls meanwhile, and lose no byte', async () => {
+    const [home, server] = await pair()
+    const arrived = once(await startNode(server, () => {}), 'connection') as Promise<[Socket]>
+    const sender = await enter(home, server)
+    const bytes = randomBytes(64 << 20)
+    sender.end(bytes)
+    const [receiver] = await arrived
+    const ping = { ...OPEN_TUNNEL, name: 'test.ping', request: OPEN_TUNNEL.response }
+    server.transport.handle(ping, async () => null)
+    // Each call takes several turns of the event loop, and each turn could forward megabytes.
+    for (let call = 0; call < 100; call += 1) await home.transport.call(server.id, ping, null)
+
+    expect(sender.writableLength).toBeGreaterThan(0)
+    expect((await buffer(receiver)).equals(bytes)).toBe(true)
+  })
+
+  it('pass a relay, which closes them when a member is removed', async () => {
+    const [home, server] = await pair()
+    const office = await lab.peer('office', { electionTimeoutMs: 5_000 })
+    await link(office, server)
+    await startNode(office)
+    const socket = present(server, await ticketFor(home, server, office))
+    expect(await echoes(socket)).toBe(true)
+
+    server.admission.members = new Set([home.id])
+    server.transport.setPeers([])
+    await closed(socket)
+    await expect(ticketFor(home, server, office)).rejects.toThrow('is not a member')
+  })
+
+  it('of a removed member close at once, with its unused tickets and its entrance', async () => {
+    const [home, server] = await pair()
+    await Promise.all([startNode(home), startNode(server)])
+    const entrance = await server.transport.tunnels.entrance(home.id)
+    const open = [await enter(home, server), dial(entrance)]
+    for (const socket of open) expect(await echoes(socket)).toBe(true)
+    const header = await ticketFor(home, server)
+
+    server.admission.members = new Set()
+    server.transport.setPeers([])
+    await Promise.all(open.map(closed))
+    for (const socket of [present(server, header), await enter(home, server), dial(entrance)])
+      expect(await echoes(socket)).toBe(false)
+  })
+
+  it('admit one connection for each ticket, even if its first bytes arrive in parts', async () => {
+    const [home, server] = await pair()
+    await startNode(server)
+    const header = await ticketFor(home, server)
+    const socket = present(server, header.subarray(0, 5))
+    expect(await echoes(present(server, Buffer.concat([TUNNEL_PREFIX, createTicket()])))).toBe(false)
+    socket.write(header.subarray(5))
+
+    expect(await echoes(socket)).toBe(true)
+    expect(await echoes(present(server, header))).toBe(false)
+  })
+
+  it('do not admit a ticket after its time, and close the connection to the node', async () => {
+    const [home, server] = await pair({ limits: { tunnelSetUpMs: 2_000 } })
+    const arrived = once(await startNode(server), 'connection') as Promise<[Socket]>
+    const header = await ticketFor(home, server)
+    await closed((await arrived)[0])
+
+    expect(await echoes(present(server, header))).toBe(false)
+  })
+
+  it('close the connections of strangers who send nothing or too little', async () => {
+    const server = await lab.peer('server', { limits: { handshakeMs: 100 } })
+    await Promise.all([dial(addressOf(server)), present(server, TUNNEL_PREFIX)].map(closed))
+  })
+
+  it('are not kept out by silent connections', async () => {
+    const [home, server] = await pair({ limits: { pendingLinks: 4, handshakeMs: 600_000 } })
+    await startNode(server)
+    const silent = Array.from({ length: 12 }, () => present(server, TUNNEL_PREFIX).resume())
+    await vi.waitUntil(() => silent.filter((socket) => socket.closed).length === 8, WAIT)
+
+    expect(await echoes(await enter(home, server))).toBe(true)
+  })
+
+  it('are limited for each pair of members', async () => {
+    const [home, server] = await pair({ limits: { tunnelsPerPair: 2 } })
+    await startNode(server)
+    const results = []
+    for (let count = 0; count < 3; count += 1) results.push(await echoes(await enter(home, server)))
+
+    expect(results).toEqual([true, true, false])
+    await expect(ticketFor(home, server)).rejects.toThrow('2 tunnels')
+  })
+
+  it('close when they are idle, and when the IPFS node does not respond', async () => {
+    const [home, server] = await pair({ limits: { tunnelIdleMs: 100, tunnelSetUpMs: 600_000 } })
+    await startNode(server)
+    await closed(await enter(home, server))
+    const hung = await lab.peer('hung', { limits: { tunnelSetUpMs: 100 } })
+    hung.transport.tunnels.setExit({
+      host: '127.0.0.1',
+      addresses: ({ signal }) => new Promise((_, reject) => signal?.addEventListener('abort', reject)),
+    })
+    await link(home, hung)
+    await expect(ticketFor(home, hung)).rejects.toThrow()
+  })
+
+  it('work again at the same entrance after a restart of the member', async () => {
+    const [home, server] = await pair()
+    await startNode(server)
+    const entrance = await home.transport.tunnels.entrance(server.id)
+    const socket = dial(entrance)
+    expect(await echoes(socket)).toBe(true)
+    await server.transport.stop()
+    await closed(socket)
+
+    await startNode(await lab.peer('server'))
+    await vi.waitUntil(() => echoes(dial(entrance)), WAIT)
+  })
+})
+
+describe('nodeEndpoints', () => {
+  const told = ['/ip4/172.17.0.2/tcp/4001', '/ip4/127.0.0.1/tcp/4001/p2p/id', '/ip4/172.17.0.2/tcp/4002/ws']
+
+  it.each([
+    ['on this machine', told, '127.0.0.1', ['127.0.0.1', '172.17.0.2']],
+    ['that filters loopback addresses', told.slice(0, 1), 'localhost', ['172.17.0.2', 'localhost']],
+    ['on another host', told, 'kubo', ['kubo', '172.17.0.2']],
+  ])('finds a node %s', (_, addresses, apiHost, hosts) => {
+    expect(nodeEndpoints(addresses, apiHost)).toMatchObject(hosts.map((host) => ({ host, port: 4001 })))
+  })
+})
