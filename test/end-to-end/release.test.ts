@@ -141,12 +141,15 @@ it('a peer leaves only when the copies of the others are verified', async () => 
 
 it('a peer that cannot fetch is replaced, and a rebalance survives its leader', async () => {
   await using cluster = new TestCluster()
-  // The IPFS nodes of the first and the last peer do not listen, so they cannot connect to each other.
+  // The IPFS nodes of the first and the last peer do not listen on TCP, so they cannot connect to each other.
   for (const isDeaf of [true, false, true]) {
     await cluster.add(undefined, ({ directory }) => {
       const path = join(directory, 'config.json')
       const config = JSON.parse(readFileSync(path, 'utf8')) as Record<string, object>
-      const ipfs = { ...config['ipfs'], ...(isDeaf && { listen: [] }) }
+      const ipfs = {
+        ...config['ipfs'],
+        ...(isDeaf && { listen: [`/unix/${encodeURIComponent(join(directory, 'swarm'))}`] }),
+      }
       writeFileSync(path, JSON.stringify({ ...config, ipfs, cluster: { ...config['cluster'], repinAfter: '3s' } }))
     })
   }

@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { checkTool } from '../tools.ts'
 
 /** Where `build.sh` puts the program. */
-const BINARY = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'kubo-0.43.0')
+export const BINARY = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'pinset', 'kubo-0.43.0')
 
 export const hasKubo = checkTool('Kubo', existsSync(BINARY), 'run test/kubo/build.sh once, which needs Go')
 

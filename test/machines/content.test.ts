@@ -1,40 +1,23 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 
-import { pinset, type TestPeer, until } from '../end-to-end/harness.ts'
-import { canMakeMachines, MachineCluster } from './machines.ts'
+import { type TestPeer, until } from '../end-to-end/harness.ts'
+import { Layout } from './layout.ts'
+import { canMakeMachines } from './machines.ts'
+import { nft } from './namespaces.ts'
 
-/** libp2p takes the IPv4 networks for documentation for private ones. No packet leaves the network of the test. */
-const PUBLIC_NETWORK = '11.77.0'
+/** Like a proxy that passes only libp2p: refuses the packets that begin with the prefix of a tunnel. */
+const PREFIX = Buffer.from('/pinset/tunnel/1').toString('hex')
+const REFUSE_TUNNELS = `iifname eth0 tcp dport 9096 @ih,0,128 0x${PREFIX} reject with tcp reset`
 
-describe.skipIf(!canMakeMachines())('two servers that have only public addresses', () => {
-  let cluster: MachineCluster
-  let oak: TestPeer
-  let elm: TestPeer
-
-  beforeAll(async () => {
-    cluster = new MachineCluster()
-    oak = cluster.addMachine('oak')
-    elm = cluster.addMachine('elm')
-    for (const [at, peer] of cluster.peers.entries()) {
-      cluster.setAddress(peer, `${PUBLIC_NETWORK}.${at + 1}`)
-      cluster.closePort(peer, 4001)
-    }
-    await pinset(['init'], { host: oak.host })
-    await oak.start()
-    writeFileSync(join(cluster.directoryOf(elm.name), 'invitation'), await oak.must('invite'))
-    await pinset(['init', '--join', 'invitation'], { host: elm.host })
-    await elm.start()
-    await cluster.allVoters(2)
-  })
-
-  afterAll(async () => {
-    await cluster[Symbol.asyncDispose]()
-  })
-
-  it('name each other and the closed port, and copy a file when the port is open', async () => {
-    const problem = /the IPFS nodes of elm and oak cannot connect.* port 4001 /u
+describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the link, but no tunnel', () => {
+  it('name each other and the port, and copy a file when the port is open', async () => {
+    await using cluster = new Layout()
+    const [oak, elm] = [cluster.addMachine('oak'), cluster.addMachine('elm')]
+    for (const peer of cluster.peers) nft(cluster.namespaceOf(peer), `add rule inet faults arriving ${REFUSE_TUNNELS}`)
+    await cluster.form()
+    const problem = /the IPFS nodes of elm and oak cannot connect.* port 9096 of elm or TCP port 9096 of oak/u
     const alerts = async (peer: TestPeer): Promise<unknown[]> =>
       (await (await peer.fetch('/health/alerts')).json()) as unknown[]
     expect(await alerts(oak)).toEqual([])
