@@ -95,7 +95,10 @@ export async function openNode(
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
-      onData: (id) => bitswap.heard(id),
+      onData: (id) => {
+        bitswap.heard(id)
+        dagTransfer.heard(id)
+      },
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
     })

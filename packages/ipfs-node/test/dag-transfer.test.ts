@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
@@ -41,6 +42,60 @@ const cidsOf = (node: TestNode): string[] =>
   packedBlocks(node.directory)
     .flatMap(({ cid, isSound }) => (isSound ? cid.toString() : []))
     .sort()
+
+/** Starts nodes that are all members, and connected unless `isApart` says otherwise. */
+async function members(count: number, isApart = (_a: number, _b: number) => false): Promise<TestNode[]> {
+  const all = await Promise.all(Array.from({ length: count }, () => nodes.start()))
+  for (const [a, node] of all.entries())
+    for (const [b, other] of all.entries()) if (a !== b && !isApart(a, b)) await admit(node, other)
+  return all
+}
+
+/** Counts the encrypted bytes that a node sends on all its connections. */
+function sentBy({ running }: TestNode): () => number {
+  let bytes = 0
+  for (const connection of must(running).libp2p.getConnections()) {
+    const { maConn } = connection as unknown as { maConn: { socket: Socket } }
+    const write = maConn.socket.write.bind(maConn.socket)
+    maConn.socket.write = (data: Uint8Array) => ((bytes += data.byteLength), write(data))
+  }
+  return () => bytes
+}
+
+const pinAll = (receivers: readonly TestNode[], cids: readonly string[]): Promise<unknown> =>
+  Promise.all(cids.flatMap((cid) => receivers.map((node) => node.one(`pin/add?arg=${cid}`))))
+
+describe('the source of new content', () => {
+  it.each([
+    ['a large file', [3_000_000]],
+    ['a single block', [200_000]],
+    ['many small pins', Array.from({ length: 30 }, () => 30_000)],
+  ])('sends %s about once for two copies', async (_name, sizes) => {
+    const [source, ...receivers] = (await members(3)) as [TestNode, ...TestNode[]]
+    const cids = await Promise.all(sizes.map((size, n) => source.add(bytesOf(size, n))))
+    const sent = sentBy(source)
+    await pinAll(receivers, cids)
+    for (const node of receivers) expect(cidsOf(node)).toEqual(cidsOf(source))
+    expect(sent() / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.3)
+  })
+
+  it.each(['cannot be reached', 'has deleted them', 'has a damaged one', 'closes each stream'])(
+    'sends blocks again if the first receiver %s',
+    async (fault) => {
+      const isApart = (a: number, b: number): boolean => fault === 'cannot be reached' && a + b === 3
+      const [source, first, second] = (await members(3, isApart)) as [TestNode, TestNode, TestNode]
+      const cid = await add(source, tree(100))
+      await first.one(`pin/add?arg=${cid}`)
+      const { libp2p } = must(first.running)
+      if (fault === 'has deleted them') for (const call of [`pin/rm?arg=${cid}`, 'repo/gc']) await first.lines(call)
+      if (fault === 'has a damaged one') rot(must(packedBlocks(first.directory)[20]))
+      if (fault === 'closes each stream')
+        await libp2p.handle('/pinset/dag/1.0.0', (stream) => stream.abort(new Error('no')), { force: true })
+      await second.one(`pin/add?arg=${cid}`)
+      expect(cidsOf(second)).toEqual(cidsOf(source))
+    },
+  )
+})
 
 describe('the transfer of a DAG', () => {
   it('brings all blocks of a member on one stream, and for a new version only the new blocks', async () => {

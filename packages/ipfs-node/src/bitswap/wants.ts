@@ -31,6 +31,8 @@ export class Session {
   readonly havers = new Set<string>()
   /** The result of the last search for nodes, as a sentence for people. */
   searched = ''
+  /** Called when a peer says that it has a block. Returns true if the caller fetches the block in another way. */
+  takeOver: ((peer: string) => boolean) | undefined
   /** Undefined for a download. */
   readonly pin: CID | undefined
 
@@ -164,6 +166,7 @@ export class Wants {
     if (has) {
       want.session.havers.add(peer)
       want.queried.delete(peer)
+      if (want.session.takeOver?.(peer) === true) return
       const nowMs = performance.now()
       if (want.asked?.peer !== peer && this.#silentMs(want, nowMs) >= SILENT_MS) this.#withdraw(want, nowMs)
     } else {

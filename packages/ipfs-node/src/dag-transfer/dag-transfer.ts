@@ -1,42 +1,44 @@
 /**
- * Copies the missing blocks of a DAG from another member, on one libp2p stream. dag_transfer.proto has the messages.
+ * Copies the missing blocks of a DAG from other members.
  *
- * Each round asks for a manifest of the blocks below the missing ones, and then for those blocks that are not stored.
- * So 4,096 blocks need two round trips, however deep they are, and a new version costs only its changes.
+ * Each round asks the source for a manifest of the blocks below the missing ones, and then for those that are not stored.
+ * So 4,096 blocks need few round trips, however deep they are, and a new version costs only its changes.
+ *
+ * The source refers blocks that it has sent before to their receiver. So receivers fetch different parts and swap them.
+ * If a receiver fails or is slow, the source sends these blocks again.
  */
-import type { Connection, Libp2p, Stream } from '@libp2p/interface'
-import { type LengthPrefixedStream, lpStream } from '@libp2p/utils'
-import { isBlockOf, MAX_BLOCK_BYTES } from '@pinset/dag'
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
+import { isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
-import { createPlainCodec, pb } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
+import { setMaxListeners } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { raceSignal } from 'race-signal'
 
-import { varints } from '../bitswap/keys.ts'
-import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { toError } from '../errors.ts'
+import { DagClient, StreamError } from './dag-client.ts'
+import { DagServer } from './dag-server.ts'
+import { BLOCKS, type Listed, MANIFEST, MAX_CIDS, PROTOCOL } from './messages.ts'
+import type { Release } from './request-window.ts'
 
-const PROTOCOL = '/pinset/dag/1.0.0'
-const MAX_CIDS = 4096
 /** The length of the first manifest. The next ones are longer if most of their blocks are new. */
 const MIN_CIDS = 256
 const GROWTH = 16
-const MAX_LIST_BYTES = 1 << 20
-/** A response has at most this many bytes of blocks, or one block. */
+/** A response has at most this many bytes of blocks and a quarter of the window, or one block. */
 const BATCH_BYTES = 1 << 20
-const MAX_RESPONSE_BYTES = MAX_BLOCK_BYTES + (64 << 10)
-/** Requests without a response. This limits the memory of both nodes, and allows 40 MB/s at a round trip of 100 ms. */
-const WINDOW = 4
-const MAX_STREAMS = 64
+const MAX_STREAMS = 8
 /** Streams to one member for one DAG. Each new connection of the member ends a stream. */
 const MAX_ATTEMPTS = 3
-/** Field 1 of `DagBlocks`, with a length. */
-const TAG_BLOCK = 0x0a
-/** The stream fails if the other node sends nothing for this time while a response is due. */
-const IDLE_MS = 12_000
-/** The sender waits longer, because its responses may be in the queue of a slow line. */
-const SERVER_IDLE_MS = 120_000
+/** Referred blocks wait this long for the window of the other receiver. Then the source may send them too. */
+const PATIENCE_MS = 2000
+/** Pauses between requests for a block that the other receiver is still fetching, and their limit in total. */
+const MIN_POLL_MS = 4
+const MAX_POLL_MS = 250
+const MAX_PENDING_MS = 120_000
+/** Referrals to a member are ignored for this time after its stream has failed. */
+const FAILED_MS = 30_000
+const ENDED = new Error('the transfer has ended')
 
 export interface DagTransferComponents {
   readonly libp2p: Libp2p
@@ -52,30 +54,57 @@ export interface PullOptions {
   readonly onBlock: (bytes: number) => void
 }
 
-interface Listed {
-  readonly cid: CID
-  readonly size: number
+/** The blocks of a request that have not come. */
+interface Rest {
+  readonly referred: Map<string, Listed[]>
+  readonly pending: Listed[]
+  readonly failed: Listed[]
 }
-
-/** The other node has failed. Errors of this node's disk end the pin instead. */
-class StreamError extends Error {}
 
 export class DagTransfer {
   readonly #components: DagTransferComponents
+  /** The connected nodes that have this protocol. Kubo lacks it. */
+  readonly #peers = new Set<string>()
+  readonly #clients = new Map<string, DagClient>()
+  /** The requests to sources, by multihash, until their blocks are in the index. */
+  readonly #pending = new Map<string, Promise<unknown>>()
 
   constructor(components: DagTransferComponents) {
     this.#components = components
   }
 
   async start(): Promise<void> {
-    await this.#components.libp2p.handle(PROTOCOL, (stream, connection) => this.#serve(stream, connection), {
+    const { libp2p } = this.#components
+    const server = new DagServer({ ...this.#components, isPending: (key) => this.#pending.has(key) })
+    await libp2p.handle(PROTOCOL, (stream, { remotePeer }) => server.serve(stream, remotePeer.toString()), {
       maxInboundStreams: MAX_STREAMS,
       maxOutboundStreams: MAX_STREAMS,
     })
+    await libp2p.register(PROTOCOL, {
+      onConnect: (id) => void this.#peers.add(id.toString()),
+      onDisconnect: (id) => void this.#peers.delete(id.toString()),
+    })
+    // After a change of address, the older connections are dead.
+    libp2p.addEventListener('connection:open', ({ detail }) => this.#drop(detail.remotePeer.toString()))
+    libp2p.addEventListener('connection:close', ({ detail }) => {
+      const name = detail.remotePeer.toString()
+      if (this.#clients.get(name)?.connection === detail) this.#drop(name)
+    })
+  }
+
+  /** Whether this node can pull from the other node. */
+  canPullFrom(peer: string): boolean {
+    return this.#peers.has(peer) && this.#components.isMember(peer)
+  }
+
+  /** Call this when bytes from a node arrive. */
+  heard(id: PeerId): void {
+    this.#clients.get(id.toString())?.heard()
   }
 
   /**
-   * Fetches the missing blocks of a DAG that connected members have.
+   * Fetches the missing blocks of a DAG that connected members have. After an abort, the blocks that are on their way are
+   * still stored, so that the next attempt does not fetch them again.
    *
    * @param sources - nodes that have the root. They are asked first. If there are only non-members, nobody is asked.
    */
@@ -88,175 +117,197 @@ export class DagTransfer {
         if ((await this.#pullFrom(member, root, options)) === 'ended') break
   }
 
-  /** `interrupted`: there is a newer connection. After a change of address, the older ones are dead. */
+  /** `interrupted`: the connection has changed. */
   async #pullFrom(member: string, root: CID, options: PullOptions): Promise<'ended' | 'interrupted'> {
-    const { libp2p, logger } = this.#components
-    const [connection] = libp2p
-      .getConnections()
-      .filter(({ remotePeer }) => remotePeer.toString() === member)
-      .sort((a, b) => b.timeline.open - a.timeline.open)
-    if (connection === undefined) return 'ended'
-    const replaced = new AbortController()
-    const onConnection = ({ detail }: CustomEvent<Connection>): void => {
-      if (detail.remotePeer.equals(connection.remotePeer)) replaced.abort()
-    }
-    const signal = AbortSignal.any([options.signal, replaced.signal])
-    libp2p.addEventListener('connection:open', onConnection)
+    const source = this.#client(member, 0)
+    if (source === undefined) return 'ended'
+    const ended = new AbortController()
+    const signal = AbortSignal.any([options.signal, ended.signal])
+    setMaxListeners(0, signal)
     try {
-      const stream = await connection
-        .newStream(PROTOCOL, { signal: AbortSignal.any([signal, AbortSignal.timeout(IDLE_MS)]) })
-        .catch((cause: unknown) => Promise.reject(new StreamError('no stream; Kubo lacks this protocol', { cause })))
-      using channel = new Channel(stream, IDLE_MS, signal)
-      for (let fetched = await this.#round(root, MIN_CIDS, channel, options); fetched > 0;)
-        fetched = await this.#round(root, Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH)), channel, options)
+      for (let limit = MIN_CIDS; ;) {
+        const fetched = await raceSignal(this.#round(root, limit, source, { ...options, signal }), signal)
+        if (fetched === 0) return 'ended'
+        limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
+      }
     } catch (err) {
       options.signal.throwIfAborted()
       if (!(err instanceof StreamError)) throw err
-      logger.debug('A member does not send a DAG', { ipfsPeer: member, err })
+      this.#components.logger.debug('A member does not send a DAG', { ipfsPeer: member, err })
       await options.transfer.flush()
+      return this.#newestConnection(member) === source.connection ? 'ended' : 'interrupted'
     } finally {
-      libp2p.removeEventListener('connection:open', onConnection)
+      ended.abort(ENDED)
     }
-    return replaced.signal.aborted ? 'interrupted' : 'ended'
   }
 
   /** @returns the number of requested blocks, or 0 if no missing block of the DAG has come. */
-  async #round(root: CID, limit: number, channel: Channel, { transfer, onBlock }: PullOptions): Promise<number> {
+  async #round(root: CID, limit: number, source: DagClient, options: PullOptions): Promise<number> {
     const { store } = this.#components
     const absent = store.index.missing(root, limit / 2).filter((cid) => store.size(cid) === undefined)
     if (absent.length === 0) return 0
-    await channel.write(REQUEST.encode({ wantsBlocks: false, cids: absent, limit }))
-    const wanted = (await channel.read(MANIFEST.decode)).filter(({ cid }) => store.size(cid) === undefined)
-    const batches = batchesOf(wanted)
-    let requested = 0
-    for (const [at, cids] of batches.entries()) {
-      for (; requested < Math.min(at + WINDOW, batches.length); requested += 1)
-        await channel.write(REQUEST.encode({ wantsBlocks: true, cids: batches[requested] ?? [], limit }))
-      const blocks = await channel.read(BLOCKS.decode)
-      for (const [place, cid] of cids.entries()) {
-        const bytes = blocks[place]
-        // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
-        if (bytes === undefined || bytes.byteLength > MAX_BLOCK_BYTES || !isBlockOf(cid, bytes)) continue
-        await transfer.put(cid, bytes)
-        onBlock(bytes.byteLength)
+    const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
+    const wanted = this.#notStored(await source.request(request, MANIFEST.decode))
+    const fetches: Promise<void>[] = []
+    const failure = Promise.withResolvers<void>()
+    const start = async (): Promise<void> => {
+      for (const queue = [...wanted]; queue.length > 0;) {
+        const batch = takeBatch(queue, Math.min(BATCH_BYTES, source.window.bytes / 4))
+        const release = await source.window.acquire(bytesOf(batch), options.signal)
+        fetches.push(this.#fetch(batch, source, release, options).catch(failure.reject))
       }
+      await Promise.all(fetches)
     }
-    await transfer.flush()
+    await Promise.race([failure.promise, start()])
+    await options.transfer.flush()
     return absent.some((cid) => store.size(cid) !== undefined) ? wanted.length : 0
   }
 
-  async #serve(stream: Stream, { remotePeer }: Connection): Promise<void> {
-    const { store, isMember } = this.#components
-    try {
-      using channel = new Channel(stream, SERVER_IDLE_MS)
-      while (isMember(remotePeer.toString())) {
-        const { wantsBlocks, cids, limit } = await channel.read(REQUEST.decode)
-        const manifest = (): Listed[] =>
-          store.index.manifest(cids, Math.min(limit, MAX_CIDS)).map((row) => ({ cid: cidOfRow(row), size: row.length }))
-        await channel.write(wantsBlocks ? encodeBlocks(await this.#read(cids)) : MANIFEST.encode(manifest()))
+  /** Fetches a batch from the source, or from the members to which it refers. */
+  async #fetch(batch: readonly Listed[], source: DagClient, release: Release, options: PullOptions): Promise<void> {
+    const own: Listed[] = []
+    const shared: Listed[] = []
+    const others = new Set<Promise<unknown>>()
+    for (const block of this.#notStored(batch)) {
+      const other = this.#pending.get(multihashKey(block.cid.multihash))
+      ;(other === undefined ? own : shared).push(block)
+      if (other !== undefined) others.add(other)
+    }
+    const response = this.#request(own, source, { ...options, acceptsReferrals: true }).finally(release)
+    const keys = own.map(({ cid }) => multihashKey(cid.multihash))
+    const stored = response
+      .then(() => options.transfer.flush())
+      .catch(() => {})
+      .then(() => keys.forEach((key) => this.#pending.delete(key)))
+    for (const key of keys) this.#pending.set(key, stored)
+    const { referred } = await response
+    await Promise.all([...referred].map(([member, blocks]) => this.#follow(member, blocks, source, options)))
+    // Another pin, or an earlier attempt, has requested these blocks.
+    await Promise.all(others)
+    const rest = this.#notStored(shared)
+    if (rest.length > 0)
+      await this.#fetch(rest, source, await source.window.acquire(bytesOf(rest), options.signal), options)
+  }
+
+  /** Fetches referred blocks. The source sends those that the member does not send in time. */
+  async #follow(member: string, blocks: readonly Listed[], source: DagClient, options: PullOptions): Promise<void> {
+    const { signal } = options
+    const request = { ...options, acceptsReferrals: false }
+    const holder = this.#client(member, FAILED_MS)
+    const untilMs = performance.now() + MAX_PENDING_MS
+    const failed: Listed[] = []
+    let pending = blocks
+    for (let pauseMs = MIN_POLL_MS; holder !== undefined && performance.now() < untilMs; pauseMs *= 1.5) {
+      const [client, release] = await acquireEither(holder, source, bytesOf(pending), signal)
+      try {
+        const rest = await this.#request(pending, client, request).finally(release)
+        if (client === holder) failed.push(...rest.failed)
+        pending = rest.pending
+      } catch (err) {
+        if (client === holder && err instanceof StreamError) break
+        throw err
       }
-    } catch {
-      // The receiver ends each transfer by closing the stream.
+      if (pending.length === 0) break
+      await sleep(Math.min(pauseMs, MAX_POLL_MS), undefined, { signal })
     }
+    failed.push(...pending)
+    if (failed.length === 0) return
+    const release = await source.window.acquire(bytesOf(failed), signal)
+    await this.#request(failed, source, request).finally(release)
   }
 
-  /** Does not check the hashes, because the receiver does. */
-  async #read(cids: readonly CID[]): Promise<Uint8Array[]> {
-    const { index, disk } = this.#components.store
-    const rows = cids.map((cid) => index.location(cid.multihash.bytes))
-    if (rows.reduce((sum, row) => sum + (row?.length ?? 0), 0) > MAX_BLOCK_BYTES)
-      throw new RangeError('the request is too large')
-    const none = new Uint8Array()
-    return await Promise.all(rows.map(async (row) => (row ? await disk.read(row).catch(() => none) : none)))
-  }
-}
-
-function batchesOf(blocks: readonly Listed[]): CID[][] {
-  const batches: CID[][] = []
-  let bytes = Infinity
-  for (const { cid, size } of blocks) {
-    bytes += size
-    if (bytes <= BATCH_BYTES) batches.at(-1)?.push(cid)
-    else {
-      batches.push([cid])
-      bytes = size
+  /** Sends one request, and stores the blocks that match their hashes. */
+  async #request(
+    wanted: readonly Listed[],
+    client: DagClient,
+    { acceptsReferrals, transfer, onBlock }: PullOptions & { readonly acceptsReferrals: boolean },
+  ): Promise<Rest> {
+    const rest: Rest = { referred: new Map(), pending: [], failed: [] }
+    if (wanted.length === 0) return rest
+    const request = { wantsBlocks: true, cids: wanted.map(({ cid }) => cid), limit: 0, acceptsReferrals }
+    const { blocks, referrals, pending } = await client.request(request, BLOCKS.decode)
+    const lists = new Map(pending.map((position) => [position, rest.pending]))
+    for (const { member, positions } of acceptsReferrals ? referrals : []) {
+      const list: Listed[] = []
+      rest.referred.set(member, list)
+      for (const position of positions) lists.set(position, list)
     }
-  }
-  return batches
-}
-
-/** Messages on a stream, with an idle timeout. Every failure is a `StreamError`. */
-class Channel implements Disposable {
-  readonly #stream: Stream
-  readonly #messages: LengthPrefixedStream
-  readonly #idleMs: number
-  readonly #signal: AbortSignal | undefined
-  #timer: NodeJS.Timeout | undefined
-
-  constructor(stream: Stream, idleMs: number, signal?: AbortSignal) {
-    this.#stream = stream
-    this.#messages = lpStream(stream, { maxDataLength: MAX_RESPONSE_BYTES, maxBufferSize: WINDOW * MAX_RESPONSE_BYTES })
-    this.#idleMs = idleMs
-    this.#signal = signal
-    for (const event of ['message', 'drain'] as const) stream.addEventListener(event, () => this.#timer?.refresh())
-  }
-
-  async read<Message>(decode: (bytes: Uint8Array) => Message): Promise<Message> {
-    return await this.#wait(async (options) => decode((await this.#messages.read(options)).subarray()))
-  }
-
-  async write(bytes: Uint8Array): Promise<void> {
-    await this.#wait((options) => this.#messages.write(bytes, options))
-  }
-
-  [Symbol.dispose](): void {
-    this.#stream.abort(new Error('the transfer has ended'))
-  }
-
-  async #wait<Result>(work: (options: { readonly signal?: AbortSignal }) => Promise<Result>): Promise<Result> {
-    this.#timer = setTimeout(() => this.#stream.abort(new Error('the other node sends nothing')), this.#idleMs)
-    try {
-      return await work(this.#signal === undefined ? {} : { signal: this.#signal })
-    } catch (cause) {
-      throw new StreamError(toError(cause).message, { cause })
-    } finally {
-      clearTimeout(this.#timer)
-      this.#timer = undefined
+    for (const [position, block] of wanted.entries()) {
+      const bytes = blocks[position]
+      const list = lists.get(position)
+      if (list !== rest.pending) client.window.answered(block.size)
+      if (list !== undefined) list.push(block)
+      // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
+      else if (bytes === undefined || bytes.byteLength > MAX_BLOCK_BYTES || !isBlockOf(block.cid, bytes))
+        rest.failed.push(block)
+      else {
+        await transfer.put(block.cid, bytes)
+        onBlock(bytes.byteLength)
+      }
     }
+    return rest
+  }
+
+  #notStored(blocks: readonly Listed[]): Listed[] {
+    return blocks.filter(({ cid }) => this.#components.store.size(cid) === undefined)
+  }
+
+  /** Undefined if the node is no connected member, or if its stream has failed in the last `failedMs`. */
+  #client(member: string, failedMs: number): DagClient | undefined {
+    if (!this.#components.isMember(member)) return undefined
+    const known = this.#clients.get(member)
+    if (known !== undefined && known.closedAtMs === undefined) return known
+    if (performance.now() - (known?.closedAtMs ?? -Infinity) < failedMs) return undefined
+    const connection = this.#newestConnection(member)
+    if (connection === undefined) return undefined
+    const client = new DagClient(connection)
+    this.#clients.set(member, client)
+    return client
+  }
+
+  #newestConnection(member: string): Connection | undefined {
+    return this.#components.libp2p.getConnections(peerIdFromString(member)).findLast(({ status }) => status === 'open')
+  }
+
+  #drop(member: string): void {
+    this.#clients.get(member)?.close(new Error('the connection has changed'))
+    this.#clients.delete(member)
   }
 }
 
-const REQUEST = createPlainCodec(
-  'a request for a DAG',
-  pb.DagRequest,
-  {
-    decode: ({ wantsBlocks, cids, limit }) => ({ wantsBlocks, limit, cids: toCids(cids) }),
-    encode: ({ wantsBlocks, cids, limit }) => ({ wantsBlocks, limit, cids: cids.map(({ bytes }) => bytes) }),
-  },
-  { maxBytes: MAX_LIST_BYTES },
-)
-
-const MANIFEST = createPlainCodec(
-  'the manifest of a DAG',
-  pb.DagManifest,
-  {
-    decode: ({ cids, sizes }): readonly Listed[] => toCids(cids).map((cid, at) => ({ cid, size: sizes[at] ?? 0 })),
-    encode: (blocks) => ({ cids: blocks.map(({ cid }) => cid.bytes), sizes: blocks.map(({ size }) => size) }),
-  },
-  { maxBytes: MAX_LIST_BYTES },
-)
-
-const BLOCKS = createPlainCodec('blocks of a DAG', pb.DagBlocks, {
-  decode: ({ blocks }): Uint8Array[] => blocks,
-  encode: (blocks) => ({ blocks }),
-})
-
-/** Does the same as `BLOCKS.encode`, which copies each block three times. */
-function encodeBlocks(blocks: readonly Uint8Array[]): Uint8Array {
-  return Buffer.concat(blocks.flatMap((bytes) => [varints(TAG_BLOCK, bytes.byteLength), bytes]))
+/** Waits for the window of `first`. After `PATIENCE_MS`, takes the window that is free first. */
+async function acquireEither(
+  first: DagClient,
+  second: DagClient,
+  bytes: number,
+  signal: AbortSignal,
+): Promise<readonly [DagClient, Release]> {
+  const decided = new AbortController()
+  const either = AbortSignal.any([signal, decided.signal])
+  const { promise, resolve, reject } = Promise.withResolvers<readonly [DagClient, Release]>()
+  const acquire = (client: DagClient): void =>
+    void client.window.acquire(bytes, either).then((release) => {
+      if (decided.signal.aborted) release()
+      else resolve([client, release])
+      decided.abort(ENDED)
+    }, reject)
+  acquire(first)
+  const timer = setTimeout(acquire, PATIENCE_MS, second)
+  try {
+    return await promise
+  } finally {
+    clearTimeout(timer)
+    decided.abort(ENDED)
+  }
 }
 
-function toCids(list: readonly Uint8Array[]): readonly CID[] {
-  if (list.length > MAX_CIDS) throw new RangeError(`more than ${MAX_CIDS} CIDs`)
-  return list.map((bytes) => cidFromBytes(bytes))
+/** Removes the first blocks from the queue: at least one, and at most `maxBytes`. */
+function takeBatch(queue: Listed[], maxBytes: number): Listed[] {
+  let bytes = 0
+  const end = queue.findIndex(({ size }) => (bytes += size) > maxBytes)
+  return queue.splice(0, end < 0 ? queue.length : Math.max(1, end))
+}
+
+function bytesOf(blocks: readonly Listed[]): number {
+  return blocks.reduce((sum, { size }) => sum + size, 0)
 }

@@ -18,6 +18,7 @@ import { walkDag } from './walk-dag.ts'
 /** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
 const MAX_NAME_BYTES = 255
+const FOUND = new Error('a member has the root')
 
 /** The blocks that a pin has fetched or found, and their bytes. */
 export interface PinProgress {
@@ -43,7 +44,7 @@ export interface Copy {
 export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'>
-  readonly dagTransfer?: Pick<DagTransfer, 'pull'>
+  readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
 }
 
 interface Fetch {
@@ -177,7 +178,19 @@ export class Pins {
   async #pullFromMembers(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer } = this.#components
     const { transfer, session, signal, progress } = fetch
-    await this.#get(root, fetch)
+    // The DAG transfer brings the root too, so that content of a single block also leaves its source once.
+    const found = new AbortController()
+    session.takeOver = (peer) => {
+      if (dagTransfer?.canPullFrom(peer) === true) found.abort(FOUND)
+      return found.signal.aborted
+    }
+    try {
+      await this.#get(root, { ...fetch, signal: AbortSignal.any([signal, found.signal]) })
+    } catch (err) {
+      if (!found.signal.aborted) throw err
+    } finally {
+      session.takeOver = undefined
+    }
     await transfer.flush()
     const onBlock = (bytes: number): void => count(progress, bytes)
     if (!store.isComplete(root)) await dagTransfer?.pull(root, session.havers, { transfer, signal, onBlock })
