@@ -34,7 +34,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     await using layout = new Layout()
     const nas = addHome(layout, 'nas')
     addHome(layout, 'office')
-    layout.configure(nas, { PINSET_CLUSTER_ANNOUNCE: layout.forwardPort(nas, 19_096) })
+    layout.configure(nas, { PINSET_CLUSTER_ANNOUNCE: layout.forwardPort(nas, 19_096), PINSET_IPFS_LISTEN: 'off' })
     await layout.form()
     await layout.copyWithEachLeader()
   })

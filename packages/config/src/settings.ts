@@ -169,7 +169,7 @@ export const CONFIG = z.strictObject({
       example: 'http://127.0.0.1:5001',
     }),
     listen: setting(ADDRESSES, {
-      about: 'Where other IPFS nodes reach the IPFS node of this peer.',
+      about: 'Where IPFS nodes outside of the cluster reach the IPFS node of this peer. Members do not need it.',
       default: ['/ip4/0.0.0.0/tcp/4001'],
       example: '/ip4/0.0.0.0/tcp/4001',
     }),

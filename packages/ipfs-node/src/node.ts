@@ -176,7 +176,7 @@ function explainListenError(cause: Error): never {
   const [, address] = /(\/ip\S+): Error: listen EADDRINUSE/.exec(cause.message) ?? []
   if (address === undefined) throw cause
   throw new NodeError(
-    `another program uses the port of ${address}; stop that program, or choose another port with \`pinset config ipfs.listen ADDRESS\``,
+    `another program uses the port of ${address}; stop that program, or choose another port with \`pinset config ipfs.listen ADDRESS\` (\`off\` if no content is public)`,
   )
 }
 

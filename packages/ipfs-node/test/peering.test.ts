@@ -26,3 +26,20 @@ it('foreign nodes cannot take all connections: the oldest one goes, never that o
   const wanted = [known, ...foreign.slice(1)].map((each) => String(each?.peerId))
   expect(node.getPeers().map(String).toSorted()).toEqual(wanted.toSorted())
 })
+
+it('a node behind a tunnel is reached only through it, even if somebody names another address', async () => {
+  const member = await createNode({ listen: ['/ip4/127.0.0.1/tcp/0', '/ip4/127.0.0.1/tcp/0'] })
+  await member.start()
+  onTestFinished(() => member.stop())
+  const [tunnel, other] = member.getMultiaddrs().map((address) => [address])
+  const node = await start()
+  const peering = new Peering({ libp2p: node, logger: silentLogger })
+  onTestFinished(() => peering.stop())
+  const usesTunnel = (): boolean => String(node.getConnections().map(({ remoteAddr }) => remoteAddr)) === String(tunnel)
+
+  await node.dial(must(other))
+  peering.add(member.peerId, must(tunnel))
+  await until(usesTunnel)
+  await node.dial(must(other), { force: true }).catch(() => {})
+  await until(usesTunnel)
+})

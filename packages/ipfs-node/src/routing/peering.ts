@@ -2,9 +2,12 @@
  * Keeps connections to the given nodes, and never stops dialling them. (The keep-alive of libp2p stops after five attempts.)
  *
  * At its limit, libp2p refuses all new connections. So `Peering` acts before that: it evicts the oldest connection of a foreign node.
+ *
+ * A node that has only a loopback address is behind a tunnel of the peer. Connections to its other addresses would bypass the peer, so they are closed.
  */
-import type { Libp2p, PeerId } from '@libp2p/interface'
+import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
+import { isLoopback } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
@@ -42,7 +45,7 @@ export class Peering {
     this.#logger = components.logger
     this.#maxConnections = maxConnections
     this.#libp2p.addEventListener('peer:disconnect', this.#onDisconnect)
-    this.#libp2p.addEventListener('connection:open', this.#freeUpSpace)
+    this.#libp2p.addEventListener('connection:open', this.#onOpen)
   }
 
   /** The new addresses replace the known addresses. If one is new, the node is dialled even if it is connected. */
@@ -55,6 +58,7 @@ export class Peering {
     target.hasMoved ||= addresses.some((address) => !target.addresses.some((old) => old.equals(address)))
     target.addresses = addresses
     this.#targets.set(name, target)
+    for (const connection of this.#libp2p.getConnections(id)) this.#closeIfBypass(connection)
     this.#schedule(target, 0)
   }
 
@@ -74,7 +78,7 @@ export class Peering {
   stop(): void {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
     this.#libp2p.removeEventListener('peer:disconnect', this.#onDisconnect)
-    this.#libp2p.removeEventListener('connection:open', this.#freeUpSpace)
+    this.#libp2p.removeEventListener('connection:open', this.#onOpen)
     for (const { timer } of this.#targets.values()) clearTimeout(timer)
     this.#targets.clear()
   }
@@ -84,7 +88,19 @@ export class Peering {
     if (target !== undefined) this.#schedule(target, MIN_REDIAL_MS)
   }
 
-  readonly #freeUpSpace = (): void => {
+  readonly #onOpen = (event: CustomEvent<Connection>): void => {
+    this.#closeIfBypass(event.detail)
+    this.#freeUpSpace()
+  }
+
+  #closeIfBypass(connection: Connection): void {
+    const [tunnel, ...others] = this.#targets.get(connection.remotePeer.toString())?.addresses ?? []
+    if (tunnel === undefined || others.length > 0 || !isLoopback(tunnel)) return
+    if (connection.direction === 'outbound' && !connection.remoteAddr.equals(tunnel))
+      connection.abort(new Error('members are reached through their tunnels'))
+  }
+
+  #freeUpSpace(): void {
     const connections = this.#libp2p.getConnections()
     if (connections.length <= this.#maxConnections) return
     const [oldest] = connections

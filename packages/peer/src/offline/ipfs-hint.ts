@@ -19,7 +19,7 @@ export async function ipfsHint({ ipfs }: Config): Promise<string | null> {
   if (await responses(KUBO_API))
     return `An IPFS node runs on this machine. To use it, make the peer with \`pinset init --ipfs ${KUBO_API}\`, or run \`pinset config ipfs.api ${KUBO_API}\`.`
   if (await isFree({ host, port: Number(port) })) return null
-  return `Another program uses port ${port}, which the IPFS node of this peer needs. Stop that program, or choose another port with \`pinset config ipfs.listen /ip4/0.0.0.0/tcp/PORT\`. If it is another peer, run \`pinset init\` again with \`--force --listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0\`.`
+  return `Another program uses port ${port}, on which the IPFS node of this peer listens. Only public content needs this port: give it up with \`pinset config ipfs.listen off\`, or choose another one with \`pinset config ipfs.listen /ip4/0.0.0.0/tcp/PORT\`. If it is another peer, run \`pinset init\` again with \`--force --listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0\`.`
 }
 
 async function responses(api: string): Promise<boolean> {
