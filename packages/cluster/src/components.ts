@@ -41,7 +41,7 @@ export interface ClusterComponents {
   /** The free space on the disk of the log. */
   readonly freeLogBytes: () => Promise<number>
   readonly rpc: Rpc
-  readonly dialer: Dialer & Pick<Transport, 'traffic'>
+  readonly dialer: Dialer & Pick<Transport, 'linkReports' | 'dialProblem' | 'traffic'>
 }
 
 export interface ClusterInit {

@@ -8,6 +8,7 @@ import { clusterPeers } from './cluster-peers.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { Alerts } from './monitor/alerts.ts'
+import { withLinks } from './monitor/links.ts'
 import { clusterPins } from './pins/cluster-pins.ts'
 import { handleMemberRequests } from './rpc/handlers.ts'
 import { PinStatusReader } from './status/pin-status.ts'
@@ -44,7 +45,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     traffic: () => dialer.traffic(),
     newSecret: (options) => secret.renew(options),
     clusterStatus: () => ({
-      ...consensus.status(),
+      ...withLinks(consensus.status(), dialer),
       ...(backups.status && { backup: backups.status }),
       ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
       ...(ipfsProblems.all.length > 0 && { ipfsProblems: ipfsProblems.all }),

@@ -89,6 +89,12 @@ export const CONFIG = z.strictObject({
       default: [],
       example: '/ip4/203.0.113.7/tcp/9096',
     }),
+    mdns: setting(FLAG, {
+      about:
+        'Search the local network with multicast DNS while a member has no direct link. So peers find each other after all their addresses have changed.',
+      default: true,
+      example: 'false',
+    }),
     electionTimeout: setting(duration('100ms', '1m'), {
       about:
         'How long the peers wait for a silent leader before they elect another one. Use the same value on all peers.',

@@ -113,6 +113,16 @@ export const CLUSTER_STATUS = format<ClusterStatus>(
     pending: z.boolean(),
     members: MEMBERS,
     quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
+    links: optional(
+      z.array(
+        z.object({
+          peerIds: z.tuple([peerId, peerId]),
+          state: z.enum(['direct', 'relayed', 'down']),
+          relay: optional(peerId),
+          problem: optional(text),
+        }),
+      ),
+    ),
     replication: REPLICATION.schema,
     secretIsChanging: z.boolean(),
     haltedReason: omitEmpty(z.nullable(text), null),

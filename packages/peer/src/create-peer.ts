@@ -39,6 +39,7 @@ import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
+import { openAddressBook } from './repo/address-book.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
 import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
@@ -97,6 +98,8 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     const storage = await openDatabase(options, counters, owned)
     const invitation = await readInvitation(directory)
     const listen = await recallPorts(directory, config.cluster.listen)
+    const addressBook = await openAddressBook(directory, logger)
+    owned.push(() => addressBook.close())
     const transport = await createTransport(
       { logger },
       {
@@ -104,6 +107,8 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
         secrets: [await readClusterKey(directory)],
         listen,
         announce: config.cluster.announce,
+        mdns: config.cluster.mdns,
+        addressBook,
         electionTimeoutMs,
         release: VERSION,
       },
@@ -261,7 +266,7 @@ async function startAboveConsensus(
       counters,
       metrics: (options) =>
         metricsText(
-          { consensus, tracker, allocator, watch, ipfsConnections, counters, backups },
+          { consensus, links: transport, tracker, allocator, watch, ipfsConnections, counters, backups },
           { peerId, name: config.name, directory: directory.path },
           options,
         ),

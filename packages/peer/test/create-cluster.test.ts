@@ -68,7 +68,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
   )
   const secret = { renew: () => Promise.reject(new Error('not asked')), save: async () => {} }
   const users = new ClusterUsers(consensus, createToken())
-  const dialer = { listenAddresses: () => [] } as unknown as ClusterComponents['dialer']
+  const dialer = { listenAddresses: () => [], linkReports: () => new Map() } as unknown as ClusterComponents['dialer']
   const init = { peerId: SELF, name: 'first', tags: {}, version: '1', newcomerWaitMs }
   return {
     peer: createCluster(

@@ -101,6 +101,7 @@ describe('metricsText()', () => {
       const status: Partial<ClusterStatus> = { relation: 'member', role: 'follower', leader: null, haltedReason: null }
       return {
         ...status,
+        peerId: SELF,
         term: 3,
         commitIndex: 5,
         appliedIndex: 5,
@@ -120,6 +121,7 @@ describe('metricsText()', () => {
     const allocator = { unplacedCopies: 0 }
     const components = {
       consensus,
+      links: { linkReports: () => new Map([[SELF, [{ peerId: memberOf('bob').peerId, relay: null }]]]), dialProblem: () => null },
       tracker,
       allocator,
       watch,
@@ -141,6 +143,9 @@ describe('metricsText()', () => {
       pinset_voters: 2,
       [`pinset_member_reachable${labels('alice')}`]: 1,
       [`pinset_member_reachable${labels('bob')}`]: 0,
+      [`pinset_member_link${labels('bob').replace('}', ',state="down"}')}`]: 1,
+      [`pinset_member_link${labels('bob').replace('}', ',state="direct"}')}`]: 0,
+      pinset_failures_tolerated: 0,
       [`pinset_member_applied_index${labels('alice')}`]: 5,
       pinset_pins: 1,
       'pinset_peer_pins{status="pinned"}': 1,

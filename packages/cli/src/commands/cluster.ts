@@ -1,7 +1,7 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import { type ClusterStatus, type ReplicationFactors } from '@pinset/interface'
-import { absenceText, nameOf } from '@pinset/model'
+import { absenceText, linkSentences, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
 
@@ -24,7 +24,7 @@ const MEMBER_COLUMNS: readonly Column[] = [
 
 export function clusterCommand(context: Context): Command {
   const status = new Command('status')
-    .description('Show the peers, which one leads, and how many may fail. More details: --json')
+    .description('Show the peers, their links, which one leads, and how many may fail. More details: --json')
     .action(async () => {
       const client = await context.client()
       const found = await client.cluster({ signal: context.signal })
@@ -139,6 +139,7 @@ function sentencesOf(status: ClusterStatus): string[] {
   return [
     ...(absence === null ? [] : [absence]),
     quorumText(status),
+    ...linkSentences(status).map(visible),
     ...(quorum.reachable < quorum.size && absence === null
       ? ['if most peers are lost for good, see `pinset cluster recover --help`']
       : []),

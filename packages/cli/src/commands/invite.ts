@@ -1,5 +1,6 @@
 /** `pinset invite` and `pinset invitations`. */
 import { INVITATION } from '@pinset/endpoints'
+import { isPrivateAddress } from '@pinset/model'
 import { Command, Option } from 'commander'
 import { fchmodSync, fstatSync } from 'node:fs'
 
@@ -52,15 +53,22 @@ async function invite(context: Context, name: string, { for: validMs, vote }: In
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
   const asked = { name, expireAtMs: Date.now() + validMs, wanted: vote ? 'voter' : 'learner' } as const
   const createTicket = async (): Promise<string> => (await client.invite(asked, { signal })).ticket
-  const invitation = await createInvitation(directory, await client.cluster({ signal }), createTicket)
+  const status = await client.cluster({ signal })
+  const invitation = await createInvitation(directory, status, createTicket)
   await context.print(
     invitation,
     (token) => ({ token }),
     (token) => token,
   )
-  if (io.stdout.isTTY === true && !context.json)
+  if (io.stdout.isTTY !== true || context.json) return
     context.note(
       'On the new machine, run `pinset init --join INVITATION` with this text, and then `pinset start`. Keep the text secret: whoever has it can join.',
+    )
+  const addresses = status.members.flatMap((member) => member.addresses)
+  const [, port] = /\/tcp\/(\d+)/u.exec(addresses[0] ?? '') ?? []
+  if (port !== undefined && addresses.every(isPrivateAddress))
+    context.note(
+      `This invitation works only in the local network. For a machine outside, first forward TCP port ${port} on your router, and put the address of the router into \`cluster.announce\`.`,
     )
 }
 

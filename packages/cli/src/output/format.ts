@@ -9,7 +9,7 @@ import {
   type PinCounts,
   type ReplicationFactors,
 } from '@pinset/interface'
-import { bytesText, countText, numberText, nameOf } from '@pinset/model'
+import { bytesText, countText, numberText, linkSentences, nameOf } from '@pinset/model'
 
 /**
  * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters that change the writing
@@ -114,6 +114,7 @@ export function clusterText(status: ClusterStatus): string {
     `leader  ${status.leader === null ? 'unknown' : `${status.leader}${leader === undefined ? '' : ` | ${leader.name}`}`} | term ${status.term}`,
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
+    ...linkSentences(status).map((sentence) => `links   ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,

@@ -280,7 +280,7 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
 const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`'
 
 function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
-  const { members, quorum } = status
+  const { members, quorum, links = [] } = status
   const good = (title: string, detail: string): Summary => ({ tone: 'good', title, detail })
   const machines = members.length
   if (count === 0) {
@@ -300,9 +300,15 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
       'Everything has all of its copies',
       `${pins}. Some are not on all machines. Open a pin to see where it is.`,
     )
+  const relays = members.filter(({ peerId }) => links.some(({ relay }) => relay === peerId)).map(nameOf)
+  const remedy =
+    relays.length > 0 && quorum.reachable > quorum.size
+      ? `But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. `
+        + '`pinset cluster status` names the port to open.'
+      : machines === 2 ? 'With a third machine, you could also go on adding then.' : 'But adding can stop then. `pinset cluster status` says why.'
   const advice =
     quorum.tolerates === 0
-      ? 'You can lose any machine without losing a file. With a third machine, you could also go on adding then.'
+      ? `You can lose any machine without losing a file. ${remedy}`
       : `You can lose any ${quorum.tolerates === 1 ? 'machine' : `${quorum.tolerates} machines`} and go on working.`
   return good(`Everything is on ${machines} of ${machines} machines`, `${pins}. ${advice}`)
 }

@@ -136,8 +136,13 @@ export interface ClusterStatus {
   /** True if the newest membership in the log is not committed yet. */
   readonly pending: boolean
   readonly members: readonly MemberStatus[]
-  /** Numbers of voters: needed for a decision, reachable now, and how many of the reachable ones may fail. */
+  /**
+   * Numbers of voters: needed for a decision, and reachable now. `tolerates` is the number of members that may fail, whichever they are. In the status
+   * of `Cluster`, it also counts members that relay for others.
+   */
   readonly quorum: { readonly size: number; readonly reachable: number; readonly tolerates: number }
+  /** One for each pair of members, unless this peer hears neither of the two. Missing if this peer is alone, or not a member. */
+  readonly links?: readonly MemberLink[]
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
   /** The secret was changed, and not all members have the new one yet. Until then, the old one works, too. */
@@ -150,6 +155,16 @@ export interface ClusterStatus {
   readonly ipfsDisconnections?: readonly IpfsDisconnection[]
   /** Missing if there are none. Those of other members may be ten seconds old. */
   readonly ipfsProblems?: readonly IpfsProblem[]
+}
+
+/** How two members are connected. */
+export interface MemberLink {
+  readonly peerIds: readonly [PeerId, PeerId]
+  readonly state: 'direct' | 'relayed' | 'down'
+  /** The member that relays. Only in the state `relayed`. */
+  readonly relay?: PeerId
+  /** Why the last direct dial has failed, for people. Only for links of this peer that are not direct. */
+  readonly problem?: string
 }
 
 /** A member whose IPFS node does not work, or has damaged or missing copies. */

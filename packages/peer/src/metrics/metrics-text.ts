@@ -3,7 +3,7 @@
  *
  * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
-import { type Allocator, countPins, type IpfsConnections, type IpfsWatch, type PinTracker } from '@pinset/cluster'
+import { type Allocator, countPins, type IpfsConnections, type IpfsWatch, type LinkSource, type PinTracker, withLinks } from '@pinset/cluster'
 import type {
   AbortOptions,
   BackupStatus,
@@ -25,6 +25,7 @@ import type { Counters } from './counters.ts'
 
 export interface MetricsComponents {
   readonly consensus: Pick<Consensus, 'state' | 'status'>
+  readonly links: LinkSource
   readonly tracker: Pick<PinTracker, 'counts' | 'oldestCheckMs'>
   readonly allocator: Pick<Allocator, 'unplacedCopies'>
   readonly watch: Pick<IpfsWatch, 'health' | 'storage' | 'damagedBlocks'>
@@ -92,6 +93,11 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ({ status }) => status.quorum.reachable,
   ],
   pinset_quorum_size: ['Number of voters that are needed for a decision.', ({ status }) => status.quorum.size],
+  pinset_failures_tolerated: [
+    'Number of members that may fail before nothing can be pinned. Members that relay for others count too.',
+    ({ status }) => status.quorum.tolerates,
+  ],
+  pinset_member_link: ['1 for the state of the link between this peer and the member: direct, relayed or down.', ownLinksOf],
   pinset_member_reachable: [
     '1 if this peer hears the member. A peer without a vote and without allocated pins may be off, and is missing here then.',
     ({ status }) =>
@@ -166,7 +172,7 @@ export async function metricsText(
 }
 
 async function read(
-  { consensus, tracker, allocator, watch, ipfsConnections, backups }: MetricsComponents,
+  { consensus, links, tracker, allocator, watch, ipfsConnections, backups }: MetricsComponents,
   init: MetricsInit,
   options?: AbortOptions,
 ): Promise<Reading> {
@@ -175,7 +181,7 @@ async function read(
     watch.health(),
     statfs(init.directory).catch(() => null),
   ])
-  const status = consensus.status()
+  const status = withLinks(consensus.status(), links)
   return {
     init,
     status,
@@ -208,6 +214,15 @@ function gaugesText(reading: Reading): Promise<string> {
     registers: [registry],
   }).inc(reading.damagedBlocks)
   return registry.metrics()
+}
+
+function ownLinksOf({ init, status: { links = [], members } }: Reading): Value {
+  const own = links.filter(({ peerIds }) => peerIds.includes(init.peerId))
+  return members.flatMap((member) => {
+    const link = own.find(({ peerIds }) => member.peerId !== init.peerId && peerIds.includes(member.peerId))
+    const states = link === undefined ? [] : ['direct', 'relayed', 'down']
+    return states.map((state) => [{ ...labelsOf(member), state }, state === link?.state] as const)
+  })
 }
 
 function copiesOf({ byStatus, damaged = 0, missing = 0 }: PinCounts): Record<Copy['state'], number> {

@@ -23,6 +23,8 @@ export interface DataDirectory {
   readonly token: string
   /** TCP ports that the system chose for addresses with port 0. The next start tries them first. */
   readonly ports: string
+  /** The last good address of each member. */
+  readonly addresses: string
 }
 
 export function dataDirectory(path: string): DataDirectory {
@@ -38,6 +40,7 @@ export function dataDirectory(path: string): DataDirectory {
     run: join(path, 'run.json'),
     token: join(path, 'local.token'),
     ports: join(path, 'ports.json'),
+    addresses: join(path, 'addresses.json'),
   }
 }
 

@@ -1,0 +1,100 @@
+/** The links between members, and how many members may fail with these links. */
+import type { ClusterStatus, LinkReport, MemberLink, PeerId } from '@pinset/interface'
+import type { Transport } from '@pinset/transport'
+
+/** Only very large numbers of voters need more. The result is then too low, never too high. */
+const MAX_SEARCH_STEPS = 5_000
+
+export type LinkSource = Pick<Transport, 'linkReports' | 'dialProblem'>
+
+/** By member, the members to which it has a direct link. */
+type Neighbours = ReadonlyMap<PeerId, ReadonlySet<PeerId>>
+
+/** Adds the links to the status of consensus, and lowers `quorum.tolerates` if members depend on relays. */
+export function withLinks(status: ClusterStatus, source: LinkSource): ClusterStatus {
+  if (status.relation !== 'member' || status.members.length < 2) return status
+  const links = linksOf(status, source)
+  const live = status.members.filter(({ reachable }) => reachable)
+  const neighbours = new Map(live.map(({ peerId }) => [peerId, new Set<PeerId>()]))
+  for (const { peerIds, state } of links) {
+    const [a, b] = peerIds
+    if (state !== 'direct' || !neighbours.has(a) || !neighbours.has(b)) continue
+    neighbours.get(a)?.add(b)
+    neighbours.get(b)?.add(a)
+  }
+  const voters = live.filter(({ suffrage }) => suffrage === 'voter').map(({ peerId }) => peerId)
+  const tolerates = toleratedFailures(neighbours, voters, status.quorum.size)
+  return { ...status, links, quorum: { ...status.quorum, tolerates } }
+}
+
+function linksOf({ members, peerId: self }: ClusterStatus, source: LinkSource): readonly MemberLink[] {
+  const reports = source.linkReports()
+  const links: MemberLink[] = []
+  for (const [position, { peerId: a, reachable }] of members.entries()) {
+    for (const { peerId: b, reachable: isOtherReachable } of members.slice(position + 1)) {
+      const peerIds = [a, b] as const
+      if (a === self || b === self) {
+        // This peer knows its own links best.
+        const other = a === self ? b : a
+        const link = linkOf(peerIds, entriesAbout(other, reports.get(self)))
+        const problem = link.state === 'direct' ? null : source.dialProblem(other)
+        links.push(problem === null ? link : { ...link, problem })
+        continue
+      }
+      const [ofA, ofB] = [reachable ? reports.get(a) : undefined, isOtherReachable ? reports.get(b) : undefined]
+      if (ofA !== undefined || ofB !== undefined)
+        links.push(linkOf(peerIds, [...entriesAbout(b, ofA), ...entriesAbout(a, ofB)]))
+    }
+  }
+  return links
+}
+
+function entriesAbout(peer: PeerId, report: LinkReport = []): LinkReport {
+  return report.filter(({ peerId }) => peerId === peer)
+}
+
+/** If the two ends differ, the worse state counts. */
+function linkOf(peerIds: MemberLink['peerIds'], entries: LinkReport): MemberLink {
+  const relay = entries[0]?.relay
+  if (relay === undefined) return { peerIds, state: 'direct' }
+  if (relay === null || entries[1]?.relay === null) return { peerIds, state: 'down' }
+  return { peerIds, state: 'relayed', relay }
+}
+
+/**
+ * The largest number of members that may fail, whichever they are, so that a voter still reaches a majority: directly, or through one member.
+ * A member without a vote counts too, because it may be the only relay.
+ */
+function toleratedFailures(neighbours: Neighbours, voters: readonly PeerId[], quorumSize: number): number {
+  const spare = Math.max(0, voters.length - quorumSize)
+  if (voters.every((a) => voters.every((b) => a === b || neighbours.get(a)?.has(b) === true))) return spare
+  let steps = 0
+  // To stop the cluster, the failures must include one of the members that any working majority needs.
+  const survives = (failed: readonly PeerId[], more: number): boolean => {
+    const needed = ++steps > MAX_SEARCH_STEPS ? null : findMajority(neighbours, voters, quorumSize, failed)
+    return needed !== null && (more === 0 || needed.every((peer) => survives([...failed, peer], more - 1)))
+  }
+  let tolerates = 0
+  while (tolerates < spare && survives([], tolerates + 1)) tolerates++
+  return tolerates
+}
+
+/** A leader, enough voters for a majority, and their relays. Null if there are none without the failed members. */
+function findMajority(
+  neighbours: Neighbours,
+  voters: readonly PeerId[],
+  quorumSize: number,
+  failed: readonly PeerId[],
+): readonly PeerId[] | null {
+  const left = voters.filter((voter) => !failed.includes(voter))
+  for (const leader of left) {
+    const near = [...(neighbours.get(leader) ?? [])].filter((peer) => !failed.includes(peer))
+    const paths = left.flatMap((voter) => {
+      if (voter === leader || near.includes(voter)) return [[voter]]
+      const relay = near.find((peer) => neighbours.get(peer)?.has(voter))
+      return relay === undefined ? [] : [[voter, relay]]
+    })
+    if (paths.length >= quorumSize) return [...new Set([leader, ...paths.slice(0, quorumSize).flat()])]
+  }
+  return null
+}

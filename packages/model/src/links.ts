@@ -1,0 +1,45 @@
+/** Texts about the links between members. */
+import type { ClusterStatus, MemberLink, MultiaddrText, PeerId } from '@pinset/interface'
+
+import { nameOf } from './members.ts'
+
+const MAX_SENTENCES = 10
+const DEFAULT_PORT = '9096'
+
+/** One sentence for each link that is relayed or down, with the port to open, and one for all direct links. The links of this peer come first. */
+export function linkSentences({ links = [], members, peerId: self }: ClusterStatus): string[] {
+  const byId = new Map(members.map((member) => [member.peerId, member]))
+  const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: '' })
+  const portOn = (peerId: PeerId): string => {
+    const [, port = DEFAULT_PORT] = /\/tcp\/(\d+)/u.exec(byId.get(peerId)?.addresses[0] ?? '') ?? []
+    return `${port} on ${name(peerId)}`
+  }
+  const isHeard = (peerId: PeerId): boolean => byId.get(peerId)?.reachable === true
+  const sentenceOf = ({ peerIds, state, relay, problem }: MemberLink): string => {
+    const ends = peerIds.toSorted((a, b) => name(a).localeCompare(name(b)))
+    const link = `the link between ${ends.map(name).join(' and ')}`
+    const open = `open TCP port ${ends.map(portOn).join(' or ')}`
+    if (state === 'relayed' && relay !== undefined)
+      return `${link} is relayed by ${name(relay)}; for a direct link, ${open} (behind a router: forward the port, and set \`cluster.announce\`)`
+    const away = ends.find((peerId) => !isHeard(peerId))
+    return `${link} is down: ${problem ?? (away === undefined ? open : `start ${name(away)}, or ${open}`)}`
+  }
+  const isOwn = ({ peerIds }: MemberLink): boolean => peerIds.includes(self)
+  // For a member that this peer does not hear either, one sentence is enough.
+  const indirect = links.filter((link) => link.state !== 'direct' && (isOwn(link) || link.peerIds.every(isHeard)))
+  const sentences = [...indirect.filter(isOwn), ...indirect.filter((link) => !isOwn(link))].map(sentenceOf)
+  const direct = links.filter(({ state }) => state === 'direct').length
+  const more = sentences.length - MAX_SENTENCES
+  return [
+    ...(links.length === 0 ? [] : [direct === links.length ? 'all links are direct' : `direct links: ${direct} of ${links.length}`]),
+    ...sentences.slice(0, MAX_SENTENCES),
+    ...(more > 0 ? [`${more} more links are relayed or down; see \`pinset cluster status --json\``] : []),
+  ]
+}
+
+/** Whether this address works only on its machine or in its own network (RFC 1918, 3927, 4193 and 6598). */
+export function isPrivateAddress(address: MultiaddrText): boolean {
+  return /^\/ip4\/(?:10|127|169\.254|172\.(?:1[6-9]|2\d|3[01])|192\.168|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|^\/ip6\/(?:::1\/|f[cd]\w\w:|fe80:)/u.test(
+    address,
+  )
+}

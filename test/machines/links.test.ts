@@ -1,0 +1,75 @@
+import { describe, expect, it } from 'vitest'
+
+import { cidOf, type TestPeer, until } from '../end-to-end/harness.ts'
+import { canMakeMachines, MachineCluster } from './machines.ts'
+import { ip } from './namespaces.ts'
+
+/** Pins on one peer, and waits until all have applied the pin. */
+async function expectWrite(cluster: MachineCluster, peer: TestPeer, text: string): Promise<void> {
+  const cid = cidOf(text)
+  await until(`${peer.name} can write`, async () => (await peer.fetch(`/pins/${cid}`, { method: 'POST' })).ok)
+  for (const each of cluster.peers) await until(`${each.name} has the pin`, async () => (await each.pins()).has(cid))
+}
+
+async function statusWith(peer: TestPeer, text: string): Promise<string> {
+  return await until(`the status on ${peer.name} has "${text}"`, async () => {
+    const status = await peer.must('cluster', 'status')
+    return status.includes(text) && status
+  })
+}
+
+describe.skipIf(!canMakeMachines())('links between machines', () => {
+  it('let a home join through a server while another home leads, and survive a restart of the server', async () => {
+    await using cluster = new MachineCluster()
+    const server = cluster.addMachine('server')
+    const [nas, office] = ['nas', 'office'].map((name) => cluster.addMachine(name, { behind: cluster.addRouter() })) as [TestPeer, TestPeer]
+    await server.must('init')
+    await server.start()
+    const invitation = (await server.must('invite')).trim()
+    await Promise.all([nas, office].map((peer) => peer.must('init', '--join', invitation)))
+    await nas.start()
+    await cluster.allVoters(2, [server, nas])
+    await server.must('cluster', 'transfer', 'nas')
+    await office.start()
+    await cluster.allVoters(3)
+    await expectWrite(cluster, office, 'through the server')
+
+    for (const peer of [server, office]) {
+      const status = await statusWith(peer, 'nas and office is relayed by server')
+      expect(status).toContain('open TCP port 9096 on nas or 9096 on office')
+      expect(status).toContain('0 failures tolerated')
+    }
+    expect(await (await nas.fetch('/metrics')).text()).toMatch(/^pinset_member_link\{member="office".*"relayed"\} 1$/mu)
+
+    await server.stop()
+    await statusWith(nas, 'nas and server is down: nobody listens at /ip4/10.77.0.1/tcp/9096')
+    await server.start()
+    await expectWrite(cluster, nas, 'after the restart')
+    await expectWrite(cluster, office, 'after the restart, too')
+
+    await nas.must('config', 'cluster.announce', cluster.forwardPort(nas))
+    await nas.stop()
+    await nas.start()
+    await statusWith(server, 'all links are direct')
+    await statusWith(office, '1 failure tolerated')
+  })
+
+  it('come back after all addresses have changed, whether the peers run or not', async () => {
+    await using cluster = await MachineCluster.of(3)
+    const move = (subnet: string): void => {
+      for (const [position, peer] of cluster.peers.entries()) {
+        cluster.setAddress(peer, `${subnet}.${position + 1}`)
+        // Multicast needs a route. The router itself is not needed.
+        ip('-n', cluster.namespaceOf(peer), 'route', 'replace', 'default', 'via', `${subnet}.254`)
+      }
+    }
+    await Promise.all(cluster.peers.map((peer) => peer.stop()))
+    move('192.168.50')
+    await Promise.all(cluster.peers.map((peer) => peer.start()))
+    await expectWrite(cluster, cluster.peer(1), 'a new router')
+
+    move('192.168.60')
+    await expectWrite(cluster, cluster.peer(2), 'another new router')
+    for (const peer of cluster.peers) await statusWith(cluster.peer(3), `/ip4/${cluster.addressOf(peer)}/tcp/9096`)
+  })
+})
