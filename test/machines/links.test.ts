@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 
 import { cidOf, type TestPeer, until } from '../end-to-end/harness.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
-import { ip } from './namespaces.ts'
+import { ip, nft } from './namespaces.ts'
 
 /** Pins on one peer, and waits until all have applied the pin. */
 async function expectWrite(cluster: MachineCluster, peer: TestPeer, text: string): Promise<void> {
@@ -18,15 +18,26 @@ async function statusWith(peer: TestPeer, text: string): Promise<string> {
   })
 }
 
+/** @returns a function that tells whether the machine has sent multicast DNS since. */
+function watchMulticast(namespace: string): () => boolean {
+  nft(namespace, 'add chain inet faults mdns { type filter hook output priority 0; }')
+  nft(namespace, 'add rule inet faults mdns udp dport 5353 counter')
+  return () => !nft(namespace, 'list chain inet faults mdns').includes('packets 0')
+}
+
 describe.skipIf(!canMakeMachines())('links between machines', () => {
   it('let a home join through a server while another home leads, and survive a restart of the server', async () => {
     await using cluster = new MachineCluster()
     const server = cluster.addMachine('server')
-    const [nas, office] = ['nas', 'office'].map((name) => cluster.addMachine(name, { behind: cluster.addRouter() })) as [TestPeer, TestPeer]
+    const [nas, office] = ['nas', 'office'].map((name) =>
+      cluster.addMachine(name, { behind: cluster.addRouter() }),
+    ) as [TestPeer, TestPeer]
     await server.must('init')
     await server.start()
     const invitation = (await server.must('invite')).trim()
     await Promise.all([nas, office].map((peer) => peer.must('init', '--join', invitation)))
+    await office.must('config', 'cluster.mdns', 'false')
+    const [nasMulticasts, officeMulticasts] = [nas, office].map((peer) => watchMulticast(cluster.namespaceOf(peer)))
     await nas.start()
     await cluster.allVoters(2, [server, nas])
     await server.must('cluster', 'transfer', 'nas')
@@ -47,11 +58,25 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
     await expectWrite(cluster, nas, 'after the restart')
     await expectWrite(cluster, office, 'after the restart, too')
 
+    await until('nas searches its network', async () => nasMulticasts?.())
+    expect(officeMulticasts?.()).toBe(false)
+
     await nas.must('config', 'cluster.announce', cluster.forwardPort(nas))
     await nas.stop()
     await nas.start()
     await statusWith(server, 'all links are direct')
     await statusWith(office, '1 failure tolerated')
+  })
+
+  it('name the router and the port if an invitation has only the address of a home network', async () => {
+    await using cluster = new MachineCluster()
+    const nas = cluster.addMachine('nas', { behind: cluster.addRouter() })
+    const server = cluster.addMachine('server')
+    await nas.must('init')
+    await nas.start()
+    await server.must('init', '--join', (await nas.must('invite')).trim())
+    await server.start()
+    await until('the log has the advice', async () => server.log.includes('forward TCP port 9096 on the router there'))
   })
 
   it('come back after all addresses have changed, whether the peers run or not', async () => {

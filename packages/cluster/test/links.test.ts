@@ -20,7 +20,10 @@ function statusOf({ names, voters, off = [], isDirect }: Layout): ClusterStatus 
   const reportOf = (a: string): LinkReport =>
     names
       .filter((b) => !direct(a, b))
-      .map((b) => ({ peerId: b as PeerId, relay: (on.find((via) => direct(a, via) && direct(via, b)) ?? null) as PeerId | null }))
+      .map((b) => ({
+        peerId: b as PeerId,
+        relay: (on.find((via) => direct(a, via) && direct(via, b)) ?? null) as PeerId | null,
+      }))
   const [self = ''] = names
   const heard = on.filter((name) => on.some((via) => direct(self, via) && direct(via, name)))
   const members = names.map((name, position) => ({
@@ -62,7 +65,9 @@ describe('withLinks()', () => {
     ])
     expect(linkSentences(status)).toEqual([
       'direct links: 2 of 3',
-      expect.stringContaining('nas and office is relayed by server; for a direct link, open TCP port 9097 on nas or 9098 on office'),
+      expect.stringContaining(
+        'nas and office is relayed by server; for a direct link, open TCP port 9097 on nas or 9098 on office',
+      ),
     ])
   })
 
@@ -73,18 +78,26 @@ describe('withLinks()', () => {
 
   it('has one sentence for a member that is off, and leaves out links that nobody reports', () => {
     const status = statusOf({ names: ['a', 'b', 'c', 'd'], voters: 3, off: ['c', 'd'], isDirect: () => true })
-    expect(status.links?.map(({ peerIds, state }) => `${peerIds.join('')} ${state}`).join()).toBe('ab direct,ac down,ad down,bc down,bd down')
+    expect(status.links?.map(({ peerIds, state }) => `${peerIds.join('')} ${state}`).join()).toBe(
+      'ab direct,ac down,ad down,bc down,bd down',
+    )
     expect(linkSentences(status)).toHaveLength(3)
   })
 
   it('tolerates as many failures as a model that tries all of them', () => {
     const edges = fc.array(fc.integer({ min: 0, max: 9 }), { minLength: 64, maxLength: 64 })
-    const sizes = fc.record({ voters: fc.integer({ min: 2, max: 7 }), others: fc.nat(2), off: fc.nat(1), density: fc.integer({ min: 3, max: 9 }) })
+    const sizes = fc.record({
+      voters: fc.integer({ min: 2, max: 7 }),
+      others: fc.nat(2),
+      off: fc.nat(1),
+      density: fc.integer({ min: 3, max: 9 }),
+    })
     const results = new Set<number>()
     fc.assert(
       fc.property(sizes, edges, ({ voters, others, off, density }, numbers) => {
         const names = Array.from({ length: Math.min(8, voters + others) }, (_, position) => String(position))
-        const isDirect = (a: string, b: string): boolean => (numbers[8 * Math.min(+a, +b) + Math.max(+a, +b)] ?? 0) < density
+        const isDirect = (a: string, b: string): boolean =>
+          (numbers[8 * Math.min(+a, +b) + Math.max(+a, +b)] ?? 0) < density
         const layout = { names, voters, off: names.slice(1, 1 + off), isDirect }
         const { members, quorum } = statusOf(layout)
         const heard = members.filter(({ reachable }) => reachable).map(({ name }) => name)

@@ -76,6 +76,13 @@ describe('the sentence at the top', () => {
     ])
   })
 
+  it('names a relay on which the other machines depend', () => {
+    const links = [{ peerIds: ['attic', 'office'], state: 'relayed', relay: 'nas' }]
+    const more = { links, quorum: { size: 2, reachable: 3, tolerates: 0 } } as unknown as ClusterStatus
+    const [, , detail] = said({ nas: {}, attic: {}, office: {} }, {}, more)
+    expect(detail).toContain('some machines reach each other only through nas, and adding can stop without it')
+  })
+
   it('does not wait for a machine without a vote that is off', () => {
     expect(said({ nas: {}, attic: {}, office: {}, laptop: { off: true, hasNoVote: true } })[1]).toBe(
       'Everything is on 3 of 3 machines',

@@ -31,7 +31,9 @@ export function linkSentences({ links = [], members, peerId: self }: ClusterStat
   const direct = links.filter(({ state }) => state === 'direct').length
   const more = sentences.length - MAX_SENTENCES
   return [
-    ...(links.length === 0 ? [] : [direct === links.length ? 'all links are direct' : `direct links: ${direct} of ${links.length}`]),
+    ...(links.length === 0
+      ? []
+      : [direct === links.length ? 'all links are direct' : `direct links: ${direct} of ${links.length}`]),
     ...sentences.slice(0, MAX_SENTENCES),
     ...(more > 0 ? [`${more} more links are relayed or down; see \`pinset cluster status --json\``] : []),
   ]

@@ -121,7 +121,10 @@ describe('metricsText()', () => {
     const allocator = { unplacedCopies: 0 }
     const components = {
       consensus,
-      links: { linkReports: () => new Map([[SELF, [{ peerId: memberOf('bob').peerId, relay: null }]]]), dialProblem: () => null },
+      links: {
+        linkReports: () => new Map([[SELF, [{ peerId: memberOf('bob').peerId, relay: null }]]]),
+        dialProblem: () => null,
+      },
       tracker,
       allocator,
       watch,

@@ -164,6 +164,16 @@ describe('a relay', () => {
   })
 })
 
+describe('multicast DNS', () => {
+  it('stays off on a peer that listens only on loopback', async () => {
+    const init = { secrets: [secret], listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], maxPending: 1, mdns: true }
+    const network = await createLibp2pNetwork({ ...init, privateKey: await generatePrivateKey() }, new FakeLogger())
+    onTestFinished(() => network.stop())
+    await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {} })
+    expect(network.discover({ clusterId: 'cluster-1', intervalMs: 1_000, onFound: () => {} })).toBeNull()
+  })
+})
+
 describe('direct dials', () => {
   it('do not wait for a silent address, and begin at the last good address, also after a restart', async () => {
     const nas = await start('nas', 'open')

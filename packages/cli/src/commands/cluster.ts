@@ -140,6 +140,9 @@ function sentencesOf(status: ClusterStatus): string[] {
     ...(absence === null ? [] : [absence]),
     quorumText(status),
     ...linkSentences(status).map(visible),
+    ...(quorum.reachable < quorum.size && status.links?.some(({ state }) => state === 'down') === true
+      ? ['if a peer has a new address, run `pinset id` there, and `pinset peers add ADDRESS` here']
+      : []),
     ...(quorum.reachable < quorum.size && absence === null
       ? ['if most peers are lost for good, see `pinset cluster recover --help`']
       : []),

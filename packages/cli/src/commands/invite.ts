@@ -61,9 +61,9 @@ async function invite(context: Context, name: string, { for: validMs, vote }: In
     (token) => token,
   )
   if (io.stdout.isTTY !== true || context.json) return
-    context.note(
-      'On the new machine, run `pinset init --join INVITATION` with this text, and then `pinset start`. Keep the text secret: whoever has it can join.',
-    )
+  context.note(
+    'On the new machine, run `pinset init --join INVITATION` with this text, and then `pinset start`. Keep the text secret: whoever has it can join.',
+  )
   const addresses = status.members.flatMap((member) => member.addresses)
   const [, port] = /\/tcp\/(\d+)/u.exec(addresses[0] ?? '') ?? []
   if (port !== undefined && addresses.every(isPrivateAddress))

@@ -303,9 +303,11 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
   const relays = members.filter(({ peerId }) => links.some(({ relay }) => relay === peerId)).map(nameOf)
   const remedy =
     relays.length > 0 && quorum.reachable > quorum.size
-      ? `But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. `
-        + '`pinset cluster status` names the port to open.'
-      : machines === 2 ? 'With a third machine, you could also go on adding then.' : 'But adding can stop then. `pinset cluster status` says why.'
+      ? `But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. ` +
+        '`pinset cluster status` names the port to open.'
+      : machines === 2
+        ? 'With a third machine, you could also go on adding then.'
+        : 'But adding can stop then. `pinset cluster status` says why.'
   const advice =
     quorum.tolerates === 0
       ? `You can lose any machine without losing a file. ${remedy}`

@@ -3,7 +3,15 @@
  *
  * Most of them are read when Prometheus asks. If a part of the peer does not respond, only its metrics are missing.
  */
-import { type Allocator, countPins, type IpfsConnections, type IpfsWatch, type LinkSource, type PinTracker, withLinks } from '@pinset/cluster'
+import {
+  type Allocator,
+  countPins,
+  type IpfsConnections,
+  type IpfsWatch,
+  type LinkSource,
+  type PinTracker,
+  withLinks,
+} from '@pinset/cluster'
 import type {
   AbortOptions,
   BackupStatus,
@@ -97,7 +105,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     'Number of members that may fail before nothing can be pinned. Members that relay for others count too.',
     ({ status }) => status.quorum.tolerates,
   ],
-  pinset_member_link: ['1 for the state of the link between this peer and the member: direct, relayed or down.', ownLinksOf],
+  pinset_member_link: [
+    '1 for the state of the link between this peer and the member: direct, relayed or down.',
+    ownLinksOf,
+  ],
   pinset_member_reachable: [
     '1 if this peer hears the member. A peer without a vote and without allocated pins may be off, and is missing here then.',
     ({ status }) =>

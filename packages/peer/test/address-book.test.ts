@@ -1,0 +1,25 @@
+import { type PeerId, silentLogger } from '@pinset/interface'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+import { openAddressBook } from '../src/repo/address-book.ts'
+import { dataDirectory } from '../src/repo/data-directory.ts'
+
+describe('openAddressBook()', () => {
+  it('has the newest addresses after a restart, and none if the file is damaged', async () => {
+    const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'pinset-addresses-')))
+    onTestFinished(() => rm(directory.path, { recursive: true }))
+    const book = await openAddressBook(directory, silentLogger)
+    const at = (port: number): Map<PeerId, string> => new Map([['bob' as PeerId, `/dns4/bob.example/tcp/${port}`]])
+    for (const port of [1, 2, 3]) book.save(at(port))
+    await book.close()
+    expect((await openAddressBook(directory, silentLogger)).lastGood).toEqual(at(3))
+
+    for (const damaged of ['{"bob', 'null', '{"bob":7}', '{"bob":"somewhere"}']) {
+      await writeFile(directory.addresses, damaged)
+      expect((await openAddressBook(directory, silentLogger)).lastGood.size).toBe(0)
+    }
+  })
+})
