@@ -76,7 +76,8 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
     await nas.start()
     await server.must('init', '--join', (await nas.must('invite')).trim())
     await server.start()
-    await until('the log has the advice', async () => server.log.includes('forward TCP port 9096 on the router there'))
+    await until('the log has the advice', async () => server.log.includes('could not join'))
+    expect(server.log).toContain('forward TCP port 9096 on the router there')
   })
 
   it('come back after all addresses have changed, whether the peers run or not', async () => {

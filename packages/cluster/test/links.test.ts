@@ -1,6 +1,6 @@
 import type { ClusterStatus, LinkReport, PeerId } from '@pinset/interface'
 import { linkSentences } from '@pinset/model'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { withLinks } from '../src/monitor/links.ts'

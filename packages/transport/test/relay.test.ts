@@ -92,6 +92,7 @@ describe('two members that reach only a third one', () => {
     introduce(server, second, nas, office)
     await server.transport.stop()
     await routed(nas, office, second)
+    expect(await nas.transport.call(office.id, ping, null)).toBe('office')
   })
 
   it('move to a direct connection when a port opens, and back when that connection dies', async () => {
@@ -123,18 +124,26 @@ describe('two members that reach only a third one', () => {
     introduce(server, nas)
     nas.transport.setPeers([server, office].map(({ id }) => ({ peerId: id, addresses: [] })))
     await until('the link is down', () => nas.transport.route(office.id) === null)
+    expect(nas.transport.route(server.id)?.kind).toBe('direct')
   })
 })
 
 describe('a relay', () => {
   it('connects only members with members', async () => {
     const { server, nas } = await twoHomes()
-    const init = { privateKey: await generatePrivateKey(), secrets: [secret], listen: [], announce: [], maxPending: 1 }
+    const init = {
+      privateKey: await generatePrivateKey(),
+      secrets: [secret],
+      listen: [],
+      announce: [],
+      maxPending: 1,
+      handshakeMs: 10_000,
+    }
     const other = await createLibp2pNetwork(init, new FakeLogger())
     onTestFinished(() => other.stop())
     let toServer: Link | null = null
     const members = { isMember: () => true, link: () => toServer }
-    await other.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, members })
+    await other.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {}, members })
     const signal = AbortSignal.timeout(15_000)
     toServer = await other.dial(server.id, [addressOf(server)], signal)
     const dial = async (): Promise<unknown> => (await other.dialRelayed(nas.id, server.id, signal)).relay
@@ -166,10 +175,17 @@ describe('a relay', () => {
 
 describe('multicast DNS', () => {
   it('stays off on a peer that listens only on loopback', async () => {
-    const init = { secrets: [secret], listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], maxPending: 1, mdns: true }
+    const init = {
+      secrets: [secret],
+      listen: ['/ip4/127.0.0.1/tcp/0'],
+      announce: [],
+      maxPending: 1,
+      handshakeMs: 10_000,
+      mdns: true,
+    }
     const network = await createLibp2pNetwork({ ...init, privateKey: await generatePrivateKey() }, new FakeLogger())
     onTestFinished(() => network.stop())
-    await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {} })
+    await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
     expect(network.discover({ clusterId: 'cluster-1', intervalMs: 1_000, onFound: () => {} })).toBeNull()
   })
 })
@@ -187,7 +203,9 @@ describe('direct dials', () => {
       const transport = await createTransport({ logger: new FakeLogger() }, { ...init, privateKey, secrets: [secret] })
       await transport.start(new FakeAdmission())
       transport.setPeers([{ peerId: nas.id, addresses }])
-      return await transport.call(nas.id, { ...ping, timeoutMs: 15_000 }, null).finally(() => transport.stop())
+      const response = await transport.call(nas.id, { ...ping, timeoutMs: 15_000 }, null)
+      await transport.stop()
+      return response
     }
     const wrong = [silent.address]
     expect(await callOnce([...wrong, addressOf(nas)])).toBe('nas')
@@ -203,6 +221,7 @@ describe('direct dials', () => {
       { peerId: nas.id, addresses: [addressOf(nas).replace('/ip4/127.0.0.1', '/dns4/localhost')] },
     ])
     await routed(nas, office, 'direct')
+    expect(await office.transport.call(nas.id, ping, null)).toBe('nas')
   })
 
   it('replace a dead connection although calls keep waiting on it', async () => {
