@@ -155,13 +155,13 @@ describe.skipIf(EXECUTABLE === null)(
       await page.getByText(`${leader.name} is back`).waitFor()
     })
 
-    it('is red while a pin is only on a machine without a vote that is off', async () => {
+    it('is red while a pin is only on a machine that may be away and is off', async () => {
       const attic = cluster.peers.find((each) => each !== peer) as TestPeer
       const thesis = join(cluster.directoryOf('files'), 'thesis')
       mkdirSync(join(thesis, '..'), { recursive: true })
       writeFileSync(thesis, 'the only copy')
       await attic.must('add', thesis, '--replication', '1', '--allocations', attic.name, '--wait')
-      await peer.must('peers', 'vote', attic.name, 'off')
+      await peer.must('peers', 'away', attic.name, 'on')
       await attic.stop()
 
       await heading('1 pin has no reachable copy').waitFor()
@@ -174,7 +174,7 @@ describe.skipIf(EXECUTABLE === null)(
 
       await attic.start()
       await heading('Everything has all of its copies').waitFor()
-      await peer.must('peers', 'vote', attic.name, 'on')
+      await peer.must('peers', 'away', attic.name, 'off')
       await peer.must('rm', 'thesis')
     })
 

@@ -115,8 +115,8 @@ describe('pinset cluster recover', () => {
     await cluster.agree([survivor, newcomer, returning])
     expect([...(await returning.pins())].sort()).toEqual(pins.toSorted())
 
-    // Without a vote, the peer may be off. Nobody waits for it.
-    expect(await survivor.must('peers', 'vote', 'back', 'off')).toMatch(/no vote any more; 2 of 2 voters ready/u)
+    // Nobody waits for a peer that may be away.
+    expect(await survivor.must('peers', 'away', 'back', 'on')).toMatch(/has no vote; 2 of 2 voters ready/u)
     await returning.stop()
     await until('the peer is away', async () => !(await survivor.cluster()).members.every(({ reachable }) => reachable))
     const cid = await pin(survivor, 'while a peer sleeps')

@@ -46,8 +46,8 @@ export const consensusMembershipMutants: readonly Mutant[] = [
     id: 'c-p39-learner-far-behind-is-promoted',
     breaks: 'P39',
     file: `${src}/membership/leader-tasks.ts`,
-    find: 'if (match === null || match === 0 || match < view.lastIndex - CAUGHT_UP_ENTRIES || !view.isReachable(peerId))',
-    replace: 'if (match === null || !view.isReachable(peerId))',
+    find: 'match > 0 && match >= lastIndex - CAUGHT_UP_ENTRIES ?',
+    replace: 'match + lastIndex >= 0 ?',
     harm: 'A quorum needs a peer that has not caught up yet, and writes wait for it.',
   },
   {

@@ -285,8 +285,8 @@ export const consensusMutants: readonly Mutant[] = [
     id: 'c-p39-newcomer-votes-at-once',
     breaks: 'P39',
     file: `${src}/membership/next-membership.ts`,
-    find: "{ ...newcomer, suffrage: 'learner', wanted: admission.wanted }",
-    replace: '{ ...newcomer, suffrage: admission.wanted, wanted: admission.wanted }',
+    find: "{ ...newcomer, suffrage: 'learner', ...admission.settings }",
+    replace: "{ ...newcomer, suffrage: 'voter', ...admission.settings }",
     harm: 'A quorum includes a new peer whose log is still empty.',
   },
   {

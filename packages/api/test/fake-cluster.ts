@@ -16,6 +16,7 @@ import {
   type ListedPin,
   NotFoundError,
   type PeerGarbage,
+  type MemberSettingsChange,
   type PeerId,
   type PeerIdentity,
   type PeerInfo,
@@ -145,8 +146,8 @@ export class FakeCluster extends FakeContent implements Cluster {
     return { revision: 1 }
   }
 
-  async changeVote(peerId: PeerId, hasVote: boolean): Promise<{ readonly revision: number }> {
-    await this.enter('changeVote', { peerId, hasVote })
+  async changeMember(peerId: PeerId, settings: MemberSettingsChange): Promise<{ readonly revision: number }> {
+    await this.enter('changeMember', { peerId, ...settings })
     return { revision: this.revision }
   }
 

@@ -19,10 +19,10 @@ export class FakeInvitations implements Invitations {
     return this.#open
   }
 
-  async create({ name, expireAtMs, wanted }: Omit<Invitation, 'createdMs'>): Promise<CreatedInvitation> {
-    await this.#enter('invite', { name, expireAtMs, wanted })
+  async create({ name, expireAtMs, mayBeAway }: Omit<Invitation, 'createdMs'>): Promise<CreatedInvitation> {
+    await this.#enter('invite', { name, expireAtMs, mayBeAway })
     const id = String(this.#open.length + 1).padStart(8, '0')
-    const invitation = { id, name, expireAtMs, wanted, createdMs: 1_700_000_000_000 }
+    const invitation = { id, name, expireAtMs, mayBeAway, createdMs: 1_700_000_000_000 }
     this.#open = [...this.#open, invitation]
     return { invitation, ticket: 'ab'.repeat(16), revision: 1 }
   }

@@ -20,7 +20,7 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
   }
   await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
-  await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, wanted: 'voter' })
+  await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, mayBeAway: false })
   cluster.calls.length = 0
 }
 

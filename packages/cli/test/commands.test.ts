@@ -146,8 +146,10 @@ describe('commands/peers.ts', () => {
     cluster.clusterStatusChanges = { members: members.map((member) => ({ ...member, wanted: 'learner' })) }
     const again = await pinset(['peers', 'add', `/ip4/1.2.3.4/tcp/9096/p2p/${PEERS[2]}`])
     expect(again.stdout).toMatch(/\nadded; it has no vote\n/)
-    expect((await pinset(['peers', 'vote', PEERS[0], 'off'])).stdout).toMatch(/has no vote any more; .* voters ready/)
-    expect(cluster.calls).toContainEqual(expect.objectContaining({ options: { peerId: PEERS[0], hasVote: false } }))
+    expect((await pinset(['peers', 'vote', PEERS[0], 'off'])).stdout).toMatch(/has no vote; .* voters ready/)
+    expect(cluster.calls).toContainEqual(expect.objectContaining({ options: { peerId: PEERS[0], vote: 'off' } }))
+    expect((await pinset(['peers', 'away', PEERS[0], 'on'])).stdout).toContain('may be away, and has no vote;')
+    expect(cluster.calls).toContainEqual(expect.objectContaining({ options: { peerId: PEERS[0], mayBeAway: true } }))
     const refused = await pinset(['peers', 'add', PEERS[2]])
     expect(refused).toMatchObject({
       code: 1,

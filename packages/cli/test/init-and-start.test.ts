@@ -118,7 +118,7 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toMatchObject([
       {
         directory,
-        mode: { kind: 'join', token: 'pinset1token', wantsNoVote: false },
+        mode: { kind: 'join', token: 'pinset1token', mayBeAway: false },
         tags: { site: 'berlin', rack: '2' },
         listen: ['/ip4/127.0.0.1/tcp/0', '/ip6/::1/tcp/0'],
         api: '127.0.0.1:0',
@@ -137,9 +137,9 @@ describe('commands/init.ts and commands/start.ts', () => {
     await runCommand(['init'], { peer, env: { PINSET_JOIN: file } })
 
     expect(seen.map((options) => options.mode)).toEqual([
-      { kind: 'join', token: 'pinset1file', wantsNoVote: false },
-      { kind: 'join', token: 'pinset1stdin', wantsNoVote: false },
-      { kind: 'join', token: 'pinset1file', wantsNoVote: false },
+      { kind: 'join', token: 'pinset1file', mayBeAway: false },
+      { kind: 'join', token: 'pinset1stdin', mayBeAway: false },
+      { kind: 'join', token: 'pinset1file', mayBeAway: false },
     ])
   })
 

@@ -12,12 +12,15 @@ describe('pinset invitations', () => {
     const none = await pinset(['invitations'])
     expect(none).toMatchObject({ code: 0, stdout: '', stderr: expect.stringContaining('`pinset invite`') as string })
     const expireAtMs = Date.UTC(2040, 0, 1)
-    await fixture.cluster.invitations.create({ name: 'bob', expireAtMs, wanted: 'voter' })
-    await fixture.cluster.invitations.create({ name: '', expireAtMs, wanted: 'learner' })
+    await fixture.cluster.invitations.create({ name: 'bob', expireAtMs, mayBeAway: false })
+    await fixture.cluster.invitations.create({ name: '', expireAtMs, mayBeAway: true })
     expect((await pinset(['invitations'])).stdout).toBe(
-      'bob\t2040-01-01 00:00:00\tyes\t00000001\neverybody\t2040-01-01 00:00:00\tno\t00000002\n',
+      'bob\t2040-01-01 00:00:00\tno\t00000001\neverybody\t2040-01-01 00:00:00\tyes\t00000002\n',
     )
-    expect(jsonLines(await pinset(['invitations', 'ls', '--json']))[0]).toMatchObject({ name: 'bob', role: 'voter' })
+    expect(jsonLines(await pinset(['invitations', 'ls', '--json']))[0]).toMatchObject({
+      name: 'bob',
+      may_be_away: false,
+    })
     expect((await pinset(['invitations', 'rm', 'bob'])).stdout).toBe('the invitation bob does not work any more\n')
     expect(await pinset(['invitations', 'rm', 'bob'])).toMatchObject({ code: 2 })
   })

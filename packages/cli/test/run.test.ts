@@ -99,7 +99,7 @@ describe('usage errors', () => {
     [['pin', 'remove', 'photos'], "unknown command 'remove'; use `pinset pin rm`"],
     [['peers', 'delete', 'bob'], "unknown command 'delete'; use `pinset peers rm`"],
     [['restore', 'pins'], "unknown command 'restore'; use `pinset state import`"],
-    [['peers', 'vote', 'bob', 'no'], "'no' is not one of on, off"],
+    [['peers', 'vote', 'bob', 'no'], "'no' is not one of auto, on, off"],
     [['users', 'add', 'bob', '--scope', 'all'], '--scope all is invalid: it takes read, pin, admin'],
     [['rm', '-old-'], "unknown option '-old-'; if this is a name, write -- before it"],
     [

@@ -13,6 +13,7 @@ import type {
   HasOptions,
   Invitation,
   IpfsLink,
+  MemberSettingsChange,
   MultiaddrText,
   OpenInvitation,
   PeerGarbage,
@@ -62,7 +63,7 @@ export interface ClusterCalls {
   /** Describes all members. An unreachable member is in the list too, with its `error`. */
   peers(options?: AbortOptions): AsyncIterable<PeerInfo>
   /**
-   * Adds a running peer as a learner. It becomes a voter when it has caught up. A write; needs the scope `admin`.
+   * Adds a running peer as a learner. It may become a voter when it has caught up. A write; needs the scope `admin`.
    *
    * @param address - such as `/ip4/10.0.0.2/tcp/9096/p2p/12D3KooW…`.
    * @throws {PeerUnreachableError} when no peer responds at the address.
@@ -82,12 +83,17 @@ export interface ClusterCalls {
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): Operation<RemovalProgress>
   /**
-   * Gives a peer a vote as soon as it has caught up, or takes its vote. A write; needs the scope `admin`.
+   * Sets whether a peer votes, and whether it may be away. A peer loses its vote at once, and gets a vote when it has
+   * caught up. A write; needs the scope `admin`.
    *
    * @throws {NotFoundError} when the peer is not a member.
    * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable.
    */
-  changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
+  changeMember(
+    peerId: PeerId,
+    settings: MemberSettingsChange,
+    options?: AbortOptions,
+  ): Promise<{ readonly revision: number }>
   /**
    * Gives pins to the peers that a new allocation would choose, and returns the plan. The content follows in the
    * background. With `dryRun`, nothing moves. Needs the scope `admin`.

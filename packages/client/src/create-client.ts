@@ -74,8 +74,8 @@ function clusterCalls(http: Http): ClusterCalls {
       (await http.call(REST.addPeer, { body: { address, peer_id: '' }, signal })).value,
     rmPeer: (peer, { force = false, signal } = {}) =>
       createOperation(() => http.lines(REST.rmPeer, { params: { peer }, query: { progress: true, force }, signal })),
-    changeVote: async (peer, hasVote, { signal } = {}) =>
-      committed((await http.call(hasVote ? REST.giveVote : REST.takeVote, { params: { peer }, signal })).headers),
+    changeMember: async (peer, body, { signal } = {}) =>
+      committed((await http.call(REST.changeMember, { params: { peer }, body, signal })).headers),
     rebalance: async ({ dryRun = false, signal } = {}) =>
       (await http.call(REST.rebalance, { query: { 'dry-run': dryRun }, signal })).value,
     verify: async ({ signal } = {}) => (await http.call(REST.verify, { signal })).value,

@@ -208,9 +208,9 @@ describe('create-client.ts', () => {
     const left = []
     for await (const progress of client.rmPeer(PEERS[1])) left.push(progress)
     expect(left).toEqual(cluster.removal)
-    for (const hasVote of [true, false]) {
-      expect(await client.changeVote(PEERS[0], hasVote)).toHaveProperty('revision')
-      expect(cluster.calls.at(-1)?.options).toEqual({ peerId: PEERS[0], hasVote })
+    for (const settings of [{ vote: 'on' }, { mayBeAway: false }, { vote: 'auto', mayBeAway: true }] as const) {
+      expect(await client.changeMember(PEERS[0], settings)).toHaveProperty('revision')
+      expect(cluster.calls.at(-1)?.options).toEqual({ peerId: PEERS[0], ...settings })
     }
     expect(await client.rebalance({ dryRun: true })).toMatchObject({ pins: 2, copies: 3, bytes: 4_000 })
     expect(cluster.peerIds).not.toContain(PEERS[1])

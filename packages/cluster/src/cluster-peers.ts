@@ -58,7 +58,7 @@ export function clusterPeers(
       if (options.force !== true) yield* movePinsAway({ consensus, rpc, statuses }, id, options)
       await consensus.rmPeer(id, options)
     },
-    changeVote: (peerId, hasVote, options) => consensus.changeVote(parsePeerId(peerId), hasVote, options),
+    changeMember: (peerId, settings, options) => consensus.changeMember(parsePeerId(peerId), settings, options),
     rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(consensus), REBALANCE, { dryRun }, { signal }),
     async transferLeadership(to, options) {
       return (await rpc.call(leaderOf(consensus), TRANSFER, { to }, options)).leader

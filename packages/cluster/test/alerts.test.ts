@@ -31,12 +31,14 @@ describe('alerts.ts', () => {
   })
 
   it.each([
-    [0, []],
-    [1, [BOB]],
-  ])('reports a peer without a vote only if pins are allocated to it (%i)', (allocatedPins, expected) => {
+    [{ mayBeAway: true, suffrage: 'learner', allocatedPins: 0 }, []],
+    [{ mayBeAway: true, suffrage: 'learner', allocatedPins: 1 }, [BOB]],
+    [{ mayBeAway: true, suffrage: 'voter', allocatedPins: 0 }, [BOB]],
+    [{ mayBeAway: false, suffrage: 'learner', vote: 'off', allocatedPins: 0 }, [BOB]],
+  ])('reports a peer unless it may be away, and has no vote and no allocated pins (%o)', (member, expected) => {
     const alerts = new Alerts()
     for (const reachable of [true, false]) {
-      const members = [{ peerId: BOB, reachable, wanted: 'learner', allocatedPins }]
+      const members = [{ peerId: BOB, reachable, ...member }]
       alerts.observe({ peerId: SELF, members } as unknown as ClusterStatus, 1)
     }
     expect(alerts.list().map(({ peerId }) => peerId)).toEqual(expected)

@@ -14,7 +14,7 @@ const worlds = fc.record({
   members: fc.array(
     fc.record({
       state: fc.constantFrom('up', 'up', 'off', 'no IPFS node'),
-      wanted: fc.constantFrom('voter', 'learner'),
+      mayBeAway: fc.boolean(),
     }),
     { minLength: 4, maxLength: 4 },
   ),
@@ -52,8 +52,8 @@ function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; read
     statuses: statusesOf(world, pin),
   }))
   for (const { pin } of pins) consensus.put(pin)
-  for (const [at, { state, wanted }] of world.members.entries()) {
-    const member = { ...memberOf(NAMES[at] ?? ''), wanted }
+  for (const [at, { state, mayBeAway }] of world.members.entries()) {
+    const member = { ...memberOf(NAMES[at] ?? ''), mayBeAway }
     consensus.members.push(member)
     if (state === 'off') continue
     rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? {} : { ipfs: null }))
@@ -99,11 +99,11 @@ describe('countCopies', () => {
 })
 
 describe('PinStatusReader', () => {
-  it('shows a member without a vote that is off only for pins that are allocated to it', async () => {
-    const up = { state: 'up', wanted: 'voter' } as const
+  it('shows a member that may be away and is off only for pins that are allocated to it', async () => {
+    const up = { state: 'up', mayBeAway: false } as const
     const progress = NAMES.map((): PinStatus => 'pinned')
     const { reader } = clusterOf({
-      members: [up, up, up, { state: 'off', wanted: 'learner' }],
+      members: [up, up, up, { state: 'off', mayBeAway: true }],
       pins: [[], ['a', 'd']].map((allocations) => ({ allocations, former: [], progress })),
     })
     const statuses = async (pin: string) => (await reader.one(pinOf(pin).cid)).peers.map(({ status }) => status)

@@ -103,11 +103,13 @@ describe('PeerReports', () => {
     expect(problemOfB()).toBe(problem)
   })
 
-  it('candidates() has a problem for a peer without a vote, so that its pins do not move when it is switched off and on', async () => {
-    consensus.members[1] = { ...b, suffrage: 'learner', wanted: 'learner' }
+  it('candidates() has a problem for a peer that may be away, so that its pins do not move when it is switched off and on', async () => {
+    consensus.members[1] = { ...b, suffrage: 'learner', mayBeAway: true }
     lead()
     await pass(0)
-    expect(problemOfB()).toMatch(/has no vote/)
+    expect(problemOfB()).toMatch(/may be away/)
+    consensus.members[1] = { ...b, suffrage: 'learner', vote: 'off' }
+    expect(problemOfB(), 'a peer without a vote stores like all others').toBeNull()
   })
 
   it('a peer may be silent for 30 s, then candidates() and goneMs() say for how long, until it answers again', async () => {

@@ -153,8 +153,8 @@ describe('PinStatusReader', () => {
     expect(new Set(infos.flatMap(({ peers }) => [peers[0]?.status, peers[2]?.status]))).toEqual(new Set(['pinned']))
   })
 
-  it('does not list a peer without a vote that does not answer, because it may be off for weeks', async () => {
-    consensus.members[1] = { ...b, suffrage: 'learner', wanted: 'learner' }
+  it('does not list a peer that may be away and does not answer', async () => {
+    consensus.members[1] = { ...b, suffrage: 'learner', mayBeAway: true }
     consensus.put(pinOf('one'))
     expect(statuses(await reader.one(cidOf('one')))).toEqual(['pinned', 'pinned', 'pinned'])
     rpc.respond(b.peerId, STATUS, () => {

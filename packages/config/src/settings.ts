@@ -73,7 +73,7 @@ export const CONFIG = z.strictObject({
   }),
   tags: setting(TAGS, {
     about:
-      'What peers have in common, such as their place. The copies of a pin go to peers with different tags if possible.',
+      'What peers have in common, such as their place. The copies of a pin go to peers with different tags if possible. Votes are spread over the values of the tag `site`.',
     default: {},
     example: 'site=berlin,rack=2',
   }),

@@ -9,6 +9,7 @@ import {
   type LeaderTask,
   type Emitter,
   type FoundPins,
+  type MemberSettingsChange,
   type Membership,
   type MembershipAt,
   type MultiaddrText,
@@ -214,7 +215,7 @@ export class PinsetConsensus implements Consensus {
     const { storage, rpc } = this.#components
     const newcomer = await newcomerAt(address, storage.identity, rpc, options)
     const { revision } = await this.#change(
-      { kind: 'add-peer', newcomer, wanted: 'voter', ticket: null },
+      { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null },
       options.signal,
     )
     return { peerId: newcomer.peerId, revision }
@@ -224,12 +225,15 @@ export class PinsetConsensus implements Consensus {
     return await this.#change({ kind: 'rm-peer', peerId, force }, signal)
   }
 
-  async changeVote(
+  async changeMember(
     peerId: PeerId,
-    hasVote: boolean,
+    { vote, mayBeAway }: MemberSettingsChange,
     { signal }: AbortOptions = {},
   ): Promise<{ readonly revision: number }> {
-    return await this.#change({ kind: hasVote ? 'give-vote' : 'demote-peer', peerId }, signal)
+    return await this.#change(
+      { kind: 'change-member', peerId, vote: vote ?? null, mayBeAway: mayBeAway ?? null },
+      signal,
+    )
   }
 
   async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<{ readonly revision: number }> {

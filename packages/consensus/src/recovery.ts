@@ -64,9 +64,11 @@ export async function recoverCluster(
     peerId,
     storageId,
     name: known?.name ?? name,
+    site: known?.site ?? '',
     addresses: known?.addresses ?? [],
     suffrage: 'voter',
-    wanted: 'voter',
+    vote: 'auto',
+    mayBeAway: false,
     supportedVersion: OPERATION_VERSION,
   }
   const data = encodeMembershipEntry({

@@ -55,7 +55,7 @@ export function serve(rpc: Rpc, served: Served): () => void {
 
 async function join(
   { change, replica }: Served,
-  { newcomer, clusterId, ticket, wanted }: JoinRequest,
+  { newcomer, clusterId, ticket, mayBeAway }: JoinRequest,
   { from, signal }: RpcContext,
 ): Promise<AdmissionRecord> {
   const { identity } = replica.storage
@@ -67,7 +67,7 @@ async function join(
       `this peer belongs to ${identity.clusterId ?? 'no cluster'}, not to ${clusterId}; use a token of this cluster`,
     )
   }
-  await change({ kind: 'add-peer', newcomer, wanted, ticket }, signal)
+  await change({ kind: 'add-peer', newcomer, mayBeAway, ticket }, signal)
   const { membershipIndex: index, membership } = replica.meta
   return { clusterId, epoch: identity.epoch, index, members: membershipOf(membership).members }
 }

@@ -1,5 +1,5 @@
 /** Settings of a replicated pinset, each with its unit and its default. */
-import type { MultiaddrText, PeerId, Suffrage } from '@pinset/interface'
+import type { MultiaddrText, PeerId } from '@pinset/interface'
 
 /** Where a new peer asks to be added. */
 export interface JoinInit {
@@ -9,8 +9,8 @@ export interface JoinInit {
   readonly addresses: readonly MultiaddrText[]
   /** The secret part of the invitation. Missing: this peer is a member already. */
   readonly ticket?: Uint8Array
-  /** @default 'voter' */
-  readonly wanted?: Suffrage
+  /** This peer may be off for weeks. See `MemberSettings`. @default false */
+  readonly mayBeAway?: boolean
 }
 
 /** The settings of one node. All durations are milliseconds. */
@@ -18,6 +18,8 @@ export interface PinsetConsensusInit {
   readonly peerId: PeerId
   /** A name for people. All members see it. */
   readonly name: string
+  /** The place of this peer. Votes are spread over sites. At most 256 bytes. @default '' */
+  readonly site?: string
   /** Where other peers reach this one. Each address ends in `/p2p/<peerId>`. @default the addresses that the transport listens on */
   readonly addresses?: readonly string[]
   /** The shortest election timeout. Each timeout is random, up to twice as long. @default 1000 */
@@ -57,6 +59,8 @@ export interface ConsensusLimits {
   readonly trailingEntries: number
   /** How long a broken snapshot transfer can be resumed, in milliseconds. @default 600000 */
   readonly snapshotHoldMs: number
+  /** How long the leader waits before it moves a vote from a silent voter, or to another site, in milliseconds. @default 60000 */
+  readonly moveVoteAfterMs: number
 }
 
 /** The limits that count where `PinsetConsensusInit.limits` has none. */
@@ -73,6 +77,7 @@ export const DEFAULT_LIMITS: ConsensusLimits = Object.freeze({
   compactAfterBytes: 64 * 1024 * 1024,
   trailingEntries: 10_000,
   snapshotHoldMs: 600_000,
+  moveVoteAfterMs: 60_000,
 })
 
 export interface Timing {

@@ -1,5 +1,11 @@
 /** The status of the cluster, as this peer sees it. */
-import { type ClusterStatus, type ConsensusEvents, type PeerId, type StateMeta } from '@pinset/interface'
+import {
+  type ClusterStatus,
+  type ConsensusEvents,
+  type MemberStatus,
+  type PeerId,
+  type StateMeta,
+} from '@pinset/interface'
 import { absenceText, nameOf } from '@pinset/model'
 import type { RaftStatus } from '@pinset/raft'
 
@@ -8,6 +14,7 @@ import type { Driver } from './driver/driver.ts'
 import type { SyncEmitter } from './emitter.ts'
 import type { Peerset } from './membership/peerset.ts'
 import { quorumOf } from './membership/quorum.ts'
+import { votersOf, wantedSuffrage } from './membership/voters.ts'
 import type { ConsensusStorage } from './ports.ts'
 
 /** What the status needs of a `Replica`. */
@@ -45,19 +52,7 @@ export function clusterStatus(replica: StatusSource): ClusterStatus {
     stateDigest: toHex(meta.digest),
     membershipIndex: peerset.newest.index,
     pending: peerset.newest.index > raft.commitIndex,
-    members: peerset.members.map(({ peerId, name, suffrage, wanted, addresses }) => ({
-      peerId,
-      name,
-      suffrage,
-      wanted,
-      addresses,
-      reachable: replica.isReachable(peerId),
-      matchIndex: matchIndexOf(raft, peerId),
-      appliedIndex:
-        peerId === replica.peerId ? meta.appliedIndex : (replica.memberResponses.get(peerId)?.appliedIndex ?? null),
-      respondedAtMs: replica.memberResponses.get(peerId)?.timeMs ?? null,
-      allocatedPins: meta.allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0,
-    })),
+    members: memberStatuses(replica, raft),
     quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
     replication,
     secretIsChanging: secrets.length > 1,
@@ -115,9 +110,35 @@ function importantOf(status: ClusterStatus): string {
   return JSON.stringify([relation, isLeftBehind, role, leader, term, membershipIndex, pending, haltedReason, reachable])
 }
 
-function matchIndexOf(raft: RaftStatus, peerId: PeerId): number | null {
-  if (raft.role !== 'leader') return null
-  return peerId === raft.id ? raft.durableIndex : (raft.progress.find(({ id }) => id === peerId)?.matchIndex ?? null)
+function memberStatuses(replica: StatusSource, raft: RaftStatus): readonly MemberStatus[] {
+  const { meta, peerset, memberResponses } = replica
+  const voterCount = votersOf(peerset.members).length
+  const matchIndexes = matchIndexesOf(raft)
+  const allocatedPins = new Map(meta.allocatedPeers.map(({ peerId, pins }) => [peerId, pins]))
+  return peerset.members.map((member) => {
+    const { peerId, name, suffrage, vote, mayBeAway, site, addresses } = member
+    return {
+      peerId,
+      name,
+      suffrage,
+      wanted: wantedSuffrage(member, voterCount),
+      vote,
+      mayBeAway,
+      site,
+      addresses,
+      reachable: replica.isReachable(peerId),
+      matchIndex: matchIndexes.get(peerId) ?? null,
+      appliedIndex: peerId === replica.peerId ? meta.appliedIndex : (memberResponses.get(peerId)?.appliedIndex ?? null),
+      respondedAtMs: memberResponses.get(peerId)?.timeMs ?? null,
+      allocatedPins: allocatedPins.get(peerId) ?? 0,
+    }
+  })
+}
+
+/** By peer id. Empty unless this peer leads. */
+export function matchIndexesOf({ role, id, durableIndex, progress }: RaftStatus): ReadonlyMap<string, number> {
+  if (role !== 'leader') return new Map()
+  return new Map<string, number>(progress.map((each) => [each.id, each.matchIndex])).set(id, durableIndex)
 }
 
 /** Addresses without the part that repeats the peer id. */

@@ -81,10 +81,11 @@ describe.concurrent('PinsetConsensus: membership', () => {
         storageId,
         name: 'new',
         addresses: [`/memory/${peerId}/p2p/${peerId}`],
+        site: '',
         supportedVersion: 1,
       }
       const requestId = { peerId: follower.peerId, storageId: 'any', startedMs: 0, serial, lowWater: 1 }
-      const change = { kind: 'add-peer', newcomer, wanted: 'voter', ticket: null } as const
+      const change = { kind: 'add-peer', newcomer, mayBeAway: false, ticket: null } as const
       return follower.running?.transport.call(leader.peerId, CONSENSUS_METHODS.changeMembership, { change, requestId })
     }
     const [present, lost] = await Promise.all([add('present', 2), add('lost', 3)])

@@ -103,7 +103,7 @@ describe('recoverCluster()', () => {
     const cluster = await startCluster()
     const leader = await cluster.leader()
     const learner = await cluster.follower()
-    await leader.consensus.changeVote(learner.peerId, false)
+    await leader.consensus.changeMember(learner.peerId, { vote: 'off' })
     await until(() => learner.status.role === 'learner')
     await leader.consensus.logPin(await requestOf('x'))
     await cluster.agreed()

@@ -19,7 +19,9 @@ function voter(peerId: PeerId): Member {
     name: peerId,
     addresses: [`/memory/${peerId}/p2p/${peerId}`],
     suffrage: 'voter',
-    wanted: 'voter',
+    vote: 'auto',
+    mayBeAway: false,
+    site: '',
     supportedVersion: OPERATION_VERSION,
   }
 }

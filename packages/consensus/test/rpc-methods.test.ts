@@ -26,6 +26,7 @@ const newcomer: Newcomer = {
   peerId: peer('b'),
   storageId: 's1',
   name: 'b',
+  site: 'berlin',
   addresses: ['/ip4/1.2.3.4/tcp/1/p2p/b'],
   supportedVersion: 1,
 }
@@ -72,8 +73,8 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
   sample(
     CONSENSUS_METHODS.join,
     [
-      { newcomer, clusterId, ticket: ticketOf('bob'), wanted: 'learner' },
-      { newcomer, clusterId, ticket: new Uint8Array(0), wanted: 'voter' },
+      { newcomer, clusterId, ticket: ticketOf('bob'), mayBeAway: true },
+      { newcomer, clusterId, ticket: new Uint8Array(0), mayBeAway: false },
     ],
     [record],
   ),
@@ -106,11 +107,13 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
   sample(
     CONSENSUS_METHODS.changeMembership,
     [
-      { change: { kind: 'add-peer', newcomer, wanted: 'learner', ticket: null }, requestId },
-      { change: { kind: 'add-peer', newcomer, wanted: 'voter', ticket: ticketOf('bob') }, requestId },
-      { change: { kind: 'add-peer', newcomer, wanted: 'voter', ticket: new Uint8Array(0) }, requestId },
+      { change: { kind: 'add-peer', newcomer, mayBeAway: true, ticket: null }, requestId },
+      { change: { kind: 'add-peer', newcomer, mayBeAway: false, ticket: ticketOf('bob') }, requestId },
+      { change: { kind: 'add-peer', newcomer, mayBeAway: false, ticket: new Uint8Array(0) }, requestId },
       { change: { kind: 'update-peer', newcomer }, requestId },
       { change: { kind: 'rm-peer', peerId: peer('b'), force: false }, requestId },
+      { change: { kind: 'change-member', peerId: peer('b'), vote: 'off', mayBeAway: null }, requestId },
+      { change: { kind: 'change-member', peerId: peer('b'), vote: null, mayBeAway: false }, requestId },
       { change: { kind: 'demote-peer', peerId: peer('b') }, requestId },
       { change: { kind: 'set-replication', replication: { min: -1, max: -1 } }, requestId },
       { change: { kind: 'add-user', user: userOf('alice', { expireAtMs: START_MS }) }, requestId },

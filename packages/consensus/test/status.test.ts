@@ -7,6 +7,7 @@ import { member } from './fakes/samples.ts'
 function statusOf(leader: string | null, reachable: readonly string[]): ClusterStatus {
   const members = ['a', 'b', 'c'].map((name): MemberStatus => ({
     ...member(name),
+    wanted: 'voter',
     addresses: [],
     reachable: reachable.includes(name),
     matchIndex: null,

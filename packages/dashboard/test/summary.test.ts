@@ -5,7 +5,7 @@ import { summaryOf } from '../src/page/summary.ts'
 
 interface Machine {
   readonly off?: boolean
-  readonly hasNoVote?: boolean
+  readonly mayBeAway?: boolean
   readonly allocatedPins?: number
   readonly respondedAtMs?: number
   /** The machine answers the others, but not the request what it has. */
@@ -34,12 +34,13 @@ function said(
     haltedReason: null,
     leader: entries[0]?.[0],
     members: entries.map(
-      ([name, { off = false, hasNoVote = false, respondedAtMs = null, allocatedPins = 0 }]) =>
+      ([name, { off = false, mayBeAway = false, respondedAtMs = null, allocatedPins = 0 }]) =>
         ({
           peerId: name,
           name,
-          suffrage: hasNoVote ? 'learner' : 'voter',
-          wanted: hasNoVote ? 'learner' : 'voter',
+          suffrage: mayBeAway ? 'learner' : 'voter',
+          wanted: mayBeAway ? 'learner' : 'voter',
+          mayBeAway,
           reachable: !off,
           respondedAtMs,
           allocatedPins,
@@ -83,16 +84,16 @@ describe('the sentence at the top', () => {
     expect(detail).toContain('some machines reach each other only through nas, and adding can stop without it')
   })
 
-  it('does not wait for a machine without a vote that is off', () => {
-    expect(said({ nas: {}, attic: {}, office: {}, laptop: { off: true, hasNoVote: true } })[1]).toBe(
+  it('does not wait for a machine that may be away and is off', () => {
+    expect(said({ nas: {}, attic: {}, office: {}, laptop: { off: true, mayBeAway: true } })[1]).toBe(
       'Everything is on 3 of 3 machines',
     )
   })
 
   const spread = { pins: { pinned: 11, remote: 1 } }
 
-  it.each([true, false])('is red while a pin is only on a machine that is off (no vote: %s)', (hasNoVote) => {
-    const attic = { off: true, hasNoVote, allocatedPins: 1 }
+  it.each([true, false])('is red while a pin is only on a machine that is off (may be away: %s)', (mayBeAway) => {
+    const attic = { off: true, mayBeAway, allocatedPins: 1 }
     expect(said({ nas: spread, office: spread, attic }, { withoutCopy: 1, unreachable: 1 })).toEqual([
       'problem',
       '1 pin has no reachable copy',
@@ -100,14 +101,14 @@ describe('the sentence at the top', () => {
     ])
   })
 
-  it('warns about a machine without a vote if one of the copies of a pin is allocated to it', () => {
-    const attic = { off: true, hasNoVote: true, allocatedPins: 1 }
+  it('warns about a machine that may be away if one of the copies of a pin is allocated to it', () => {
+    const attic = { off: true, mayBeAway: true, allocatedPins: 1 }
     expect(said({ nas: {}, office: spread, attic }).slice(0, 2)).toEqual(['warning', 'attic does not answer'])
   })
 
   it('names the machine that is away when no other machine has the content', () => {
     const searching = { pins: { pinned: 11, pinning: 1 } }
-    const machines = { nas: searching, office: searching, laptop: { off: true, hasNoVote: true } }
+    const machines = { nas: searching, office: searching, laptop: { off: true, mayBeAway: true } }
     expect(said(machines, { withoutCopy: 1 })).toEqual([
       'warning',
       'Looking for the content of 1 pin',

@@ -14,6 +14,8 @@ import {
   type RemovalProgress,
   type ReplicationFactors,
   SCOPES,
+  type MemberSettingsChange,
+  VOTE_SETTINGS,
   type User,
 } from '@pinset/interface'
 import * as z from 'zod/mini'
@@ -27,7 +29,14 @@ import { ZERO_TIME } from './values.ts'
 export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, max: integer }), 'Replication')
 
 const suffrage = z.enum(['voter', 'learner'])
+const vote = z.enum(VOTE_SETTINGS)
 const scope = z.enum(SCOPES)
+
+/** The body of `POST /peers/{peer}/settings`. */
+export const MEMBER_SETTINGS = format<MemberSettingsChange>(
+  renamed({ vote: z.optional(vote), may_be_away: z.optional(z.boolean()) }, { may_be_away: 'mayBeAway' }),
+  'MemberSettings',
+)
 
 /** Who responds at an address. */
 export const PEER_IDENTITY = format<PeerIdentity>(
@@ -36,14 +45,17 @@ export const PEER_IDENTITY = format<PeerIdentity>(
 )
 
 const TIME_NAMES = { created: 'createdMs', expire_at: 'expireAtMs' } as const
-const INVITATION_NAMES = { ...TIME_NAMES, role: 'wanted' } as const
-const INVITATION_FIELDS = { id: text, name: text, role: suffrage, created: unixTime, expire_at: unixTime }
+const INVITATION_NAMES = { ...TIME_NAMES, may_be_away: 'mayBeAway' } as const
+const INVITATION_FIELDS = { id: text, name: text, may_be_away: z.boolean(), created: unixTime, expire_at: unixTime }
 
 /** An invitation that still works, without its ticket. */
 export const INVITATION = format<OpenInvitation>(renamed(INVITATION_FIELDS, INVITATION_NAMES), 'Invitation')
 /** The body of `POST /invitations`. */
 export const NEW_INVITATION = format<Omit<Invitation, 'createdMs'>>(
-  renamed({ name: z.prefault(text, ''), role: z.prefault(suffrage, 'voter'), expire_at: unixTime }, INVITATION_NAMES),
+  renamed(
+    { name: z.prefault(text, ''), may_be_away: z.prefault(z.boolean(), false), expire_at: unixTime },
+    INVITATION_NAMES,
+  ),
   'NewInvitation',
 )
 /** An invitation with its ticket. */
@@ -84,6 +96,9 @@ const MEMBERS = z.array(
       name: text,
       suffrage,
       wanted: suffrage,
+      vote,
+      mayBeAway: z.boolean(),
+      site: text,
       addresses: texts,
       reachable: z.boolean(),
       matchIndex: z.nullable(integer),

@@ -1,6 +1,5 @@
 /** Invitations: a new peer needs one to join a cluster. */
 import type { AbortOptions } from './options.ts'
-import type { Suffrage } from './suffrage.ts'
 
 /** The permission for a new peer to join the cluster. All times are Unix milliseconds. */
 export interface Invitation {
@@ -9,8 +8,8 @@ export interface Invitation {
   readonly createdMs: number
   /** The invitation does not work from this time on, by the clocks of a majority. */
   readonly expireAtMs: number
-  /** The role of peers that come with this invitation. */
-  readonly wanted: Suffrage
+  /** Peers that come with this invitation may be away. See `MemberSettings`. */
+  readonly mayBeAway: boolean
 }
 
 /** An invitation as all peers store it. */

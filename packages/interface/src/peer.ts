@@ -1,6 +1,6 @@
 /** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
-import type { Suffrage } from './suffrage.ts'
+import type { MemberSettings, Suffrage } from './suffrage.ts'
 import type { StoredUser } from './user.ts'
 
 /** A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs create this type. */
@@ -10,7 +10,7 @@ export type PeerId = string & { readonly __brand: 'PeerId' }
 export type MultiaddrText = string
 
 /** A peer in the replicated membership. */
-export interface Member {
+export interface Member extends MemberSettings {
   readonly peerId: PeerId
   /** A random id of the peer's database. A peer with a new database has a new id, and must be added again before it counts. */
   readonly storageId: string
@@ -19,8 +19,8 @@ export interface Member {
   /** Cluster addresses, each ending in `/p2p/<peerId>`. */
   readonly addresses: readonly MultiaddrText[]
   readonly suffrage: Suffrage
-  /** The final role of this peer. The leader changes `suffrage` to this role as soon as it is safe. */
-  readonly wanted: Suffrage
+  /** The tag `site` of the peer, or empty. Votes are spread over sites. */
+  readonly site: string
   /** Highest operation version that this peer can apply, ≥ 1. */
   readonly supportedVersion: number
 }
@@ -82,11 +82,14 @@ export interface MembershipAt {
 }
 
 /** A member as this peer sees it now. Unlike `Member`, this is observed and not replicated. */
-export interface MemberStatus {
+export interface MemberStatus extends MemberSettings {
   readonly peerId: PeerId
   readonly name: string
   readonly suffrage: Suffrage
+  /** Differs from `suffrage` while a learner only has to catch up to become a voter. */
   readonly wanted: Suffrage
+  /** The tag `site` of the peer, or empty. */
+  readonly site: string
   readonly addresses: readonly MultiaddrText[]
   /** Another member is reachable if a Raft message from it came within the last election timeout. This peer is reachable if it has not halted. */
   readonly reachable: boolean

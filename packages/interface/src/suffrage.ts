@@ -1,2 +1,19 @@
-/** A voter counts for a quorum. A learner receives the log but does not count. */
+/** A voter counts for a quorum. A learner receives the log but does not count. Both store content. */
 export type Suffrage = 'voter' | 'learner'
+
+/** The cluster keeps this many voters by itself, if it has enough members. */
+export const MAX_VOTERS = 5
+
+/** `auto`: the cluster decides whether a member votes. `on` and `off`: an operator has decided. */
+export const VOTE_SETTINGS = Object.freeze(['auto', 'on', 'off'] as const)
+export type VoteSetting = (typeof VOTE_SETTINGS)[number]
+
+/** What an operator can set for each member. */
+export interface MemberSettings {
+  readonly vote: VoteSetting
+  /** The member may be off for weeks, as a laptop. It gets only pins for all peers and pins that name it, and votes only if `vote` is `on`. */
+  readonly mayBeAway: boolean
+}
+
+/** A change of the settings of a member. A missing setting stays as it is. */
+export type MemberSettingsChange = { readonly [Name in keyof MemberSettings]?: MemberSettings[Name] | undefined }

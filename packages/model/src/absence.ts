@@ -1,4 +1,4 @@
-import type { ClusterStatus, Member, MemberStatus } from '@pinset/interface'
+import type { ClusterStatus, MemberStatus } from '@pinset/interface'
 
 /** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
 export function absenceText({
@@ -27,12 +27,7 @@ export function haltedText(reason: string): string {
   )
 }
 
-/** Whether a peer may be off for weeks, so that it gets only pins that a user allocates to it: a peer without a vote. */
-export function mayBeAway({ wanted }: Pick<Member, 'wanted'>): boolean {
-  return wanted === 'learner'
-}
-
-/** Whether nobody has to wait for a member or warn about it: it may be away, and no pin is allocated to it. */
-export function isSpare(member: Pick<MemberStatus, 'wanted' | 'allocatedPins'>): boolean {
-  return mayBeAway(member) && member.allocatedPins === 0
+/** Whether nobody has to wait for a member or warn about it: it may be away, has no vote, and no pin is allocated to it. */
+export function isSpare(member: Pick<MemberStatus, 'mayBeAway' | 'suffrage' | 'allocatedPins'>): boolean {
+  return member.mayBeAway && member.suffrage === 'learner' && member.allocatedPins === 0
 }

@@ -127,6 +127,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       {
         peerId,
         name: config.name,
+        site: config.tags['site'] ?? '',
         electionTimeoutMs,
         heartbeatMs: parseDuration(config.cluster.heartbeat),
         random: () => randomInt(2 ** 48 - 1) / 2 ** 48,

@@ -88,7 +88,7 @@ describe('init-peer.ts', () => {
     const [a, b] = [join(root, 'a'), join(root, 'b')]
     await found(a)
     const peer = await startPeer({ directory: a, logger: silentLogger })
-    const invitation = { name: '', expireAtMs: Date.now() + 60_000, wanted: 'voter' } as const
+    const invitation = { name: '', expireAtMs: Date.now() + 60_000, mayBeAway: false } as const
     const token = await createInvitation(
       a,
       peer.cluster.clusterStatus(),

@@ -8,7 +8,7 @@ const INVITATION = {
   secret: new Uint8Array(32).fill(0xab),
   clusterId: '12'.repeat(32),
   ticket: new Uint8Array(16).fill(0xcd),
-  wantsNoVote: true,
+  mayBeAway: true,
   addresses: ['/ip4/127.0.0.1/tcp/9096/p2p/12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
 }
 

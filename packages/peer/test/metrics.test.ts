@@ -85,6 +85,7 @@ describe('Counters', () => {
 describe('metricsText()', () => {
   const member = (name: string, changes: Partial<MemberStatus> = {}): MemberStatus => ({
     ...memberOf(name),
+    wanted: 'voter',
     reachable: true,
     matchIndex: null,
     appliedIndex: 5,

@@ -1,4 +1,5 @@
 /** Carries out the plan of a campaign on real peers under load, and checks the promises of the cluster. */
+import { MAX_VOTERS } from '@pinset/interface'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -98,7 +99,16 @@ class Campaign {
   async carryOut(step: Step): Promise<void> {
     if (step.kind === 'new-secret' && (await this.running[0]?.cluster())?.secretIsChanging)
       return this.#print('  left out, because a peer that is off may not have the last secret')
+    const isAboveFive = after(this.#planned, step).filter(({ hasVote }) => hasVote).length > MAX_VOTERS
+    const isForced = isAboveFive && 'hasVote' in step && step.hasVote
+    // Otherwise the cluster would choose five of the planned voters.
+    for (const { name, hasVote } of this.#planned)
+      if (isForced && hasVote) await this.#command('peers', 'vote', name, 'on')
     if (step.kind === 'join') await this.#join(step)
+    if (step.kind === 'join' && isForced) {
+      await until(`${step.peer} is a member`, async () => (await this.#peer(step.peer).cluster()).relation === 'member')
+      await this.#peer(step.peer).must('peers', 'vote', step.peer, 'on')
+    }
     if (step.kind === 'new-secret') this.#oldInvitation = await this.#command('invite')
     // Clients do not use a peer that leaves, and use a new one only now.
     this.#planned = after(this.#planned, step)
@@ -128,7 +138,7 @@ class Campaign {
 
   /** With an invitation that works once. The cluster refuses an invitation that is older than its secret. */
   async #join({ peer, release, hasVote }: Extract<Step, { readonly kind: 'join' }>): Promise<void> {
-    const invitation = await this.#command('invite', peer, ...(hasVote ? [] : ['--no-vote']))
+    const invitation = await this.#command('invite', peer, ...(hasVote ? [] : ['--may-be-away']))
     this.#cluster.program = await this.#programOf(release)
     const old = this.#oldInvitation
     this.#oldInvitation = undefined

@@ -1,5 +1,5 @@
 /** Commands for the calls of clients and operators: writes, reads, and changes of the membership. */
-import type { PeerId } from '@pinset/interface'
+import type { PeerId, VoteSetting } from '@pinset/interface'
 
 import { invitationOf, ticketOf } from '../../../packages/consensus/test/fakes/samples.ts'
 import type { Command } from '../scenario-file.ts'
@@ -71,11 +71,11 @@ export class CallCommands {
       }
       case 'vote': {
         const peerId = command.argument('peer') as PeerId
-        const hasVote = command.argument('on or off') === 'on'
+        const vote = command.argument('on, off or auto') as VoteSetting
         return await this.#call(
           command,
           at().ask(
-            async (consensus) => `changed by revision ${(await consensus.changeVote(peerId, hasVote)).revision}`,
+            async (consensus) => `changed by revision ${(await consensus.changeMember(peerId, { vote })).revision}`,
           ),
         )
       }

@@ -37,7 +37,17 @@ function claim(from: ScenarioPeer, to: ScenarioPeer): string {
 function memberOf({ peerId, address, consensus }: ScenarioPeer): Member {
   const { storageId } = consensus.admission.identity()
   const suffrage = 'voter'
-  return { peerId, storageId, name: peerId, addresses: [address], suffrage, wanted: suffrage, supportedVersion: 1 }
+  return {
+    peerId,
+    storageId,
+    name: peerId,
+    addresses: [address],
+    suffrage,
+    vote: 'auto',
+    mayBeAway: false,
+    site: '',
+    supportedVersion: 1,
+  }
 }
 
 /** Sends a committed entry that follows the last entry of `to`. The entry removes a pin, or no peer can read it. */

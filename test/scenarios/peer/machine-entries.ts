@@ -41,7 +41,9 @@ export function readMember(word: string): Member {
     name,
     addresses: [`/memory/${name}/p2p/${name}`],
     suffrage: suffrage === 'learner' ? 'learner' : 'voter',
-    wanted: 'voter',
+    vote: 'auto',
+    mayBeAway: false,
+    site: '',
     supportedVersion: 1,
   }
 }

@@ -3,7 +3,7 @@
  * prints the events that happen while it runs. A call that still runs prints its result when it ends.
  *
  * Peers and time
- * - `cluster a b c [compact=N] [trailing=N]`: a creates a cluster, and the others join and become voters. `new d [storage=s]`: adds a stopped peer.
+ * - `cluster a b c [compact=N] [trailing=N]`: a creates a cluster, and the others join and up to five vote. `new d [storage=s]`: adds a stopped peer.
  * - `start a [join=b] [turns-at-once]`, `stop a`. `crash a [keep=N] [log=N] [state=N]`: power cut; N unsynced batches survive.
  * - `recover a`: makes the stopped peer a the only member, in a new epoch.
  * - `run 500ms`: lets time pass. `settle`: waits until all running members agree. `elect`: waits until another peer becomes leader.
@@ -14,7 +14,7 @@
  * - `pin x at=b [name=] [if=] [key=] [as=r1]`, `unpin …`: sends a write to b. With `as=r1` the scenario continues, and `wait r1` waits for the
  *   result.
  * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon as there is an event.
- * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off at=a`.
+ * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off|auto at=a`.
  *
  * Links
  * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the link. `a-b` means both directions, `a` all links of
@@ -36,6 +36,7 @@
  * - `forge-append x b [term=N] [unpin=y] [membership]`: x sends a committed entry to b, as a leader does. Without `unpin`, no peer can read the
  *   entry.
  */
+import { MAX_VOTERS } from '@pinset/interface'
 import { MemoryDisk } from '@pinset/storage/testing'
 
 import type { Interpreter } from '../golden.ts'
@@ -126,7 +127,13 @@ class PeersInterpreter implements Interpreter {
       const peer = await this.#add(name, undefined, at === 0)
       await peer.start(at === 0 ? {} : { join: [(this.#peers[0] as ScenarioPeer).address] })
     }
-    const formed = await this.#world.run(SETTLE_MS, () => this.#agree() && this.#votersEverywhere() === names.length)
+    const formed = await this.#world.run(
+      SETTLE_MS,
+      () =>
+        this.#agree() &&
+        this.#votersEverywhere() === Math.min(names.length, MAX_VOTERS) &&
+        this.#running().every(({ status }) => status.relation === 'member'),
+    )
     if (!formed) throw new Error(`no cluster came of it:\n${this.#status(command)}`)
     return this.#status(command)
   }

@@ -84,14 +84,14 @@ describe('finished pins', () => {
   it('unfinishedPin() finds an expired pin, and one that has too few members as allocated peers', () => {
     const placed = { ...pin, replicationFactorMin: 2, replicationFactorMax: 2, allocations: [a, b], expireAtMs: 100 }
     const [first, second, third] = [
-      { peerId: a, wanted: 'voter' },
-      { peerId: b, wanted: 'voter' },
-      { peerId: c, wanted: 'voter' },
+      { peerId: a, mayBeAway: false },
+      { peerId: b, mayBeAway: false },
+      { peerId: c, mayBeAway: false },
     ] as const
-    const withoutVote = { peerId: c, wanted: 'learner' } as const
+    const away = { peerId: c, mayBeAway: true } as const
     expect(unfinishedPin([pin, placed], [first, second, third], 100)).toBeNull()
     expect(unfinishedPin([pin, placed], [first], 100), 'the cluster is too small').toBeNull()
-    expect(unfinishedPin([pin, placed], [first, withoutVote], 100), 'the other peer gets no new pins').toBeNull()
+    expect(unfinishedPin([pin, placed], [first, away], 100), 'the other peer gets no new pins').toBeNull()
     expect(unfinishedPin([pin, placed], [first, third], 100)).toContain('needs 2 holders, and only [a] are members')
     expect(unfinishedPin([pin, placed], [first, second, third], 101)).toContain('expired at 100, and is still there')
   })

@@ -10,6 +10,7 @@ function quiet(swarm: Swarm): Swarm {
   const { workload } = swarm
   return {
     ...calm(swarm),
+    voters: Math.min(swarm.voters, 5),
     spares: 0,
     isWhole: true,
     limits: {

@@ -3,6 +3,7 @@
  *
  * - There is one leader. All members have the same membership, log, commit index, state, digest and rows.
  * - Every member answers new writes and linearizable reads, also many at a time (`rush.ts`).
+ * - The right members vote, spread over the sites (`automatic-voters.ts`).
  * - Every call from before has ended.
  * - Every pin has enough allocated peers, and no pin is left whose time has passed (`finished-pins.ts`).
  * - A peer that is no member knows this, or has never been a member, or knows no member.
@@ -13,6 +14,7 @@ import type { RaftMembership } from '@pinset/raft'
 
 import { indexKeysOf } from '../../../packages/consensus/src/machine/pin-index.ts'
 import { decodePinRecord } from '../../../packages/consensus/src/machine/rows.ts'
+import { misplacedVote } from '../invariants/automatic-voters.ts'
 import { checkIndexes } from '../invariants/complete-indexes.ts'
 import { unfinishedPin } from '../invariants/finished-pins.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -114,7 +116,7 @@ function unsettled(world: World): string | null {
       return `${peer.name} ${what}, leader is ${leader.name}`
     }
   }
-  return null
+  return misplacedVote(membersOf(newest.data).members)
 }
 
 function difference(peer: SimulatedPeer, leader: SimulatedPeer): string | null {
@@ -130,10 +132,6 @@ function difference(peer: SimulatedPeer, leader: SimulatedPeer): string | null {
   }
   if (status.membershipIndex !== wanted.membershipIndex || status.pending) {
     return `has membership ${status.membershipIndex}${status.pending ? ', pending' : ''}`
-  }
-  const unfinished = status.members.find(({ suffrage, wanted: goal }) => suffrage !== goal)
-  if (unfinished !== undefined) {
-    return `has ${unfinished.name} as ${unfinished.suffrage}, wanted is ${unfinished.wanted}`
   }
   if (status.commitIndex !== wanted.commitIndex || status.appliedIndex !== wanted.commitIndex) {
     return `has applied ${status.appliedIndex}, committed ${status.commitIndex} of ${wanted.commitIndex}`

@@ -48,12 +48,18 @@ export function isMember({ voters, learners }: RaftMembership, id: NodeId): bool
 }
 
 /** The first entry of a cluster that begins with all these voters. */
-export function firstEntry(voters: readonly Omit<Member, 'suffrage' | 'wanted' | 'supportedVersion'>[]): {
+export function firstEntry(voters: readonly Omit<Member, 'suffrage' | 'vote' | 'mayBeAway' | 'supportedVersion'>[]): {
   readonly entry: Entry
   readonly clusterId: string
 } {
   const members = voters
-    .map((voter): Member => ({ ...voter, suffrage: 'voter', wanted: 'voter', supportedVersion: OPERATION_VERSION }))
+    .map((voter): Member => ({
+      ...voter,
+      suffrage: 'voter',
+      vote: 'auto',
+      mayBeAway: false,
+      supportedVersion: OPERATION_VERSION,
+    }))
     .sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
   const [first] = members as [Member]
   const data = encodeMembershipEntry({

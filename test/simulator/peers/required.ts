@@ -41,6 +41,7 @@ export const required: readonly string[] = [
     `partition ${mode}, asymmetric`,
   ]),
   ...noise.kinds.map((kind) => `noise: ${kind}`),
+  'vote moved',
   'pause, leader',
   'clock jumps back',
   'clock jumps forwards',

@@ -56,6 +56,7 @@ export function createStack(
     {
       peerId: peer.id,
       name: peer.name,
+      site: world.siteOf(peer),
       addresses: [peer.address],
       electionTimeoutMs: swarm.electionTimeoutMs,
       heartbeatMs: swarm.heartbeatMs,
@@ -93,7 +94,8 @@ function startAllocation(
   consensus.whileLeading(allocator.leaderTask)
 }
 
-function infoOf(world: World, { id, name, ordinal, control, consensus, ipfsDownUntil }: SimulatedPeer): PeerResponse {
+function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
+  const { id, name, ordinal, control, consensus, ipfsDownUntil } = peer
   return {
     name,
     addresses: [],
@@ -102,7 +104,7 @@ function infoOf(world: World, { id, name, ordinal, control, consensus, ipfsDownU
     ipfsError: '',
     ipfsDisconnected: [],
     storage: { usedBytes: 1e12, freeBytes: control.isFull ? 0 : 1e12 * (ordinal + 1) },
-    tags: { site: ordinal % 2 === 0 ? 'even' : 'odd' },
+    tags: { site: world.siteOf(peer) },
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
     revision: consensus?.status().appliedIndex ?? 0,

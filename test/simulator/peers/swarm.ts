@@ -90,11 +90,14 @@ export interface WorkloadOptions {
 export type Sharing = 'shared' | 'encoded'
 
 export interface Swarm {
+  /** Peers that are members at the start, or join by themselves. At most five of them vote. */
   readonly voters: number
   /** Peers that are not members at the start. */
   readonly spares: number
-  /** True: the first entry contains all voters. False: only the founder, and the others join. */
+  /** True: the first entry contains up to five voters. False: only the founder, and the others join. */
   readonly isWhole: boolean
+  /** The peers get these sites in turn. */
+  readonly sites: readonly string[]
   readonly sharing: Sharing
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
@@ -132,6 +135,7 @@ export function swarmFrom(random: Random, ofReads: Random, ofNonMembers: Random,
   return {
     voters,
     spares,
+    sites: ['even', 'odd'],
     isWhole: random.chance(0.8),
     sharing: random.pick(['shared', 'shared', 'shared', 'encoded'] as const),
     heartbeatMs,

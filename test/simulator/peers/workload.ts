@@ -1,5 +1,5 @@
 /** The requests of operators, and simple pins. Each request may fail, but all must end. */
-import type { PeerId } from '@pinset/interface'
+import type { MemberSettingsChange, PeerId } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { LEAVE } from '../../../packages/cluster/src/rpc/methods.ts'
@@ -16,6 +16,9 @@ import type { World } from './world.ts'
 /** A leader may hold a membership change for this time before it proposes the change. */
 const heldLongest = 30 * second
 const removal = /^(remove-peer|change-vote|replace-peer)/
+
+const GIVE_VOTE: readonly MemberSettingsChange[] = [{ vote: 'on' }, { vote: 'auto', mayBeAway: false }]
+const TAKE_VOTE: readonly MemberSettingsChange[] = [{ vote: 'off' }, { mayBeAway: true }, { vote: 'auto' }]
 
 /** Calls that have not ended. */
 export class Calls {
@@ -195,11 +198,12 @@ function changeVote(world: World, calls: Calls, random: Random): string | null {
   }
   const hasVote = learners.length > 0 && random.chance(0.4)
   const { id, name } = world.peer(random.pick(hasVote ? learners : voters))
+  const settings = random.pick(hasVote ? GIVE_VOTE : TAKE_VOTE)
   calls.watch(
     `change-vote at ${peer.name}`,
-    peer.ask((consensus) => consensus.changeVote(id, hasVote)),
+    peer.ask((consensus) => consensus.changeMember(id, settings)),
   )
-  return `${name} ${hasVote ? 'on' : 'off'}, ${peer.name}`
+  return `${name} ${JSON.stringify(settings)}, ${peer.name}`
 }
 
 /** Chooses a running peer, the leader more often. Null if none runs. */

@@ -7,9 +7,11 @@
  * - The first violation ends the run.
  */
 import { type ConsensusStorage, extendChain } from '@pinset/consensus'
-import { EMPTY_STATE_META, type PeerId } from '@pinset/interface'
+import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId } from '@pinset/interface'
 import type { NodeId } from '@pinset/raft'
 
+import { decodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
+import { checkVoterChange } from '../invariants/automatic-voters.ts'
 import { Checker } from '../invariants/checker.ts'
 import { EqualDigests } from '../invariants/equal-digests.ts'
 import { Network, type Cargo, type NetworkHost } from '../network.ts'
@@ -19,6 +21,7 @@ import type { RunOptions } from '../run.ts'
 import { Timeline } from '../timeline.ts'
 import type { CrashPlan, CrashPoint } from './disk-control.ts'
 import { repeatDrained } from './drain.ts'
+import { withFleet } from './fleet.ts'
 import { firstEntry, membershipOf, membersOf } from './memberships.ts'
 import { healedClock, healedDisk, healedSlowness, noise } from './noise.ts'
 import { SimulatedPeer } from './peer.ts'
@@ -52,10 +55,11 @@ export interface WorldInit extends RunOptions {
   readonly distortStorage?: DistortStorage
 }
 
-/** The chances of what a seed means for reads, strangers and the options of pins. */
+/** The chances of what a seed means for reads, strangers, the options of pins, and large clusters. */
 const ofReads = 0x72656164
 const ofNonMembers = 0x73747261
 const ofPins = 0x70696e73
+const ofFleet = 0x666c6565
 
 export type DistortStorage = (storage: ConsensusStorage) => ConsensusStorage
 
@@ -77,6 +81,7 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
   readonly #proposals = new WeakMap<Uint8Array, number>()
   #numbers = 0
   #followed = 0
+  #members: readonly Member[] = []
   #head: Uint8Array = EMPTY_STATE_META.head
   #problem: Error | null = null
 
@@ -87,12 +92,13 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
     this.crashPlan = crashPlan
     this.distortStorage = init.distortStorage ?? ((storage) => storage)
     this.random = new Random(seed)
-    const swarm = swarmFrom(
+    const small = swarmFrom(
       this.random,
       new Random(seed, ofReads),
       new Random(seed, ofNonMembers),
       new Random(seed, ofPins),
     )
+    const swarm = withFleet(small, new Random(seed, ofFleet))
     this.swarm = noise.quieten(adjust(swarm), without ?? new Set())
     this.rhythms = new Rhythms(this, { seed, ...(skip && { skip }), ...(without && { without }) })
     this.checker = new Checker({
@@ -111,9 +117,12 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
   /** Make the disks and start everybody. */
   async begin(): Promise<void> {
     const { voters, isWhole } = this.swarm
-    const named = this.peers.slice(0, isWhole ? voters : 1)
+    const named = this.peers.slice(0, isWhole ? Math.min(voters, MAX_VOTERS) : 1)
     const founding = firstEntry(
-      named.map(({ id, storageId, name, address }) => ({ peerId: id, storageId, name, addresses: [address] })),
+      named.map((peer) => {
+        const { id, storageId, name, address } = peer
+        return { peerId: id, storageId, name, site: this.siteOf(peer), addresses: [address] }
+      }),
     )
     this.checker.matching.appended('', founding.entry, 0)
     this.checker.history.seed([founding.entry])
@@ -133,6 +142,11 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
 
   get readOptions(): ReadOptions {
     return this.healed ? quickReads : this.swarm.reads
+  }
+
+  siteOf({ ordinal }: SimulatedPeer): string {
+    const { sites } = this.swarm
+    return sites[ordinal % sites.length] ?? ''
   }
 
   clockOf({ ordinal }: SimulatedPeer): ClockOptions {
@@ -245,6 +259,7 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
     while (this.#followed < history.frontier) {
       const entry = history.entryAt(++this.#followed)
       if (entry !== undefined) {
+        if (entry.kind === 'membership') this.#membershipCommitted(entry.data)
         this.#head = extendChain(this.#head, entry)
         machines.holds('the log', this.#followed, hex(this.#head))
         for (const change of this.pinset.apply(entry)) {
@@ -252,6 +267,13 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
         }
       }
     }
+  }
+
+  #membershipCommitted(data: Uint8Array): void {
+    const { cause, next } = decodeMembershipEntry(data)
+    checkVoterChange(this.#members, next.members, cause.op)
+    if (cause.op === 'demote-peer') this.count('vote moved')
+    this.#members = next.members
   }
 
   /** Each takes the other for what it is: the same database, or no member as far as it knows. */

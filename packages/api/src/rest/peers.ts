@@ -56,12 +56,8 @@ export const PEER_HANDLERS: Handlers<typeof PEERS> = {
     return { kind: 'empty' }
   },
 
-  async giveVote({ params, signal }, { cluster }) {
-    return { kind: 'empty', headers: revisionHeader(await cluster.changeVote(params.peer, true, { signal })) }
-  },
-
-  async takeVote({ params, signal }, { cluster }) {
-    return { kind: 'empty', headers: revisionHeader(await cluster.changeVote(params.peer, false, { signal })) }
+  async changeMember({ params, body, signal }, { cluster }) {
+    return { kind: 'empty', headers: revisionHeader(await cluster.changeMember(params.peer, body, { signal })) }
   },
 
   async rebalance({ query, signal }, { cluster }) {

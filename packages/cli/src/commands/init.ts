@@ -13,7 +13,7 @@ import { aborted, errorWithDataOption, withDataOption } from './start.ts'
 
 interface InitFlags {
   readonly join?: string
-  readonly vote: boolean
+  readonly mayBeAway?: boolean
   readonly wait?: boolean
   readonly secret?: string
   readonly listen?: readonly string[]
@@ -36,7 +36,7 @@ export function initCommand(context: Context): Command {
       '--join <invitation>',
       'join an existing cluster. The invitation is a file with the output of `pinset invite`, - for standard input, or the text itself (env PINSET_JOIN)',
     )
-    .option('--no-vote', 'with --join: the cluster works without this peer, so it may be off for weeks')
+    .option('--may-be-away', 'with --join: this peer may be off for weeks, so the cluster does not rely on it')
     .option(
       '--wait',
       'join an existing cluster without an invitation: start the peer, then run `pinset peers add` with its address on a member; needs --secret',
@@ -110,7 +110,7 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, context.options.data))
 }
 
-async function initMode({ join, wait = false, secret, vote }: InitFlags, io: Io): Promise<InitMode> {
+async function initMode({ join, wait = false, secret, mayBeAway = false }: InitFlags, io: Io): Promise<InitMode> {
   if (join !== undefined && (wait || secret !== undefined))
     throw new CommandError('use --join or --wait, not both; an invitation already contains the secret')
   if (wait) {
@@ -118,9 +118,9 @@ async function initMode({ join, wait = false, secret, vote }: InitFlags, io: Io)
       throw new CommandError(
         '--wait needs --secret FILE: copy the file cluster.key from the data directory of a member',
       )
-    if (!vote)
+    if (mayBeAway)
       throw new CommandError(
-        '--no-vote needs --join. With --wait, run `pinset peers vote NAME off` on a member after this peer has joined',
+        '--may-be-away needs --join. With --wait, run `pinset peers away NAME on` on a member after this peer has joined',
       )
     return { kind: 'wait', secret: await textFrom(secret, io, 'secret') }
   }
@@ -128,8 +128,8 @@ async function initMode({ join, wait = false, secret, vote }: InitFlags, io: Io)
   if (join?.trim() === '')
     throw new CommandError('the invitation is empty; run `pinset invite` on a peer of the cluster to print one')
   const invitation = join ?? io.env['PINSET_JOIN']
-  if (invitation) return { kind: 'join', token: await invitationFrom(invitation.trim(), io), wantsNoVote: !vote }
-  if (!vote) throw new CommandError('--no-vote needs --join; the first peer of a cluster always has a vote')
+  if (invitation) return { kind: 'join', token: await invitationFrom(invitation.trim(), io), mayBeAway }
+  if (mayBeAway) throw new CommandError('--may-be-away needs --join; the first peer of a cluster always has a vote')
   return { kind: 'found' }
 }
 

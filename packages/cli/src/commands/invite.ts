@@ -15,13 +15,13 @@ const DAY_MS = 86_400_000
 const COLUMNS: readonly Column[] = [
   { title: 'FOR', least: 12 },
   { title: 'ENDS', least: 19 },
-  { title: 'VOTE', least: 4 },
+  { title: 'MAY BE AWAY', least: 11 },
   { title: 'ID', least: 8 },
 ]
 
 interface InviteFlags {
   readonly for: number
-  readonly vote: boolean
+  readonly mayBeAway?: boolean
 }
 
 export function inviteCommand(context: Context): Command {
@@ -34,12 +34,12 @@ export function inviteCommand(context: Context): Command {
     .addOption(
       new Option('--for <duration>', 'how long the invitation works').argParser(lifetime).default(DAY_MS, '24h'),
     )
-    .option('--no-vote', 'the cluster works without the new peer, so it may be off for weeks')
+    .option('--may-be-away', 'the new peer may be off for weeks, so the cluster does not rely on it')
     .action((name: string | undefined, flags: InviteFlags) => invite(context, name ?? '', flags))
   return example(command, 'pinset invite bob --for 7d > invitation', 'pinset invite | ssh bob pinset init --join -')
 }
 
-async function invite(context: Context, name: string, { for: validMs, vote }: InviteFlags): Promise<void> {
+async function invite(context: Context, name: string, { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
   const { directory, io, options, signal } = context
   if (options.api !== undefined) {
     throw new CommandError(
@@ -51,7 +51,7 @@ async function invite(context: Context, name: string, { for: validMs, vote }: In
   // In `pinset invite > invitation`, make the file readable only by this user.
   const { fd } = io.stdout
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
-  const asked = { name, expireAtMs: Date.now() + validMs, wanted: vote ? 'voter' : 'learner' } as const
+  const asked = { name, expireAtMs: Date.now() + validMs, mayBeAway }
   const createTicket = async (): Promise<string> => (await client.invite(asked, { signal })).ticket
   const status = await client.cluster({ signal })
   const invitation = await createInvitation(directory, status, createTicket)
@@ -94,8 +94,8 @@ async function listInvitations(context: Context): Promise<void> {
     return
   }
   const rows: string[][] = []
-  for await (const { id, name, expireAtMs, wanted } of invitations)
-    rows.push([name || 'everybody', dateText(expireAtMs), wanted === 'voter' ? 'yes' : 'no', id])
+  for await (const { id, name, expireAtMs, mayBeAway } of invitations)
+    rows.push([name || 'everybody', dateText(expireAtMs), mayBeAway ? 'yes' : 'no', id])
   if (rows.length === 0) context.note('there are no open invitations; make one with `pinset invite`')
   else await context.printTable(COLUMNS, rows)
 }

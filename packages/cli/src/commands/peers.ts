@@ -1,7 +1,15 @@
 /** `pinset id` and `pinset peers`. */
 import type { PinsetClient } from '@pinset/client'
 import { PEER, PEER_IDENTITY } from '@pinset/endpoints'
-import { type PeerId, type PeerIdentity, type PeerInfo } from '@pinset/interface'
+import {
+  type MemberSettingsChange,
+  type MemberStatus,
+  type PeerId,
+  type PeerIdentity,
+  type PeerInfo,
+  VOTE_SETTINGS,
+  type VoteSetting,
+} from '@pinset/interface'
 import { countText, bytesText } from '@pinset/model'
 import { Argument, Command } from 'commander'
 
@@ -64,12 +72,20 @@ export function peersCommand(context: Context): Command {
     .action((address: string) => addPeer(context, address))
   const vote = new Command('vote')
     .description(
-      'Give a peer a vote, or take its vote. Changes need more than half of the votes. A peer without a vote keeps the same pins, but may be off for weeks.',
+      'Choose whether a peer has a vote. Changes need more than half of the votes. With auto, the cluster keeps up to five votes by itself, spread over sites. A peer without a vote stores pins like all others.',
     )
-    .summary('Give a peer a vote, or take it')
+    .summary('Give a peer a vote, take it, or let the cluster choose')
     .argument('<peer>', 'name or id of the peer')
-    .addArgument(new Argument('<vote>', 'whether the peer has a vote').choices(['on', 'off']))
-    .action((what: string, value: string) => changeVote(context, what, value === 'on'))
+    .addArgument(new Argument('<vote>', 'whether the peer has a vote').choices(VOTE_SETTINGS))
+    .action((what: string, value: VoteSetting) => changeMember(context, what, { vote: value }))
+  const away = new Command('away')
+    .description(
+      'Choose whether a peer may be off for weeks, as a laptop. Such a peer gets only pins for all peers, and pins that you allocate to it. It has no vote, and nobody warns when it is off.',
+    )
+    .summary('Let a peer be off for weeks')
+    .argument('<peer>', 'name or id of the peer')
+    .addArgument(new Argument('<away>', 'whether the peer may be away').choices(['on', 'off']))
+    .action((what: string, value: string) => changeMember(context, what, { mayBeAway: value === 'on' }))
   const remove = new Command('rm')
     .description(
       'Remove a peer from the cluster. Before that, other peers get copies of its pins, which can take hours.',
@@ -85,22 +101,29 @@ export function peersCommand(context: Context): Command {
     .description('List, add and change the peers of the cluster')
     .addCommand(example(list, 'pinset peers ls'))
     .addCommand(example(add, 'pinset peers add /ip4/10.0.0.4/tcp/9096/p2p/12D3KooW…'))
-    .addCommand(example(vote, 'pinset peers vote laptop off', 'pinset peers vote nas on'))
+    .addCommand(example(vote, 'pinset peers vote attic off', 'pinset peers vote attic auto'))
+    .addCommand(example(away, 'pinset peers away laptop on'))
     .addCommand(example(remove, 'pinset peers rm bob'))
 }
 
-async function changeVote(context: Context, what: string, hasVote: boolean): Promise<void> {
+async function changeMember(context: Context, what: string, settings: MemberSettingsChange): Promise<void> {
   const client = await context.client()
   const { signal } = context
   const peer = await findPeer(client, what, { signal })
-  await client.changeVote(peer, hasVote, { signal })
-  const done = hasVote ? `${what} gets a vote as soon as it has caught up` : `${what} has no vote any more`
+  await client.changeMember(peer, settings, { signal })
   const status = await client.cluster({ signal })
+  const member = status.members.find(({ peerId }) => peerId === peer)
+  const away = settings.mayBeAway === undefined ? '' : `${settings.mayBeAway ? 'may be away' : 'must stay on'}, and `
   await context.print(
     peer,
-    (id) => ({ peer: id, vote: hasVote }),
-    () => `${done}; ${quorumText(status)}`,
+    (id) => ({ peer: id, vote: member?.vote, may_be_away: member?.mayBeAway }),
+    () => `${what} ${away}${voteClause(member)}; ${quorumText(status)}`,
   )
+}
+
+function voteClause(member: MemberStatus | undefined): string {
+  if (member?.suffrage === 'voter') return 'has a vote'
+  return member?.wanted === 'learner' ? 'has no vote' : 'gets a vote once it has caught up'
 }
 
 async function removePeer(context: Context, what: string, force: boolean): Promise<void> {
@@ -166,11 +189,6 @@ async function addPeer(context: Context, address: string): Promise<void> {
   // If this call fails, the peer was added anyway.
   const status = context.json ? null : await client.cluster({ signal: context.signal }).catch(() => null)
   const member = status?.members.find(({ peerId }) => peerId === added.id)
-  const vote =
-    member?.suffrage === 'voter'
-      ? 'it has a vote'
-      : member?.wanted === 'learner'
-        ? 'it has no vote'
-        : 'it gets a vote once it has caught up (see `pinset cluster status`)'
+  const vote = `it ${voteClause(member)}`
   await context.print(added, PEER.write, (info: PeerInfo) => `${peerText(info)}\nadded; ${vote}`)
 }

@@ -129,10 +129,10 @@ export function clusterText(status: ClusterStatus): string {
   )
 }
 
-/** Whether a peer counts when the cluster decides. */
-export function voteText({ suffrage, wanted }: Pick<MemberStatus, 'suffrage' | 'wanted'>): string {
-  if (wanted === 'voter') return suffrage === 'voter' ? 'voter' : 'catching up'
-  return suffrage === 'learner' ? 'no vote' : 'voter, soon without a vote'
+/** Whether a peer counts when the cluster decides, with the settings that an operator has changed: `no vote, may be away`. */
+export function voteText({ suffrage, wanted, vote, mayBeAway }: MemberStatus): string {
+  const role = suffrage === 'voter' ? 'voter' : wanted === 'voter' ? 'catching up' : 'no vote'
+  return `${role}${vote === 'auto' ? '' : ' (forced)'}${mayBeAway ? ', may be away' : ''}`
 }
 
 /** For example `3 of 3 voters ready, 2 needed: 1 more may fail`. */

@@ -1,7 +1,6 @@
 /** Runs on the leader: asks all members again and again, so that it knows at any time which of them can hold pins. */
 import { type Clock, delay } from '@pinset/consensus'
 import { type Consensus, type IpfsStorage, type PeerId, type PinStatus, type Rpc } from '@pinset/interface'
-import { mayBeAway } from '@pinset/model'
 
 import { INFO, type PeerResponse } from '../rpc/methods.ts'
 import type { Candidate } from './allocate.ts'
@@ -101,7 +100,7 @@ export class PeerReports {
         tags: report?.response?.tags ?? {},
         freeBytes: report?.response?.storage?.freeBytes ?? null,
         // Otherwise its pins would move each time it is switched off.
-        problem: problem ?? (mayBeAway(member) ? 'it has no vote, so it may be away for long' : null),
+        problem: problem ?? (member.mayBeAway ? 'it may be away for long' : null),
       }
     })
   }

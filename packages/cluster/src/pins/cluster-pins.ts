@@ -10,7 +10,7 @@ import {
   RefusedError,
   type RpcMethod,
 } from '@pinset/interface'
-import { entriesFromSource, mayBeAway } from '@pinset/model'
+import { entriesFromSource } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
@@ -33,7 +33,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkReplication(factors)
       if (factors.min === 0 || factors.max === 0)
         throw new InvalidRequestError('the replication factors must be from 1, or -1 for all peers')
-      checkEnoughPeers(consensus, factors.min, (member) => !mayBeAway(member))
+      checkEnoughPeers(consensus, factors.min, (member) => !member.mayBeAway)
       return await consensus.changeSettings({ kind: 'set-replication', replication: factors }, options)
     },
     checkPinOptions(options) {

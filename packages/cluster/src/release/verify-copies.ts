@@ -5,7 +5,6 @@
  * never count each other, even if one of them lags behind.
  */
 import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
-import { mayBeAway } from '@pinset/model'
 
 import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, STATUS } from '../rpc/methods.ts'
 
@@ -40,7 +39,7 @@ export async function verifyCopies(
   { sinceMs, without, maxCopies = Infinity, signal }: VerifyCopiesOptions,
 ): Promise<readonly Verdict[]> {
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
-  const forAll = Math.min(COPIES_OF_PIN_FOR_ALL, members.filter((member) => !mayBeAway(member)).length)
+  const forAll = Math.min(COPIES_OF_PIN_FOR_ALL, members.filter((member) => !member.mayBeAway).length)
   const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
     allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
   const isEnough = (pin: Pin, copies: readonly Copy[] = []): boolean => {

@@ -20,7 +20,7 @@ import type {
   StatusFilter,
   PinStatusOptions,
 } from '@pinset/interface'
-import { isAllocatedTo, mayBeAway } from '@pinset/model'
+import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { cidKey } from '../cid-key.ts'
@@ -212,7 +212,7 @@ class Listing {
       peers: this.#members.flatMap((member, at): PinInfo | [] => {
         const { peerId, name } = member
         const found = responses[at]?.[row]
-        if (found === undefined && mayBeAway(member) && record?.pin.allocations.includes(peerId) !== true) return []
+        if (found === undefined && member.mayBeAway && record?.pin.allocations.includes(peerId) !== true) return []
         const response = found ?? unanswered(this.#failed.get(peerId), nowMs)
         // A member that is behind does not know the pin yet.
         if (response.status !== 'unpinned' || record === undefined) return responseToPinInfo(response, peerId, name)

@@ -219,7 +219,7 @@ export class FakeConsensus implements Consensus {
     throw new Error('not part of this fake')
   }
 
-  async changeVote(): Promise<never> {
+  async changeMember(): Promise<never> {
     throw new Error('not part of this fake')
   }
 
@@ -235,7 +235,7 @@ export class FakeConsensus implements Consensus {
       appliedIndex: this.#revision,
       respondedAtMs: null,
     }
-    const members = this.members.map((member) => ({ ...member, ...progress }))
+    const members = this.members.map((member) => ({ ...member, wanted: member.suffrage, ...progress }))
     const status: Partial<ClusterStatus> = {
       members,
       leader: this.leader(),

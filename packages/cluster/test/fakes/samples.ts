@@ -21,7 +21,9 @@ export function memberOf(name: string): Member {
     name,
     addresses: [],
     suffrage: 'voter',
-    wanted: 'voter',
+    vote: 'auto',
+    mayBeAway: false,
+    site: '',
     supportedVersion: 1,
   }
 }

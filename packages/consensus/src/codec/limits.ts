@@ -14,6 +14,7 @@ export const LOG_LIMITS = Object.freeze({
   maxAddressesPerMember: 16,
   maxAddressBytes: 512,
   maxMemberNameBytes: 255,
+  maxSiteBytes: 256,
   /** Answers that the state keeps for one origin. With this limit the row of the origin stays below 64 KiB. */
   maxOpenRequests: 2048,
   /** How far a serial may be ahead of its low-water mark. */

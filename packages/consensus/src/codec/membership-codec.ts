@@ -28,9 +28,11 @@ const operation = field.word(pb.MembershipOperation)
 export type MembershipOperation = z.output<typeof operation>
 
 const version = field.int({ min: 1 })
-export const suffrage = field.word(pb.Suffrage)
-export const newcomer = z.object({ peerId, storageId, name: memberName, addresses, supportedVersion: version })
-export const members = field.list(newcomer.extend({ suffrage, wanted: suffrage }), LOG_LIMITS.maxMembers)
+const suffrage = field.word(pb.Suffrage)
+const site = field.text({ max: LOG_LIMITS.maxSiteBytes })
+export const vote = field.word(pb.VoteSetting)
+export const newcomer = z.object({ peerId, storageId, name: memberName, site, addresses, supportedVersion: version })
+export const members = field.list(newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() }), LOG_LIMITS.maxMembers)
 export const replicationFactors = z.object({ min: replicationFactor, max: replicationFactor })
 export const secret = field.bytes({ min: 32, max: 32 })
 
@@ -47,7 +49,7 @@ export const invitation = z.object({
   ticketHash: hash,
   createdMs: timeMs,
   expireAtMs: timeMs,
-  wanted: suffrage,
+  mayBeAway: z.boolean(),
   used: z.object({ by: memberName, atMs: timeMs }).nullable(),
 })
 

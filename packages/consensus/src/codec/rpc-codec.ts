@@ -38,8 +38,8 @@ import {
   newcomer,
   replicationFactors,
   secret,
-  suffrage,
   user,
+  vote,
 } from './membership-codec.ts'
 import { pinsetRequest } from './pin-codec.ts'
 import type { ChangeMembershipRequest, LeaderResponse, ProposedOperation } from './rpc-messages.ts'
@@ -60,7 +60,11 @@ const identification = createCodec(
   z.object({ self: newcomer, clusterId: clusterId.nullable(), epoch: field.int() }),
 )
 
-const joinRequest = createCodec('join', pb.JoinRequest, z.object({ newcomer, clusterId, ticket, wanted: suffrage }))
+const joinRequest = createCodec(
+  'join',
+  pb.JoinRequest,
+  z.object({ newcomer, clusterId, ticket, mayBeAway: z.boolean() }),
+)
 export type JoinRequest = ValueOf<typeof joinRequest>
 
 const committedMembership = createCodec(
@@ -129,11 +133,11 @@ const checkpoints = field.list(z.object({ index, head: hash, digest: hash }), 64
 const checkpointsResponse = createCodec('checkpoints', pb.CheckpointsResponse, z.object({ checkpoints, timeMs }))
 
 const change = field.oneof({
-  'add-peer': z.object({ newcomer, wanted: suffrage, ticket: ticket.nullable() }),
+  'add-peer': z.object({ newcomer, mayBeAway: z.boolean(), ticket: ticket.nullable() }),
   'rm-peer': z.object({ peerId, force: z.boolean() }),
   'promote-peer': z.object({ peerId, storageId }),
   'demote-peer': ['peerId', peerId],
-  'give-vote': ['peerId', peerId],
+  'change-member': z.object({ peerId, vote: vote.nullable(), mayBeAway: z.boolean().nullable() }),
   'update-peer': ['newcomer', newcomer],
   'set-replication': ['replication', replicationFactors],
   'add-user': ['user', user],

@@ -108,7 +108,7 @@ export class MembershipChanges {
       throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
     }
     this.#checkNotNeeded(change, decision, newest.membership.members)
-    if ((change.kind === 'rm-peer' || change.kind === 'demote-peer') && change.peerId === peerId) {
+    if (decision.loses === peerId) {
       // First try to hand over leadership. The new leader then makes the change.
       await transfer(this.#replica, null, { deadlineMs, signal })
       if (this.#replica.leader !== peerId) return NOT_LEADER

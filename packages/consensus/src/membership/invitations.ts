@@ -4,7 +4,7 @@ import {
   type Member,
   type Membership,
   type StoredInvitation,
-  type Suffrage,
+  type MemberSettings,
 } from '@pinset/interface'
 import { invitationId, nameOf } from '@pinset/model'
 import { hash } from 'node:crypto'
@@ -15,18 +15,23 @@ import type { AddPeer } from './membership-change.ts'
 const ADVICE = 'run `pinset invite` on a member to get a new one'
 
 export type Admission =
-  | { readonly kind: 'admitted'; readonly next: Membership; readonly wanted: Suffrage }
+  | { readonly kind: 'admitted'; readonly next: Membership; readonly settings: MemberSettings }
   | { readonly kind: 'refused'; readonly reason: string }
 
 /** Let a peer in that is not a member. @param nowMs - Unix milliseconds. */
-export function admit(current: Membership, { newcomer, wanted, ticket }: AddPeer, nowMs: number): Admission {
+export function admit(current: Membership, { newcomer, mayBeAway, ticket }: AddPeer, nowMs: number): Admission {
   const former = current.returning.find(({ peerId }) => peerId === newcomer.peerId)
   if (former !== undefined) {
-    return { kind: 'admitted', next: withoutReturning(current, former), wanted: former.wanted }
+    return {
+      kind: 'admitted',
+      next: withoutReturning(current, former),
+      settings: { vote: former.vote, mayBeAway: former.mayBeAway },
+    }
   }
-  if (ticket === null) return { kind: 'admitted', next: current, wanted }
+  const settings = { vote: 'auto', mayBeAway } as const
+  if (ticket === null) return { kind: 'admitted', next: current, settings }
   const invited = useInvitation(current, ticket, nameOf(newcomer), nowMs)
-  return invited.kind === 'admitted' && wanted === 'learner' ? { ...invited, wanted } : invited
+  return invited.kind === 'admitted' && mayBeAway ? { ...invited, settings } : invited
 }
 
 /** An invitation with a name does not work a second time. */
@@ -41,16 +46,17 @@ function useInvitation(current: Membership, ticket: Uint8Array, by: string, nowM
   const invitations = current.invitations
   const found = invitations.find((each) => bytesEqual(each.ticketHash, ticketHash))
   if (found === undefined) return refused(`this invitation does not work any more; ${ADVICE}`)
-  const { name, used, expireAtMs, wanted } = found
+  const { name, used, expireAtMs, mayBeAway } = found
+  const settings = { vote: 'auto', mayBeAway } as const
   if (used !== null) return refused(`this invitation was used on ${timeText(used.atMs)} by ${used.by}; ${ADVICE}`)
   if (expireAtMs <= nowMs) return refused(`this invitation ended on ${timeText(expireAtMs)}; ${ADVICE}`)
-  if (name === '') return { kind: 'admitted', next: current, wanted }
+  if (name === '') return { kind: 'admitted', next: current, settings }
   const spent = { ...found, used: { by, atMs: nowMs } }
   const next = withInvitations(
     current,
     invitations.map((each) => (each === found ? spent : each)),
   )
-  return { kind: 'admitted', next, wanted }
+  return { kind: 'admitted', next, settings }
 }
 
 /** @param former - one of the members that were expected with a new database. */

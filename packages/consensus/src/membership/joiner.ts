@@ -131,7 +131,7 @@ export class Joiner {
   }
 
   /** Returns whether this peer is a member now. */
-  async #ask(address: MultiaddrText, { ticket = NO_TICKET, wanted = 'voter', ...join }: JoinInit): Promise<boolean> {
+  async #ask(address: MultiaddrText, { ticket = NO_TICKET, mayBeAway = false, ...join }: JoinInit): Promise<boolean> {
     const { logger } = this.#replica
     const { signal } = this.#stopping
     try {
@@ -141,7 +141,7 @@ export class Joiner {
       const granted = await this.#rpc.callAddress(
         address,
         CONSENSUS_METHODS.join,
-        { newcomer: this.#self(), clusterId, ticket, wanted },
+        { newcomer: this.#self(), clusterId, ticket, mayBeAway },
         { signal },
       )
       if (granted.clusterId !== clusterId) {

@@ -1,35 +1,33 @@
 /** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
-import type { LeaderTask, MembershipAt, PeerId } from '@pinset/interface'
+import type { LeaderTask, Member, MembershipAt, PeerId } from '@pinset/interface'
 
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
 import type { Replica } from '../replica.ts'
 import type { PinsetConsensusInit } from '../settings.ts'
+import { matchIndexesOf } from '../status.ts'
 import { delay, toError } from '../waiting.ts'
 import type { Requests } from '../writes/requests.ts'
 import type { MembershipChanges } from './changes.ts'
 import { type MembershipChange, type Newcomer } from './membership-change.ts'
 import { sameMember } from './next-membership.ts'
-import { whyNeeded } from './quorum.ts'
+import { type Health, nextVoterChange, type VoterView } from './voters.ts'
 
-/**
- * A leader task of the leader: promotes learners that have caught up, demotes voters that should be learners, and removes an old secret that no member needs
- * any more. Makes one change at a time.
- */
+/** A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a time. */
 export function promotions(replica: Replica, changes: MembershipChanges, requests: Requests): LeaderTask {
-  const { clock, logger, peerset, timing } = replica
+  const { clock, limits, logger, peerset, timing } = replica
   return async ({ signal }) => {
-    const watch = new PromotionWatch(timing.electionTimeoutMs)
+    const watch = new PromotionWatch(replica.peerId, timing.electionTimeoutMs, limits.moveVoteAfterMs)
     for (;;) {
       await delay(clock, timing.electionTimeoutMs / 10, signal)
       const status = replica.status()
-      const matches = new Map(status.progress.map(({ id, matchIndex }) => [id, matchIndex]))
+      const matchIndexes = matchIndexesOf(status)
       const change = watch.observe({
         nowMs: clock.nowMs(),
         newest: peerset.newest,
         membershipCommitted: status.membership?.committed === true,
         lastIndex: status.lastId.index,
-        matchIndex: (peer) => (peer === status.id ? status.durableIndex : (matches.get(peer) ?? null)),
+        matchIndex: (peer) => matchIndexes.get(peer) ?? null,
         isReachable: (peer) => replica.isReachable(peer),
       })
       if (change === null || !changes.isIdle) continue
@@ -56,63 +54,63 @@ export interface LeaderView {
 }
 
 /**
- * Decides when to promote a learner or to demote a voter.
+ * Observes the health of the members during one leadership, for `nextVoterChange`.
  *
- * A learner is promoted after it was close to the end of the log, and responded, for two election timeouts. Its responses matter: in an idle cluster, a
- * stopped learner has all entries too. A voter is demoted only if the others can write without it.
+ * A learner can be promoted after it was close to the end of the log, and responded, for two election timeouts. Its responses matter: in an idle
+ * cluster, a stopped learner has all entries too.
  */
 export class PromotionWatch {
-  readonly #stableMs: number
-  /** When each learner caught up, by peer and database. */
-  #since = new Map<string, number>()
+  readonly #settings: Pick<VoterView, 'leader' | 'promoteAfterMs' | 'moveAfterMs'>
+  #observed = new Map<PeerId, { readonly storageId: string; readonly kind: Health['kind']; readonly sinceMs: number }>()
 
   /** @param electionTimeoutMs - the shortest one. */
-  constructor(electionTimeoutMs: number) {
-    this.#stableMs = 2 * electionTimeoutMs
+  constructor(leader: PeerId, electionTimeoutMs: number, moveAfterMs: number) {
+    this.#settings = { leader, promoteAfterMs: 2 * electionTimeoutMs, moveAfterMs }
   }
 
   /** Call this often. Returns the change to propose now, if there is one. */
   observe(view: LeaderView): MembershipChange | null {
-    const since = new Map<string, number>()
-    for (const { peerId, storageId, suffrage, wanted } of view.newest.membership.members) {
-      if (suffrage !== 'learner' || wanted !== 'voter') continue
-      const match = view.matchIndex(peerId)
-      // In a short log, a learner without any entry is near the end too.
-      if (match === null || match === 0 || match < view.lastIndex - CAUGHT_UP_ENTRIES || !view.isReachable(peerId))
-        continue
-      const key = `${peerId} ${storageId}`
-      since.set(key, this.#since.get(key) ?? view.nowMs)
+    const before = this.#observed
+    this.#observed = new Map()
+    for (const { peerId, storageId } of view.newest.membership.members) {
+      const kind = healthKind(view, peerId)
+      const known = before.get(peerId)
+      const isSame = known?.kind === kind && known.storageId === storageId
+      this.#observed.set(peerId, isSame ? known : { storageId, kind, sinceMs: view.nowMs })
     }
-    this.#since = since
     return view.membershipCommitted ? this.#due(view) : null
   }
 
-  #due({ nowMs, newest, matchIndex, isReachable }: LeaderView): MembershipChange | null {
+  #due({ nowMs, newest, matchIndex }: LeaderView): MembershipChange | null {
     const { members, secrets } = newest.membership
-    // This also waits for peers without a vote that are off for weeks. Otherwise they could never come back. The operator can remove them.
+    // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove them.
     const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
     if (secrets.length > 1 && isNewSecretKnown) return { kind: 'rm-old-secret' }
-    const voters = members.filter((member) => member.suffrage === 'voter')
-    for (const { peerId, storageId, suffrage, wanted } of members) {
-      const sinceMs = this.#since.get(`${peerId} ${storageId}`)
-      if (sinceMs !== undefined && nowMs - sinceMs >= this.#stableMs) return { kind: 'promote-peer', peerId, storageId }
-      const isUnwanted = suffrage === 'voter' && wanted === 'learner' && voters.length > 1
-      if (isUnwanted && whyNeeded(members, peerId, isReachable) === null) return { kind: 'demote-peer', peerId }
+    const healthOf = ({ peerId }: Member): Health => {
+      const { kind = 'silent', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
+      return { kind, forMs: nowMs - sinceMs }
     }
-    return null
+    return nextVoterChange({ ...this.#settings, members, healthOf })
   }
+}
+
+function healthKind({ isReachable, matchIndex, lastIndex }: LeaderView, peerId: PeerId): Health['kind'] {
+  if (!isReachable(peerId)) return 'silent'
+  const match = matchIndex(peerId) ?? 0
+  // In a short log, a learner without any entry is near the end too.
+  return match > 0 && match >= lastIndex - CAUGHT_UP_ENTRIES ? 'caught-up' : 'behind'
 }
 
 /** What this peer reports about itself now. */
 export function describeSelf(
   { storage, dialer }: Pick<PinsetConsensusComponents, 'storage' | 'dialer'>,
-  { peerId, name, addresses = dialer.listenAddresses() }: PinsetConsensusInit,
+  { peerId, name, site = '', addresses = dialer.listenAddresses() }: PinsetConsensusInit,
 ): Newcomer {
   const { storageId } = storage.identity
-  return { peerId, storageId, name, addresses, supportedVersion: OPERATION_VERSION }
+  return { peerId, storageId, name, site, addresses, supportedVersion: OPERATION_VERSION }
 }
 
-/** Keeps the record of this peer in the membership up to date: name, addresses and version. */
+/** Keeps the record of this peer in the membership up to date: name, site, addresses and version. */
 export class SelfRecord {
   readonly #replica: Replica
   readonly #self: () => Newcomer

@@ -28,9 +28,10 @@ import {
 } from '../codec/membership-codec.ts'
 import { clusterIdOf } from '../machine/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
-import type { AddPeer, MembershipChange, Newcomer } from './membership-change.ts'
+import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from './membership-change.ts'
 import { nextSettings } from './next-settings.ts'
 import { agreedVersion } from './quorum.ts'
+import { canDemote, canPromote, mayVote } from './voters.ts'
 
 type Refused = {
   readonly kind: 'refused'
@@ -108,8 +109,8 @@ function decide(current: Membership, change: MembershipChange, { nowMs, passedMs
       return promotePeer(current, change.peerId, change.storageId)
     case 'demote-peer':
       return demotePeer(current, change.peerId)
-    case 'give-vote':
-      return giveVote(current, change.peerId)
+    case 'change-member':
+      return changeMember(current, change)
     case 'update-peer':
       return updatePeer(current, change.newcomer)
     case 'set-replication':
@@ -137,16 +138,16 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number): Membershi
     if (current.members.length >= LOG_LIMITS.maxMembers) {
       return refused(
         'full',
-        `the cluster has the maximum of ${LOG_LIMITS.maxMembers} members; remove one before you add ${peerId}`,
+        `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; remove a member with \`pinset peers rm\` before you add ${nameOf(newcomer)}`,
       )
     }
     const admission = admit(current, change, nowMs)
     if (admission.kind === 'refused') return refused('not-invited', admission.reason)
-    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', wanted: admission.wanted })
+    return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings })
   }
   if (isAnother && isLastVoter(current, known)) return lastVoter(known, 'be replaced')
   if (isAnother) return removed(current, known, { goesOn: true })
-  return changed('add-peer', current, { ...newcomer, suffrage: known.suffrage, wanted: known.wanted })
+  return changed('add-peer', current, { ...known, ...newcomer })
 }
 
 function removePeer(current: Membership, peerId: PeerId): MembershipDecision {
@@ -165,20 +166,27 @@ function promotePeer(current: Membership, peerId: PeerId, storageId: string): Me
   const member = memberOf(current, peerId)
   if (member === undefined) return unknownPeer(peerId)
   if (member.storageId !== storageId) return otherDatabase(member, storageId, 'it has to catch up first')
-  if (member.wanted !== 'voter') return refused('invalid', `${peerId} is meant to have no vote; give it one first`)
+  // An operator may have changed the members since the leader asked.
+  if (!canPromote(current.members, member)) return { kind: 'unchanged' }
   return changed('promote-peer', current, { ...member, suffrage: 'voter' })
 }
 
 function demotePeer(current: Membership, peerId: PeerId): MembershipDecision {
   const member = memberOf(current, peerId)
   if (member === undefined) return unknownPeer(peerId)
-  if (isLastVoter(current, member)) return lastVoter(member, 'lose it')
-  return changed('demote-peer', current, { ...member, suffrage: 'learner', wanted: 'learner' })
+  if (!canDemote(current.members, member)) return { kind: 'unchanged' }
+  return changed('demote-peer', current, { ...member, suffrage: 'learner' })
 }
 
-function giveVote(current: Membership, peerId: PeerId): MembershipDecision {
-  const member = memberOf(current, peerId)
-  return member === undefined ? unknownPeer(peerId) : changed('give-vote', current, { ...member, wanted: 'voter' })
+/** A vote ends in the same entry as its reason, so that the operator gets the refusal if the cluster needs the vote. */
+function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMember): MembershipDecision {
+  const known = memberOf(current, peerId)
+  if (known === undefined) return unknownPeer(peerId)
+  const member = { ...known, vote: vote ?? known.vote, mayBeAway: mayBeAway ?? known.mayBeAway }
+  const isSurplus = known.vote === 'on' && canDemote(current.members, member)
+  if (mayVote(member) && !isSurplus) return changed('change-member', current, member)
+  if (isLastVoter(current, known)) return lastVoter(known, 'lose it')
+  return changed('change-member', current, { ...member, suffrage: 'learner' })
 }
 
 function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision {
@@ -194,14 +202,24 @@ function updatePeer(current: Membership, newcomer: Newcomer): MembershipDecision
 function changed(
   op: MembershipOperation,
   current: Membership,
-  { peerId, storageId, name, addresses, suffrage, wanted, supportedVersion }: Member,
+  { peerId, storageId, name, site, addresses, suffrage, vote, mayBeAway, supportedVersion }: Member,
 ): MembershipDecision {
-  const member: Member = { peerId, storageId, name, addresses: [...addresses], suffrage, wanted, supportedVersion }
+  const member: Member = {
+    peerId,
+    storageId,
+    name,
+    site,
+    addresses: [...addresses],
+    suffrage,
+    vote,
+    mayBeAway,
+    supportedVersion,
+  }
   const known = memberOf(current, peerId)
   if (known !== undefined && sameMember(known, member)) return { kind: 'unchanged' }
   const others = current.members.filter((other) => other.peerId !== peerId)
   const members = [...others, member].sort((a, b) => (a.peerId < b.peerId ? -1 : 1))
-  const loses = op === 'demote-peer' ? peerId : null
+  const loses = known?.suffrage === 'voter' && suffrage === 'learner' ? peerId : null
   return { kind: 'changed', op, next: { ...current, members }, loses, goesOn: false }
 }
 
@@ -278,7 +296,9 @@ export function sameMember(a: Member, b: Member): boolean {
     a.storageId === b.storageId &&
     a.name === b.name &&
     a.suffrage === b.suffrage &&
-    a.wanted === b.wanted &&
+    a.site === b.site &&
+    a.vote === b.vote &&
+    a.mayBeAway === b.mayBeAway &&
     a.supportedVersion === b.supportedVersion &&
     a.addresses.length === b.addresses.length &&
     a.addresses.every((address, at) => address === b.addresses[at])
@@ -315,7 +335,7 @@ export function foundCluster({
   timeMs,
   invitations = [],
 }: {
-  readonly member: Newcomer
+  readonly member: Omit<Newcomer, 'site'> & { readonly site?: string }
   /** 32 random bytes. */
   readonly secret: Uint8Array
   readonly invitations?: readonly StoredInvitation[]
@@ -324,12 +344,24 @@ export function foundCluster({
   readonly entry: Entry
   readonly clusterId: string
 } {
-  const { peerId, storageId, name, addresses, supportedVersion } = member
+  const { peerId, storageId, name, site = '', addresses, supportedVersion } = member
   const data = encodeMembershipEntry({
     version: OPERATION_VERSION,
     next: {
       ...NO_MEMBERS,
-      members: [{ peerId, storageId, name, addresses, supportedVersion, suffrage: 'voter', wanted: 'voter' }],
+      members: [
+        {
+          peerId,
+          storageId,
+          name,
+          site,
+          addresses,
+          supportedVersion,
+          suffrage: 'voter',
+          vote: 'auto',
+          mayBeAway: false,
+        },
+      ],
       secrets: [secret],
       invitations,
     },

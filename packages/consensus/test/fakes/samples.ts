@@ -58,7 +58,9 @@ export function member(name: string, options: Partial<Member> = {}): Member {
     name,
     addresses: [`/ip4/127.0.0.1/tcp/1/p2p/${name}`],
     suffrage: 'voter',
-    wanted: 'voter',
+    vote: 'auto',
+    mayBeAway: false,
+    site: '',
     supportedVersion: 1,
     ...options,
   }
@@ -78,7 +80,7 @@ export function ticketOf(name: string): Uint8Array {
 export function invitationOf(ticket: Uint8Array, options: Partial<StoredInvitation> = {}): StoredInvitation {
   const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
   const expireAtMs = Number.MAX_SAFE_INTEGER
-  return { name: '', ticketHash, createdMs: 0, expireAtMs, wanted: 'voter', used: null, ...options }
+  return { name: '', ticketHash, createdMs: 0, expireAtMs, mayBeAway: false, used: null, ...options }
 }
 
 export function envelope(

@@ -20,12 +20,12 @@ function after(current: Membership, change: MembershipChange, nowMs = START_MS):
 
 function newcomer(name: string, storageId = 's1'): Newcomer {
   const { peerId, addresses, supportedVersion } = member(name)
-  return { peerId, storageId, name, addresses, supportedVersion }
+  return { peerId, storageId, name, site: '', addresses, supportedVersion }
 }
 
 function join(name: string, ticket = '', storageId = 's1'): MembershipChange {
   const bytes = ticket === '' ? new Uint8Array(0) : ticketOf(ticket)
-  return { kind: 'add-peer', newcomer: newcomer(name, storageId), wanted: 'voter', ticket: bytes }
+  return { kind: 'add-peer', newcomer: newcomer(name, storageId), mayBeAway: false, ticket: bytes }
 }
 
 function invited(ticket: string, options: Partial<StoredInvitation> = {}): StoredInvitation {
@@ -37,7 +37,7 @@ describe('invitations', () => {
   const open: Membership = {
     ...NO_MEMBERS,
     members,
-    invitations: [invited('everybody'), invited('carol', { name: 'carol' }), invited('nas', { wanted: 'learner' })],
+    invitations: [invited('everybody'), invited('carol', { name: 'carol' }), invited('nas', { mayBeAway: true })],
   }
 
   it('lets in several peers with the invitation for everybody, and only one with an invitation that has a name', () => {
@@ -61,19 +61,19 @@ describe('invitations', () => {
     expect(decide(open, join('c', 'everybody'), START_MS + DAY_MS)).toMatchObject({
       reason: expect.stringMatching(/^this invitation ended on 2023-11-15 22:13 UTC/u),
     })
-    expect(decide(open, { kind: 'add-peer', newcomer: newcomer('c'), wanted: 'voter', ticket: null }).kind).toBe(
+    expect(decide(open, { kind: 'add-peer', newcomer: newcomer('c'), mayBeAway: false, ticket: null }).kind).toBe(
       'changed',
     )
   })
 
-  it('gives a vote only if both the invitation and the peer want it', () => {
-    expect(after(open, join('c', 'nas')).members[2]).toMatchObject({ suffrage: 'learner', wanted: 'learner' })
-    const asked = { ...join('c', 'everybody'), wanted: 'learner' } as MembershipChange
-    expect(after(open, asked).members[2]).toMatchObject({ wanted: 'learner' })
+  it('lets a peer be away if the invitation or the peer says so', () => {
+    expect(after(open, join('c', 'nas')).members[2]).toMatchObject({ suffrage: 'learner', mayBeAway: true })
+    const asked = { ...join('c', 'everybody'), mayBeAway: true } as MembershipChange
+    expect(after(open, asked).members[2]).toMatchObject({ mayBeAway: true })
   })
 
   it('lets a member come back with a new database, also when another leader takes the second step', () => {
-    const sleeper = member('c', { suffrage: 'learner', wanted: 'learner' })
+    const sleeper = member('c', { suffrage: 'learner', vote: 'off', mayBeAway: true })
     const silent = { ...NO_MEMBERS, members: [...members, sleeper] }
     const between = after(silent, join('c', '', 's2'))
     expect(between.members).toEqual(members)

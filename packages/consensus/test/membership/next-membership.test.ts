@@ -1,4 +1,4 @@
-import { type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
+import { type Member, type MemberSettings, type Membership, NO_MEMBERS, VOTE_SETTINGS } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
@@ -13,15 +13,19 @@ import {
 } from '../../src/membership/next-membership.ts'
 import { invitationOf, member, peer, START_MS, ticketOf, userOf } from '../fakes/samples.ts'
 
-const learner = { suffrage: 'learner', wanted: 'voter' } as const
+const learner = { suffrage: 'learner' } as const
 
 function newcomer(name: string, options: Partial<Newcomer> = {}): Newcomer {
   const { peerId, storageId, addresses, supportedVersion } = member(name)
-  return { peerId, storageId, name, addresses, supportedVersion, ...options }
+  return { peerId, storageId, name, site: '', addresses, supportedVersion, ...options }
 }
 
 function membership(...members: readonly Member[]): Membership {
   return { ...NO_MEMBERS, members }
+}
+
+function set(name: string, settings: Partial<MemberSettings>): MembershipChange {
+  return { kind: 'change-member', peerId: peer(name), vote: null, mayBeAway: null, ...settings }
 }
 
 function decide(current: Membership, change: MembershipChange): MembershipDecision {
@@ -42,34 +46,34 @@ describe('nextMembership', () => {
       changed(membership(member('a'), member('c')), {
         kind: 'add-peer',
         newcomer: newcomer('b'),
-        wanted: 'voter',
+        mayBeAway: false,
         ticket: null,
       }),
     ).toEqual([member('a'), member('b', learner), member('c')])
-    expect(
-      changed(three, { kind: 'add-peer', newcomer: newcomer('d'), wanted: 'learner', ticket: null }).at(-1),
-    ).toEqual(member('d', { suffrage: 'learner', wanted: 'learner' }))
+    expect(changed(three, { kind: 'add-peer', newcomer: newcomer('d'), mayBeAway: true, ticket: null }).at(-1)).toEqual(
+      member('d', { suffrage: 'learner', mayBeAway: true }),
+    )
   })
 
   it('changes nothing when a peer is added again as it is, and takes over what it says anew', () => {
-    expect(decide(three, { kind: 'add-peer', newcomer: newcomer('b'), wanted: 'voter', ticket: null })).toEqual({
+    expect(decide(three, { kind: 'add-peer', newcomer: newcomer('b'), mayBeAway: false, ticket: null })).toEqual({
       kind: 'unchanged',
     })
     const moved = newcomer('b', { addresses: ['/ip4/10.0.0.9/tcp/1/p2p/b'] })
-    expect(changed(three, { kind: 'add-peer', newcomer: moved, wanted: 'voter', ticket: null })[1]).toEqual(
+    expect(changed(three, { kind: 'add-peer', newcomer: moved, mayBeAway: false, ticket: null })[1]).toEqual(
       member('b', { addresses: moved.addresses }),
     )
   })
 
   it('gives no vote to a member without one that is added again', () => {
-    const withoutVote = membership(member('a'), member('b', { suffrage: 'learner', wanted: 'learner' }))
-    const change = { kind: 'add-peer', newcomer: newcomer('b'), wanted: 'voter', ticket: null } as const
+    const withoutVote = membership(member('a'), member('b', { suffrage: 'learner', mayBeAway: true }))
+    const change = { kind: 'add-peer', newcomer: newcomer('b'), mayBeAway: false, ticket: null } as const
     expect(decide(withoutVote, change)).toEqual({ kind: 'unchanged' })
     // Its database is replaced in two steps.
     const wiped = { ...change, newcomer: newcomer('b', { storageId: 's2' }) }
     const first = decide(withoutVote, wiped)
     expect(first.kind === 'changed' && changed(first.next, wiped)[1]).toEqual(
-      member('b', { suffrage: 'learner', wanted: 'learner', storageId: 's2' }),
+      member('b', { suffrage: 'learner', mayBeAway: true, storageId: 's2' }),
     )
   })
 
@@ -78,7 +82,7 @@ describe('nextMembership', () => {
     const change = {
       kind: 'add-peer',
       newcomer: newcomer('a', { storageId: 's2' }),
-      wanted: 'voter',
+      mayBeAway: false,
       ticket: null,
     } as const
     const reason = expect.stringContaining('nas has the only vote, so it cannot be replaced') as string
@@ -89,7 +93,7 @@ describe('nextMembership', () => {
     const change = {
       kind: 'add-peer',
       newcomer: newcomer('c', { storageId: 's2' }),
-      wanted: 'voter',
+      mayBeAway: false,
       ticket: null,
     } as const
     const first = decide(three, change)
@@ -108,7 +112,7 @@ describe('nextMembership', () => {
   it('refuses before the first step what it would refuse after it', () => {
     const old = membership(member('a'), member('b'), member('c', { ...learner, supportedVersion: 0 }))
     const wiped = newcomer('c', { storageId: 's2', supportedVersion: 0 })
-    expect(decide(old, { kind: 'add-peer', newcomer: wiped, wanted: 'voter', ticket: null })).toMatchObject({
+    expect(decide(old, { kind: 'add-peer', newcomer: wiped, mayBeAway: false, ticket: null })).toMatchObject({
       kind: 'refused',
       why: 'invalid',
     })
@@ -124,7 +128,7 @@ describe('nextMembership', () => {
       kind: 'refused',
       why: 'last-voter',
     })
-    expect(decide(one, { kind: 'demote-peer', peerId: peer('a') })).toMatchObject({
+    expect(decide(one, set('a', { vote: 'off' }))).toMatchObject({
       kind: 'refused',
       why: 'last-voter',
     })
@@ -143,10 +147,32 @@ describe('nextMembership', () => {
     expect(decide(three, { kind: 'promote-peer', peerId: peer('b'), storageId: 's1' })).toEqual({
       kind: 'unchanged',
     })
-    const stays = membership(member('a'), member('b', { suffrage: 'learner', wanted: 'learner' }))
-    expect(decide(stays, { kind: 'promote-peer', peerId: peer('b'), storageId: 's1' })).toMatchObject({
-      kind: 'refused',
-    })
+    const stays = membership(member('a'), member('b', { suffrage: 'learner', mayBeAway: true }))
+    expect(decide(stays, { kind: 'promote-peer', peerId: peer('b'), storageId: 's1' })).toEqual({ kind: 'unchanged' })
+  })
+
+  it('takes the vote of a member that may be away, unless the vote is forced', () => {
+    expect(changed(three, set('b', { mayBeAway: true }))[1]).toEqual(member('b', { ...learner, mayBeAway: true }))
+    expect(changed(three, set('b', { vote: 'off' }))[1]).toEqual(member('b', { ...learner, vote: 'off' }))
+    const forced = membership(member('a'), member('b', { vote: 'on', mayBeAway: true }))
+    expect(decide(forced, set('b', { mayBeAway: true }))).toEqual({ kind: 'unchanged' })
+    expect(changed(forced, set('b', { vote: 'auto' }))[1]).toEqual(member('b', { ...learner, mayBeAway: true }))
+    expect(changed(three, set('c', { vote: 'on' }))[2]).toEqual(member('c', { ...learner, vote: 'on' }))
+  })
+
+  it('ignores a promotion or demotion that the present voters do not allow any more', () => {
+    const voters = [...'abcdef'].map((name) => member(name))
+    const promotion = { kind: 'promote-peer', peerId: peer('g'), storageId: 's1' } as const
+    expect(decide(membership(...voters, member('g', learner)), promotion)).toEqual({ kind: 'unchanged' })
+    const demotion = { kind: 'demote-peer', peerId: peer('a') } as const
+    expect(changed(membership(...voters), demotion)[0]).toEqual(member('a', learner))
+    expect(decide(membership(...voters.slice(0, 5)), demotion)).toEqual({ kind: 'unchanged' })
+  })
+
+  it('ends a forced vote above five voters together with the force', () => {
+    const forced = [...'abcdefg'].map((name) => member(name, { vote: 'on' }))
+    expect(changed(membership(...forced), set('a', { vote: 'auto' }))[0]).toEqual(member('a', learner))
+    expect(changed(membership(...forced.slice(0, 5)), set('a', { vote: 'auto' }))[0]).toEqual(member('a'))
   })
 
   it('updates what a member says of itself, and nothing else', () => {
@@ -166,9 +192,10 @@ describe('nextMembership', () => {
     const full = membership(
       ...Array.from({ length: LOG_LIMITS.maxMembers }, (_, at) => member(`p${String(at).padStart(3, '0')}`)),
     )
-    expect(decide(full, { kind: 'add-peer', newcomer: newcomer('x'), wanted: 'voter', ticket: null })).toMatchObject({
+    expect(decide(full, { kind: 'add-peer', newcomer: newcomer('x'), mayBeAway: false, ticket: null })).toMatchObject({
       kind: 'refused',
       why: 'full',
+      reason: expect.stringContaining('at most 64 members') as string,
     })
     for (const wrong of [
       { addresses: ['/ip4/1.2.3.4/tcp/1/p2p/other'] },
@@ -176,7 +203,7 @@ describe('nextMembership', () => {
       { name: 'x'.repeat(256) },
     ]) {
       expect(
-        decide(three, { kind: 'add-peer', newcomer: newcomer('d', wrong), wanted: 'voter', ticket: null }),
+        decide(three, { kind: 'add-peer', newcomer: newcomer('d', wrong), mayBeAway: false, ticket: null }),
       ).toMatchObject({
         kind: 'refused',
         why: 'invalid',
@@ -196,16 +223,22 @@ describe('nextMembership', () => {
       fc.record({
         kind: fc.constant('add-peer' as const),
         newcomer: newcomers,
-        wanted: fc.constantFrom('voter' as const, 'learner' as const),
+        mayBeAway: fc.boolean(),
         ticket: fc.constant(null),
       }),
       fc.record({
         kind: fc.constant('add-peer' as const),
         newcomer: newcomers,
-        wanted: fc.constant('voter' as const),
+        mayBeAway: fc.constant(false),
         ticket: name.map(ticketOf),
       }),
       fc.record({ kind: fc.constant('rm-peer' as const), peerId: name.map(peer), force: fc.boolean() }),
+      fc.record({
+        kind: fc.constant('change-member' as const),
+        peerId: name.map(peer),
+        vote: fc.constantFrom(null, ...VOTE_SETTINGS),
+        mayBeAway: fc.constantFrom(null, true, false),
+      }),
       fc.record({ kind: fc.constant('demote-peer' as const), peerId: name.map(peer) }),
       fc.record({
         kind: fc.constant('promote-peer' as const),

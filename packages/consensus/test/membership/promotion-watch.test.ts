@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/membership/leader-tasks.ts'
 import { member, peer } from '../fakes/samples.ts'
 
-const learner = { suffrage: 'learner', wanted: 'voter' } as const
+const learner = { suffrage: 'learner' } as const
 const members = [member('a'), member('b', learner)]
 
 function view(
@@ -27,7 +27,7 @@ const promote = { kind: 'promote-peer', peerId: peer('b'), storageId: 's1' }
 
 describe('PromotionWatch', () => {
   it('promotes a learner that has been caught up for two election timeouts', () => {
-    const watch = new PromotionWatch(1_000)
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     expect(watch.observe(view(0))).toBeNull()
     expect(watch.observe(view(1_999))).toBeNull()
     expect(watch.observe(view(2_000))).toEqual(promote)
@@ -42,7 +42,7 @@ describe('PromotionWatch', () => {
         void watch.observe(view(1_000, { members: [member('a'), member('b', { ...learner, storageId: 's2' })] })),
     ]
     for (const interrupt of interruptions) {
-      const watch = new PromotionWatch(1_000)
+      const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
       watch.observe(view(0))
       interrupt(watch)
       expect(watch.observe(view(2_500))).toBeNull()
@@ -51,34 +51,33 @@ describe('PromotionWatch', () => {
   })
 
   it('counts one that is 64 entries behind as caught up', () => {
-    const watch = new PromotionWatch(1_000)
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     watch.observe(view(0, { match: 1000 - CAUGHT_UP_ENTRIES }))
     expect(watch.observe(view(2_000, { match: 1000 - CAUGHT_UP_ENTRIES }))).toEqual(promote)
   })
 
   it('proposes nothing while a membership is uncommitted, but keeps counting', () => {
-    const watch = new PromotionWatch(1_000)
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     watch.observe(view(0))
     expect(watch.observe(view(3_000, { membershipCommitted: false }))).toBeNull()
     expect(watch.observe(view(3_001))).toEqual(promote)
   })
 
-  it('leaves a learner that is meant to be one, and demotes a voter that is not, unless it is the last or needed', () => {
-    const watch = new PromotionWatch(1_000)
-    const stays = [member('a'), member('b', { suffrage: 'learner', wanted: 'learner' })]
-    watch.observe(view(0, { members: stays }))
-    expect(watch.observe(view(5_000, { members: stays }))).toBeNull()
-    const leaves = [member('a'), member('b', { wanted: 'learner' })]
-    expect(watch.observe(view(0, { members: leaves }))).toEqual({ kind: 'demote-peer', peerId: 'b' })
-    expect(watch.observe(view(0, { members: [member('b', { wanted: 'learner' })] }))).toBeNull()
-    const needed = [member('a'), member('b', { wanted: 'learner' }), member('c')]
-    expect(watch.observe(view(0, { members: needed, isReachable: (id) => id !== 'c' }))).toBeNull()
+  it('replaces a voter only after it was silent without a break', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const six = [...'abcdef'].map((name) => member(name, name === 'b' ? learner : {}))
+    const silent = { members: six, isReachable: (id: string) => id !== 'c' }
+    watch.observe(view(0, silent))
+    watch.observe(view(30_000, { members: six }))
+    watch.observe(view(31_000, silent))
+    expect(watch.observe(view(90_999, silent))).toBeNull()
+    expect(watch.observe(view(91_000, silent))).toEqual(promote)
   })
 
   it('removes the old secret when the change is on the disk of every member', () => {
     const secrets = [new Uint8Array(32), new Uint8Array(32)]
     const newest = { index: 900, membership: { ...NO_MEMBERS, members: [member('a'), member('b')], secrets } }
-    const watch = new PromotionWatch(1_000)
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
     const matches = (match: number | null) => (peerId: string) => (peerId === 'a' ? 1000 : match)
     for (const match of [null, 899]) expect(watch.observe(view(0, { newest, matchIndex: matches(match) }))).toBeNull()
     const removal = { kind: 'rm-old-secret' }

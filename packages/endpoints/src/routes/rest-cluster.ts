@@ -5,6 +5,7 @@ import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare
 import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
 import {
+  MEMBER_SETTINGS,
   ADDED_USER,
   CLUSTER_STATUS,
   COPY_COUNTS,
@@ -83,16 +84,11 @@ export const PEERS = {
     },
     response: lines(REMOVAL_PROGRESS),
   }),
-  giveVote: post({
-    path: '/peers/:peer/vote',
-    summary: 'Let a peer vote as soon as it has caught up',
+  changeMember: post({
+    path: '/peers/:peer/settings',
+    summary: 'Set whether a peer votes, and whether it may be away',
     scope: 'admin',
-    response: EMPTY,
-  }),
-  takeVote: remove({
-    path: '/peers/:peer/vote',
-    summary: 'Take the vote of a peer. It still holds pins',
-    scope: 'admin',
+    body: MEMBER_SETTINGS,
     response: EMPTY,
   }),
   rebalance: post({

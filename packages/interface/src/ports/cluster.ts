@@ -8,6 +8,7 @@ import type { AbortOptions, ReadOptions, RemoveOptions, UnpinOptions, WriteOptio
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinOptions, PinRequest } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
+import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
 import type { AddedEntry, AddOptions, IpfsContent, IpfsGarbage, IpfsIdentity, IpfsStorage } from './ipfs-connector.ts'
@@ -213,8 +214,12 @@ export interface ClusterPeers {
    * @throws {RefusedError} when too few of the other voters would be left to write, or too few peers to hold some pins.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
-  /** As `Consensus.changeVote`. */
-  changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** As `Consensus.changeMember`. */
+  changeMember(
+    peerId: PeerId,
+    settings: MemberSettingsChange,
+    options?: AbortOptions,
+  ): Promise<{ readonly revision: number }>
   /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**

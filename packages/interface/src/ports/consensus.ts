@@ -7,6 +7,7 @@ import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
 import type { Pin, PinRecord, PinRequest } from '../pin.ts'
 import type { IndexedRequest, RequestsOptions } from '../service-requests.ts'
+import type { MemberSettingsChange } from '../suffrage.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
 export interface ConflictOutcome {
@@ -260,7 +261,7 @@ export interface Consensus extends Startable {
   /** Removes many pins as one operation. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws the same errors. */
   logUnpins(cids: readonly CID[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /**
-   * Adds the peer at this address as a learner. It becomes a voter when it has caught up. It is safe to repeat the call.
+   * Adds the peer at this address as a learner. It may become a voter when it has caught up. It is safe to repeat the call.
    *
    * @throws {PeerUnreachableError} when no peer responds at the address.
    * @throws {InvalidRequestError} when another peer responds at the address.
@@ -280,11 +281,15 @@ export interface Consensus extends Startable {
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<{ readonly revision: number }>
   /**
-   * Gives a member a vote, or takes it away. Resolves when this is committed. A member gets its vote as soon as it has caught up.
+   * Changes the settings of a member. Resolves when this is committed. A member loses its vote at once, and gets a vote when it has caught up.
    *
    * @throws the same errors as `rmPeer`.
    */
-  changeVote(peerId: PeerId, hasVote: boolean, options?: AbortOptions): Promise<{ readonly revision: number }>
+  changeMember(
+    peerId: PeerId,
+    settings: MemberSettingsChange,
+    options?: AbortOptions,
+  ): Promise<{ readonly revision: number }>
 
   /**
    * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication factors do not change existing

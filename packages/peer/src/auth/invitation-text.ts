@@ -35,7 +35,7 @@ const content = createCodec(
     clusterId: key,
     addresses: field.list(field.text({ min: 1, max: 1024 }), MAX_ADDRESSES),
     ticket: field.bytes({ min: TICKET_BYTES, max: TICKET_BYTES }),
-    wantsNoVote: z.boolean(),
+    mayBeAway: z.boolean(),
   }),
 )
 
@@ -48,8 +48,8 @@ export interface InvitationText {
   readonly addresses: readonly MultiaddrText[]
   /** The leader lets a new peer in only if it knows this ticket. */
   readonly ticket: Uint8Array
-  /** The invited peer wants no vote. */
-  readonly wantsNoVote: boolean
+  /** The invited peer may be off for weeks. */
+  readonly mayBeAway: boolean
 }
 
 /**
@@ -80,7 +80,7 @@ export async function createInvitation(
     clusterId,
     addresses: addresses.length > 0 ? addresses : await listenAddresses(directory),
     ticket,
-    wantsNoVote: false,
+    mayBeAway: false,
   })
 }
 
@@ -127,8 +127,8 @@ export function tokenToInvitation(token: string): InvitationText {
 export async function readInvitation({ invitation }: DataDirectory): Promise<JoinInit | null> {
   const token = await tryReadFile(invitation)
   if (token === undefined) return null
-  const { clusterId, addresses, ticket, wantsNoVote } = tokenToInvitation(token)
-  return { clusterId, addresses, ticket, wanted: wantsNoVote ? 'learner' : 'voter' }
+  const { clusterId, addresses, ticket, mayBeAway } = tokenToInvitation(token)
+  return { clusterId, addresses, ticket, mayBeAway }
 }
 
 /** Deletes the invitation as soon as this peer has joined, because it is a secret. */

@@ -32,13 +32,13 @@ export class ClusterInvitations implements Invitations {
   }
 
   async create(asked: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation> {
-    const { name, expireAtMs, wanted } = asked
+    const { name, expireAtMs, mayBeAway } = asked
     const createdMs = Date.now()
     checkName(name)
     checkExpiry('the invitation', expireAtMs, createdMs)
     const ticket = randomBytes(TICKET_BYTES)
     const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
-    const invitation = { name, createdMs, expireAtMs, wanted, ticketHash, used: null }
+    const invitation = { name, createdMs, expireAtMs, mayBeAway, ticketHash, used: null }
     const { revision } = await this.#consensus.changeSettings({ kind: 'add-invitation', invitation }, options)
     // The text of the invitation gets the secret from the file.
     await this.#secret.save()
@@ -51,8 +51,8 @@ export class ClusterInvitations implements Invitations {
   }
 }
 
-function toOpen({ name, createdMs, expireAtMs, wanted, ticketHash }: StoredInvitation): OpenInvitation {
-  return { id: invitationId(ticketHash), name, createdMs, expireAtMs, wanted }
+function toOpen({ name, createdMs, expireAtMs, mayBeAway, ticketHash }: StoredInvitation): OpenInvitation {
+  return { id: invitationId(ticketHash), name, createdMs, expireAtMs, mayBeAway }
 }
 
 /** Clients shorten the path /invitations/.. before they send it. */

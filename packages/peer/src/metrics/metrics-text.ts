@@ -110,7 +110,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
     ownLinksOf,
   ],
   pinset_member_reachable: [
-    '1 if this peer hears the member. A peer without a vote and without allocated pins may be off, and is missing here then.',
+    '1 if this peer hears the member. A peer that may be away, and has no vote and no allocated pins, is missing here while it is off.',
     ({ status }) =>
       status.members.map((member) => [
         labelsOf(member),

@@ -33,8 +33,8 @@ import { ipfsHint } from './ipfs-hint.ts'
 export type InitMode =
   /** Create a new cluster with this peer as its only member. */
   | { readonly kind: 'found' }
-  /** Join the cluster of this invitation at the first start. `wantsNoVote`: changes never wait for this peer. */
-  | { readonly kind: 'join'; readonly token: string; readonly wantsNoVote?: boolean }
+  /** Join the cluster of this invitation at the first start. `mayBeAway`: this peer may be off for weeks. */
+  | { readonly kind: 'join'; readonly token: string; readonly mayBeAway?: boolean }
   /** Wait until a member runs `pinset peers add`. `secret` is the text of a swarm key file, or its 64 hex digits. */
   | { readonly kind: 'wait'; readonly secret: string }
 
@@ -142,8 +142,8 @@ function prepare(options: InitPeerOptions, mode: InitMode): NewPeer {
     case 'found':
       return { fields: settings, config, secret: generateSecret(), invitation: null }
     case 'join': {
-      const { wantsNoVote = false, token } = mode
-      const invitation = { ...tokenToInvitation(token), wantsNoVote }
+      const { mayBeAway = false, token } = mode
+      const invitation = { ...tokenToInvitation(token), mayBeAway }
       return { fields: settings, config, secret: invitation.secret, invitation }
     }
     case 'wait':
@@ -246,7 +246,14 @@ function found(
   config: Config,
 ): ReturnType<typeof foundCluster> & { epoch: number } {
   const founding = foundCluster({
-    member: { peerId, storageId, name: config.name, addresses: [], supportedVersion: OPERATION_VERSION },
+    member: {
+      peerId,
+      storageId,
+      name: config.name,
+      site: config.tags['site'] ?? '',
+      addresses: [],
+      supportedVersion: OPERATION_VERSION,
+    },
     secret,
     timeMs: Date.now(),
   })

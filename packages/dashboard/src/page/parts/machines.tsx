@@ -1,6 +1,6 @@
 /** The machines as cards: who leads, who responds, the disk and the pins. */
 import { type ClusterStatus, type MemberStatus, type PeerInfo } from '@pinset/interface'
-import { bytesText, countText, damageText, mayBeAway, numberText, nameOf } from '@pinset/model'
+import { bytesText, countText, damageText, numberText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
@@ -53,8 +53,9 @@ function Machine({ member, status, info }: MachineProps): JSX.Element {
       <p class="machine-state">
         <StateMark mark={mark} size={18} /> {text}
       </p>
-      {member.reachable ? <Disk info={info} /> : canWrite && !mayBeAway(member) && <GoneForGood member={member} />}
-      {mayBeAway(member) && <p class="disk">No vote: changes do not wait for this machine</p>}
+      {member.reachable ? <Disk info={info} /> : canWrite && !member.mayBeAway && <GoneForGood member={member} />}
+      {member.mayBeAway && <p class="disk">May be away for weeks</p>}
+      {member.wanted === 'learner' && <p class="disk">No vote: changes do not wait for this machine</p>}
     </li>
   )
 }
