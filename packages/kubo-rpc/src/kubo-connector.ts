@@ -130,7 +130,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       readonly Addresses: readonly string[] | null
       readonly AgentVersion: string
     }>('id', {}, options).catch((err: unknown) => {
-      this.#nodeId = ''
+      // A caller that gives up for a reason of its own says nothing about the node.
+      if (options.signal?.aborted !== true || (options.signal.reason as Error).name === 'TimeoutError') this.#nodeId = ''
       throw err
     })
     if (ID !== this.#nodeId) this.#kuboCopies.reset()

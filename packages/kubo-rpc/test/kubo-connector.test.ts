@@ -151,6 +151,14 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await expect(ipfs.storage()).resolves.toMatchObject({ usedBytes: expect.any(Number) as number })
     })
 
+    it('keeps what it knows about the copies when a caller gives up a request for the id', async () => {
+      await ipfs.id()
+      const { instance } = await ipfs.storeHealth()
+      await expect(ipfs.id({ signal: AbortSignal.abort() })).rejects.toThrow()
+      await ipfs.id()
+      expect(await ipfs.storeHealth()).toMatchObject({ instance })
+    })
+
     it('reports that the node has stopped, and continues when the node is back', async () => {
       const { id } = await ipfs.id()
       await kubo.stop()
