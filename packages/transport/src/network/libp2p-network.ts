@@ -150,8 +150,14 @@ class Libp2pNetwork implements Network {
     const dialOne = async (address: MultiaddrText, stop: AbortSignal, onResponse: () => void): Promise<Connection> => {
       if (this.#node.services.network.addresses().some((own) => String(own) === address)) throw ownAddressError()
       const target = multiaddr(`${address}/p2p/${peer}`)
-      const options = { signal: AbortSignal.any([stop, AbortSignal.timeout(timeoutMs)]) }
-      options.signal.throwIfAborted()
+      stop.throwIfAborted()
+      // The signal stays with the socket, so nothing may abort it after the dial.
+      const dialling = new AbortController()
+      const options = { signal: dialling.signal }
+      const abort = (): void =>
+        dialling.abort(stop.reason ?? new DOMException('the dial has timed out', 'TimeoutError'))
+      const timer = setTimeout(abort, timeoutMs)
+      stop.addEventListener('abort', abort)
       this.#onDialed.set(String(target), onResponse)
       try {
         // The dial queue of libp2p dials the addresses of a peer one after another. But only it can resolve `/dnsaddr`.
@@ -159,6 +165,8 @@ class Libp2pNetwork implements Network {
           ? await this.#node.dial(target, { ...options, force: true })
           : await this.#components.transportManager.dial(target, options)
       } finally {
+        clearTimeout(timer)
+        stop.removeEventListener('abort', abort)
         this.#onDialed.delete(String(target))
       }
     }

@@ -1,0 +1,26 @@
+import { silentLogger } from '@pinset/interface'
+import { expect, it, onTestFinished } from 'vitest'
+
+import { generatePrivateKey, generateSecret } from '../src/index.ts'
+import { createLibp2pNetwork } from '../src/network/libp2p-network.ts'
+import type { Network } from '../src/network/network.ts'
+
+const secrets = [generateSecret()]
+
+async function start(): Promise<Network> {
+  const limits = { maxPending: 10, handshakeMs: 10_000 }
+  const init = { privateKey: await generatePrivateKey(), secrets, listen: ['/ip4/127.0.0.1/tcp/0'], announce: [] }
+  const network = await createLibp2pNetwork({ ...init, ...limits }, silentLogger)
+  await network.start({ onLink: () => {}, onLinkClosed: () => {}, onStream: () => {}, onTunnel: () => {} })
+  onTestFinished(() => network.stop())
+  return network
+}
+
+it('a link outlives the time limit of its dial', async () => {
+  const [one, other] = [await start(), await start()]
+  const dialling = new AbortController()
+  const link = await one.dial(other.localPeer, other.listenAddresses(), dialling.signal)
+  dialling.abort()
+
+  await expect(link.openStream('rpc', AbortSignal.timeout(10_000))).resolves.toBeDefined()
+})
