@@ -95,6 +95,12 @@ export const CONFIG = z.strictObject({
       default: true,
       example: 'false',
     }),
+    uploadBytesPerSecond: setting(integer(100_000, 10_000_000_000), {
+      about:
+        'This peer sends content to other peers at most this fast, including content that it relays. 125000 is 1 Mbit/s.',
+      default: undefined,
+      example: '500000',
+    }),
     electionTimeout: setting(duration('100ms', '1m'), {
       about:
         'How long the peers wait for a silent leader before they elect another one. Use the same value on all peers.',

@@ -109,6 +109,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
         announce: config.cluster.announce,
         mdns: config.cluster.mdns,
         addressBook,
+        limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
         electionTimeoutMs,
         release: VERSION,
       },

@@ -54,6 +54,8 @@ export interface TransportLimits {
   readonly tunnelSetUpMs: number
   /** A tunnel is closed after this time without a byte. IPFS nodes ping every 30 s. */
   readonly tunnelIdleMs: number
+  /** What all tunnels together may send to other members, with relayed bytes. */
+  readonly tunnelBytesPerSecond: number
 }
 
 /** The limits that count where `TransportInit.limits` has none. */
@@ -86,6 +88,7 @@ export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   tunnelsPerPair: 8,
   tunnelSetUpMs: 15_000,
   tunnelIdleMs: 120_000,
+  tunnelBytesPerSecond: Infinity,
 })
 
 /** The largest difference between a frame and its body. */

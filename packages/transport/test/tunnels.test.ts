@@ -2,13 +2,16 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { generateSecret } from '../src/index.ts'
 import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
+import { Leg } from '../src/tunnel/leg.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/tunnel/tickets.ts'
 import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
+import { Uplink } from '../src/tunnel/uplink.ts'
 import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
 import { createLibp2pAdapter } from './libp2p-adapter.ts'
 
@@ -18,6 +21,8 @@ describe('tunnels', () => {
   let lab: Lab
   const servers: Server[] = []
   const sockets: Socket[] = []
+  /** Connections to the cluster port. They carry frames. */
+  const legs = new WeakSet<Socket>()
 
   beforeEach(() => {
     lab = new Lab(createLibp2pAdapter(generateSecret()))
@@ -70,9 +75,11 @@ describe('tunnels', () => {
   }
 
   async function echoes(socket: Socket): Promise<boolean> {
-    socket.write('ping')
-    const response = new Promise((resolve) => socket.once('data', resolve))
-    return String(await Promise.race([response, closed(socket)])) === 'ping'
+    socket.write(legs.has(socket) ? '\0\0\0\x04ping' : 'ping')
+    const response = new Promise<boolean>((resolve) =>
+      socket.on('data', (data) => data.includes('ping') && resolve(true)),
+    )
+    return await Promise.race([response, closed(socket).then(() => false)])
   }
 
   async function enter(from: LabPeer, to: LabPeer): Promise<Socket> {
@@ -88,6 +95,7 @@ describe('tunnels', () => {
 
   function present(peer: LabPeer, header: Uint8Array): Socket {
     const socket = dial(addressOf(peer))
+    legs.add(socket)
     socket.write(header)
     return socket
   }
@@ -135,6 +143,47 @@ describe('tunnels', () => {
     server.transport.setPeers([])
     await closed(socket)
     await expect(ticketFor(home, server, office)).rejects.toThrow('is not a member')
+  })
+
+  it('carry much data through a relay in both directions at once', async () => {
+    const [home, server] = await pair()
+    const office = await lab.peer('office', { electionTimeoutMs: 5_000 })
+    await link(office, server)
+    await startNode(office)
+    const socket = present(server, await ticketFor(home, server, office))
+    const leg = new Leg(socket, new Uplink(Infinity))
+    const bytes = randomBytes(16 << 20)
+    const received = new PassThrough()
+    let count = 0
+    socket.on('data', (frames: Buffer) =>
+      leg.receive(frames, (data) => {
+        received.write(data)
+        if ((count += data.length) === bytes.length) received.end()
+        return true
+      }),
+    )
+    leg.send(bytes, () => {})
+    expect((await buffer(received)).equals(bytes)).toBe(true)
+  })
+
+  it('share the rate limit of their peer', async () => {
+    const [home, server] = await pair({ limits: { tunnelBytesPerSecond: 400_000 } })
+    const arrived: Promise<Buffer>[] = []
+    await startNode(server, (socket) => arrived.push(buffer(socket)))
+    const bytes = randomBytes(120_000)
+    const startMs = performance.now()
+    for (let count = 0; count < 4; count += 1) (await enter(home, server)).end(bytes)
+    await vi.waitUntil(() => arrived.length === 4, WAIT)
+
+    expect((await Promise.all(arrived)).every((data) => data.equals(bytes))).toBe(true)
+    // The first 80,000 bytes may be a burst.
+    expect(performance.now() - startMs).toBeGreaterThan(990)
+  })
+
+  it('close if a member acknowledges bytes that were not sent', async () => {
+    const [home, server] = await pair()
+    await startNode(server)
+    await closed(present(server, Buffer.concat([await ticketFor(home, server), Buffer.alloc(4, 0xff)])))
   })
 
   it('of a removed member close at once, with its unused tickets and its entrance', async () => {

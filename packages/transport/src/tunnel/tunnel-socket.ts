@@ -1,5 +1,8 @@
 /** One of the two sockets that a peer joins for a tunnel. */
-import { Socket, type SocketConstructorOpts } from 'node:net'
+import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
+
+import { Leg, type Send } from './leg.ts'
+import type { Uplink } from './uplink.ts'
 
 /** Larger reads save no more CPU time. */
 const READ_BYTES = 256 * 1024
@@ -8,20 +11,30 @@ const READ_BYTES = 256 * 1024
 export type Side = 'node' | 'network'
 
 export class TunnelSocket {
-  readonly #side: Side
+  /** Undefined on the side of the node. */
+  readonly #leg: Leg | undefined
   readonly #socket: Socket
   /** Bytes that arrived before this object took the connection. */
   readonly #early: Buffer | null
   #target: TunnelSocket | null = null
+  #buffer = Buffer.allocUnsafeSlow(READ_BYTES)
 
   /** Takes the connection of `socket`, and reads nothing until `forwardTo`. */
   constructor(
     socket: Socket,
-    init: { readonly side: Side; readonly idleTimeoutMs: number; readonly onClose: () => void },
+    init: {
+      readonly side: Side
+      readonly uplink: Uplink
+      readonly idleTimeoutMs: number
+      readonly onClose: () => void
+    },
   ) {
-    this.#side = init.side
     this.#early = socket.read() as Buffer | null
-    this.#socket = withReadBuffer(socket, (bytes) => this.#forward(bytes))
+    this.#socket = withReadBuffer(socket, {
+      buffer: () => this.#buffer,
+      callback: (length, buffer) => this.#forward(buffer.subarray(0, length)),
+    })
+    if (init.side === 'network') this.#leg = new Leg(this.#socket, init.uplink)
     this.#socket.pause().setNoDelay()
     this.#socket.setTimeout(init.idleTimeoutMs, () => this.reset())
     this.#socket.on('error', () => {}).once('close', init.onClose)
@@ -35,7 +48,8 @@ export class TunnelSocket {
 
   /** Closes the connection after the bytes that were sent. */
   close(): void {
-    this.#socket.destroySoon()
+    if (this.#leg === undefined) this.#socket.destroySoon()
+    else this.#leg.close()
   }
 
   /** Closes the connection, and drops the bytes that wait in the kernel. */
@@ -44,29 +58,25 @@ export class TunnelSocket {
     else this.#socket.resetAndDestroy()
   }
 
-  /** @returns false to stop reading. The next read would overwrite `bytes`, so it waits until the kernel has them all. This is the backpressure. */
+  /** @returns false to stop reading. The next read from the node would overwrite `bytes`, so it waits until they are sent. This is the backpressure. */
   #forward(bytes: Uint8Array): boolean {
     const target = this.#target as TunnelSocket
-    const isSent = target.#send(bytes, () => {
-      if (!isSent) this.#socket.resume()
-    })
-    return isSent
+    if (this.#leg === undefined) return target.#send(bytes, () => this.#socket.resume())
+    this.#leg.receive(bytes, target.#send)
+    // A leg reads on, into the rest of the buffer.
+    if (this.#leg.holdsBytes && bytes !== this.#early) this.#buffer = this.#buffer.subarray(bytes.length)
+    if (this.#buffer.length < READ_BYTES / 4) this.#buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+    return true
   }
 
-  /**
-   * Every byte of every tunnel leaves this peer here.
-   *
-   * @param onSent - called later, when the kernel has taken all bytes.
-   * @returns whether the kernel has taken all bytes at once.
-   */
-  #send(bytes: Uint8Array, onSent: () => void): boolean {
-    if (!this.#socket.writable) return false
-    this.#socket.write(bytes, onSent)
-    return this.#socket.writableLength === 0
-  }
-
-  get isNetwork(): boolean {
-    return this.#side === 'network'
+  /** Every byte of every tunnel leaves this peer here. */
+  readonly #send: Send = (bytes, onSent) => {
+    if (this.#leg !== undefined) return this.#leg.send(bytes, onSent)
+    if (!this.#socket.writable) return true
+    let isBuffered = false
+    this.#socket.write(bytes, () => isBuffered && onSent())
+    isBuffered = this.#socket.writableLength > 0
+    return !isBuffered
   }
 }
 
@@ -79,7 +89,7 @@ interface Handle {
  * Moves a connection to a socket that reads into one buffer, instead of a new buffer of 64 KiB for each read. That almost halves the CPU time.
  * Node.js has the option `onread` only for new sockets, so this uses the private `_handle`.
  */
-function withReadBuffer(socket: Socket, onRead: (bytes: Uint8Array) => boolean): Socket {
+function withReadBuffer(socket: Socket, onread: OnReadOpts): Socket {
   const old = socket as unknown as { _handle: Handle | null }
   const handle = old._handle
   if (handle === null) throw new Error('the connection is closed')
@@ -87,7 +97,5 @@ function withReadBuffer(socket: Socket, onRead: (bytes: Uint8Array) => boolean):
   handle.reading = false
   old._handle = null
   socket.destroy()
-  const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-  const onread = { buffer, callback: (length: number) => onRead(buffer.subarray(0, length)) }
   return new Socket({ handle, onread } as unknown as SocketConstructorOpts)
 }

@@ -3,6 +3,7 @@ import type { PeerId } from '@pinset/interface'
 import type { Socket } from 'node:net'
 
 import { type Side, TunnelSocket } from './tunnel-socket.ts'
+import type { Uplink } from './uplink.ts'
 
 export interface TunnelInit {
   /** The member whose IPFS node has dialled. */
@@ -13,6 +14,7 @@ export interface TunnelInit {
   /** Time limit until both sockets are there. */
   readonly setUpMs: number
   readonly idleTimeoutMs: number
+  readonly uplink: Uplink
   /** Called once, when no socket is open any more. */
   readonly onEnd: () => void
 }
@@ -58,8 +60,13 @@ export class Tunnel {
       return
     }
     const [first] = this.#sockets
-    const { idleTimeoutMs } = this.#init
-    const added: TunnelSocket = new TunnelSocket(socket, { side, idleTimeoutMs, onClose: () => this.#closed(added) })
+    const { idleTimeoutMs, uplink } = this.#init
+    const added: TunnelSocket = new TunnelSocket(socket, {
+      side,
+      uplink,
+      idleTimeoutMs,
+      onClose: () => this.#closed(added),
+    })
     this.#sockets.add(added)
     if (first === undefined) return
     clearTimeout(this.#timer)

@@ -25,6 +25,7 @@ import type { Transport } from '../transport.ts'
 import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel } from './tunnel.ts'
+import { Uplink } from './uplink.ts'
 
 /** The IPFS node of this peer, at which tunnels end. */
 export interface TunnelExit {
@@ -79,6 +80,7 @@ const GOOD_TUNNEL_MS = 1_000
 export class MemberTunnels implements Tunnels {
   readonly #components: TunnelsComponents
   readonly #self: PeerId
+  readonly #uplink: Uplink
   readonly #tickets = new Tickets()
   readonly #tunnels = new Set<Tunnel>()
   readonly #entrances = new Map<PeerId, { readonly server: Server; readonly address: Promise<MultiaddrText> }>()
@@ -90,6 +92,7 @@ export class MemberTunnels implements Tunnels {
     const { transport } = components
     this.#components = components
     this.#self = transport.peerId
+    this.#uplink = new Uplink(components.limits.tunnelBytesPerSecond)
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old link may be dead without a sign, and then so are its tunnels.
     transport.onRouteChange((peer) => this.#abort((member) => member === peer, 'the link to a member has changed'))
@@ -214,7 +217,7 @@ export class MemberTunnels implements Tunnels {
       if (tunnel.ageMs < GOOD_TUNNEL_MS || (from !== this.#self && to !== this.#self)) return
       for (const listener of this.#listeners) listener(from === this.#self ? to : from)
     }
-    const tunnel = new Tunnel({ from, to, neighbours, setUpMs, idleTimeoutMs, onEnd })
+    const tunnel = new Tunnel({ from, to, neighbours, setUpMs, idleTimeoutMs, uplink: this.#uplink, onEnd })
     this.#tunnels.add(tunnel)
     return tunnel
   }
