@@ -113,12 +113,4 @@ export class Layout extends MachineCluster {
       return false
     })
   }
-
-  /** Lets each peer lead and add a file. Resolves when all peers have all files. */
-  async copyWithEachLeader(): Promise<void> {
-    for (const peer of this.peers) {
-      await this.lead(peer)
-      await this.copied(await this.addFile(peer))
-    }
-  }
 }

@@ -19,13 +19,20 @@ function addHome(layout: Layout, name: string): TestPeer {
   return layout.addMachine(name, { behind: layout.addRouter() })
 }
 
+async function expectCopiesWithEachLeader(layout: Layout): Promise<void> {
+  for (const peer of layout.peers) {
+    await layout.lead(peer)
+    await layout.copied(await layout.addFile(peer))
+  }
+}
+
 describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
   it('on servers that have only public addresses', async () => {
     await using layout = new Layout()
     for (const [at, name] of ['oak', 'elm'].entries())
       layout.setAddress(layout.addMachine(name), `${PUBLIC_NETWORK}.${at + 1}`)
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
     // Port 4001 is open here, but built-in nodes use only tunnels.
     for (const peer of layout.peers) expect(layout.connectionsOf(peer)).not.toMatch(/11\.77\.0\.\d:4001/u)
   })
@@ -36,14 +43,14 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     addHome(layout, 'office')
     layout.configure(nas, { PINSET_CLUSTER_ANNOUNCE: layout.forwardPort(nas, 19_096), PINSET_IPFS_LISTEN: 'off' })
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it('with only port 9096 open, also after a crash of an IPFS node and of a peer', async () => {
     await using layout = new Layout()
     const [oak, elm] = [addServer(layout, 'oak'), addServer(layout, 'elm')]
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
 
     process.kill(ipfsNodeOf(elm), 'SIGKILL')
     await layout.copied(await layout.addFile(oak))
@@ -57,7 +64,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     await using layout = new Layout()
     const [server, nas, office] = [addServer(layout, 'server'), addHome(layout, 'nas'), addHome(layout, 'office')]
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
 
     await server.stop()
     await layout.start(server)
@@ -72,7 +79,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     for (const name of ['oak', 'elm']) addServer(layout, name)
     addHome(layout, 'nas')
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it('within 30 s after a running peer has got a new address', async () => {
@@ -85,7 +92,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     const startMs = performance.now()
     await layout.copied(await until('a write succeeds', () => layout.addFile(oak)))
     expect(performance.now() - startMs).toBeLessThan(30_000)
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it('on a private IPv6 network', async () => {
@@ -96,7 +103,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
       layout.configure(peer, { PINSET_CLUSTER_LISTEN: '/ip6/::/tcp/9096' })
     }
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it('with DNS names, also after both names have moved', async () => {
@@ -112,7 +119,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     for (const [at, peer] of peers.entries()) layout.setAddress(peer, `10.77.0.${50 + at}`)
     publish()
     await Promise.all(peers.map((peer) => layout.start(peer)))
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it.skipIf(!hasKubo)('with Kubos that share a swarm key: in a home, and on a second host of a server', async () => {
@@ -120,7 +127,7 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     const [server, nas] = [addServer(layout, 'server'), addHome(layout, 'nas')]
     await Promise.all([layout.startKubo(server, { isApart: true }), layout.startKubo(nas)])
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 
   it.skipIf(!hasKubo)('with Kubos that filter loopback addresses, through their own ports', async () => {
@@ -128,6 +135,6 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     const peers = [layout.addMachine('oak'), layout.addMachine('elm')]
     await Promise.all(peers.map((peer) => layout.startKubo(peer, { filters: ['/ip4/127.0.0.0/ipcidr/8'] })))
     await layout.form()
-    await layout.copyWithEachLeader()
+    await expectCopiesWithEachLeader(layout)
   })
 })

@@ -131,7 +131,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       readonly AgentVersion: string
     }>('id', {}, options).catch((err: unknown) => {
       // A caller that gives up for a reason of its own says nothing about the node.
-      if (options.signal?.aborted !== true || (options.signal.reason as Error).name === 'TimeoutError') this.#nodeId = ''
+      if (options.signal?.aborted !== true || (options.signal.reason as Error).name === 'TimeoutError')
+        this.#nodeId = ''
       throw err
     })
     if (ID !== this.#nodeId) this.#kuboCopies.reset()

@@ -47,6 +47,11 @@ describe('tunnels', () => {
     return new Promise((resolve) => (socket.closed ? resolve(null) : socket.resume().once('close', resolve)))
   }
 
+  async function expectClosed(socket: Socket): Promise<void> {
+    await closed(socket)
+    expect(socket.destroyed).toBe(true)
+  }
+
   /** Gives the peer an IPFS node. By default, the node returns what it gets. */
   async function startNode(peer: LabPeer, serve = (socket: Socket): unknown => socket.pipe(socket)): Promise<Server> {
     const server = createServer((socket) => void serve(keep(socket))).listen(0, '127.0.0.1')
@@ -141,7 +146,7 @@ describe('tunnels', () => {
 
     server.admission.members = new Set([home.id])
     server.transport.setPeers([])
-    await closed(socket)
+    await expectClosed(socket)
     await expect(ticketFor(home, server, office)).rejects.toThrow('is not a member')
   })
 
@@ -183,7 +188,7 @@ describe('tunnels', () => {
   it('close if a member acknowledges bytes that were not sent', async () => {
     const [home, server] = await pair()
     await startNode(server)
-    await closed(present(server, Buffer.concat([await ticketFor(home, server), Buffer.alloc(4, 0xff)])))
+    await expectClosed(present(server, Buffer.concat([await ticketFor(home, server), Buffer.alloc(4, 0xff)])))
   })
 
   it('of a removed member close at once, with its unused tickets and its entrance', async () => {
@@ -196,7 +201,7 @@ describe('tunnels', () => {
 
     server.admission.members = new Set()
     server.transport.setPeers([])
-    await Promise.all(open.map(closed))
+    await Promise.all(open.map(expectClosed))
     for (const socket of [present(server, header), await enter(home, server), dial(entrance)])
       expect(await echoes(socket)).toBe(false)
   })
@@ -217,14 +222,14 @@ describe('tunnels', () => {
     const [home, server] = await pair({ limits: { tunnelSetUpMs: 2_000 } })
     const arrived = once(await startNode(server), 'connection') as Promise<[Socket]>
     const header = await ticketFor(home, server)
-    await closed((await arrived)[0])
+    await expectClosed((await arrived)[0])
 
     expect(await echoes(present(server, header))).toBe(false)
   })
 
   it('close the connections of strangers who send nothing or too little', async () => {
     const server = await lab.peer('server', { limits: { handshakeMs: 100 } })
-    await Promise.all([dial(addressOf(server)), present(server, TUNNEL_PREFIX)].map(closed))
+    for (const socket of [dial(addressOf(server)), present(server, TUNNEL_PREFIX)]) await expectClosed(socket)
   })
 
   it('are not kept out by silent connections', async () => {
@@ -249,7 +254,7 @@ describe('tunnels', () => {
   it('close when they are idle, and when the IPFS node does not respond', async () => {
     const [home, server] = await pair({ limits: { tunnelIdleMs: 100, tunnelSetUpMs: 600_000 } })
     await startNode(server)
-    await closed(await enter(home, server))
+    await expectClosed(await enter(home, server))
     const hung = await lab.peer('hung', { limits: { tunnelSetUpMs: 100 } })
     hung.transport.tunnels.setExit({
       host: '127.0.0.1',
@@ -266,7 +271,7 @@ describe('tunnels', () => {
     const socket = dial(entrance)
     expect(await echoes(socket)).toBe(true)
     await server.transport.stop()
-    await closed(socket)
+    await expectClosed(socket)
 
     await startNode(await lab.peer('server'))
     await vi.waitUntil(() => echoes(dial(entrance)), WAIT)

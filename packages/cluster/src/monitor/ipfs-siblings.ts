@@ -57,12 +57,14 @@ export function followSiblings(
   const telling = inRounds(async (isWoken, signal) => {
     ipfsProblems?.update(responses())
     try {
-      await tellNode(components, siblings, signal).finally(() => ipfsConnections.check(responses(), signal))
+      await tellNode(components, siblings, signal)
       // After a change, the node may not have noticed yet that an old connection has ended.
       return !isWoken
     } catch (err) {
       logger.debug('cannot tell the IPFS node the addresses of the other nodes', { err })
       return false
+    } finally {
+      await ipfsConnections.check(responses(), signal)
     }
   })
 

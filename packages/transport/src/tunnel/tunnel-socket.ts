@@ -6,6 +6,9 @@ import type { Uplink } from './uplink.ts'
 
 /** Larger reads save no more CPU time. */
 const READ_BYTES = 256 * 1024
+/** A relay may have thousands of sockets that carry only pings. They get a small buffer, some time after their last large read. */
+const QUIET_READ_BYTES = 4 * 1024
+const QUIET_AFTER_MS = 5_000
 
 /** `node`: to or from the IPFS node of this peer. `network`: to or from another member. */
 export type Side = 'node' | 'network'
@@ -17,7 +20,8 @@ export class TunnelSocket {
   /** Bytes that arrived before this object took the connection. */
   readonly #early: Buffer | null
   #target: TunnelSocket | null = null
-  #buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+  #buffer = Buffer.allocUnsafeSlow(QUIET_READ_BYTES)
+  #largeReadMs = -Infinity
 
   /** Takes the connection of `socket`, and reads nothing until `forwardTo`. */
   constructor(
@@ -32,7 +36,11 @@ export class TunnelSocket {
     this.#early = socket.read() as Buffer | null
     this.#socket = withReadBuffer(socket, {
       buffer: () => this.#buffer,
-      callback: (length, buffer) => this.#forward(buffer.subarray(0, length)),
+      callback: (length, buffer) => {
+        const readsOn = this.#forward(buffer.subarray(0, length))
+        this.#resizeBuffer(length)
+        return readsOn
+      },
     })
     if (init.side === 'network') this.#leg = new Leg(this.#socket, init.uplink)
     this.#socket.pause().setNoDelay()
@@ -65,8 +73,14 @@ export class TunnelSocket {
     this.#leg.receive(bytes, target.#send)
     // A leg reads on, into the rest of the buffer.
     if (this.#leg.holdsBytes && bytes !== this.#early) this.#buffer = this.#buffer.subarray(bytes.length)
-    if (this.#buffer.length < READ_BYTES / 4) this.#buffer = Buffer.allocUnsafeSlow(READ_BYTES)
     return true
+  }
+
+  #resizeBuffer(readBytes: number): void {
+    const nowMs = performance.now()
+    if (readBytes >= QUIET_READ_BYTES / 4) this.#largeReadMs = nowMs
+    const size = nowMs - this.#largeReadMs < QUIET_AFTER_MS ? READ_BYTES : QUIET_READ_BYTES
+    if (this.#buffer.length < size / 4 || this.#buffer.length > size) this.#buffer = Buffer.allocUnsafeSlow(size)
   }
 
   /** Every byte of every tunnel leaves this peer here. */
