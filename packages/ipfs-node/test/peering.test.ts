@@ -42,4 +42,5 @@ it('a node behind a tunnel is reached only through it, even if somebody names an
   await until(usesTunnel)
   await node.dial(must(other), { force: true }).catch(() => {})
   await until(usesTunnel)
+  expect(node.getConnections()).toHaveLength(1)
 })

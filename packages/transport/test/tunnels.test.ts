@@ -258,10 +258,11 @@ describe('tunnels', () => {
     const hung = await lab.peer('hung', { limits: { tunnelSetUpMs: 100 } })
     hung.transport.tunnels.setExit({
       host: '127.0.0.1',
-      addresses: ({ signal }) => new Promise((_, reject) => signal?.addEventListener('abort', reject)),
+      addresses: ({ signal }) =>
+        new Promise((_, reject) => signal?.addEventListener('abort', () => reject(signal.reason))),
     })
     await link(home, hung)
-    await expect(ticketFor(home, hung)).rejects.toThrow()
+    await expect(ticketFor(home, hung)).rejects.toThrow('no connection within')
   })
 
   it('work again at the same entrance after a restart of the member', async () => {

@@ -104,12 +104,11 @@ interface Handle {
  * Node.js has the option `onread` only for new sockets, so this uses the private `_handle`.
  */
 function withReadBuffer(socket: Socket, onread: OnReadOpts): Socket {
-  const old = socket as unknown as { _handle: Handle | null }
-  const handle = old._handle
+  const handle = Reflect.get(socket, '_handle') as Handle | null
   if (handle === null) throw new Error('the connection is closed')
   handle.readStop()
   handle.reading = false
-  old._handle = null
+  Reflect.set(socket, '_handle', null)
   socket.destroy()
   return new Socket({ handle, onread } as unknown as SocketConstructorOpts)
 }
