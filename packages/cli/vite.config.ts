@@ -64,8 +64,8 @@ export default defineConfig({
   root: import.meta.dirname,
   ssr: {
     noExternal: true,
-    // Packages with native code.
-    external: ['classic-level', 'fs-native-extensions'],
+    // Packages with native code. `ws` works without the last two. QUIC loads its native package by itself.
+    external: ['classic-level', 'fs-native-extensions', 'bufferutil', 'utf-8-validate'],
     resolve: { conditions: ['node', 'import', 'default'] },
   },
   build: {

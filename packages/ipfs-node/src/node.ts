@@ -95,6 +95,7 @@ export async function openNode(
       nodeInfo: { userAgent: `pinset-ipfs-node/${VERSION}` },
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
+      dialsAllTransports: true,
       onData: (id) => {
         bitswap.heard(id)
         dagTransfer.heard(id)
@@ -103,8 +104,6 @@ export async function openNode(
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
     })
     closers.push(() => libp2p.stop())
-    const routing = new Routing({ libp2p, logger }, { servers, usesDht: dht.length > 0 })
-    closers.push(() => routing.stop())
     const isPrivate = settings.isPrivate === true
     const access = new Access(store, {
       isPrivate,
@@ -118,6 +117,9 @@ export async function openNode(
       { libp2p, store, access, logger },
       { search: (cid, signal) => routing.search(cid, signal) },
     )
+    const { gateways } = bitswap
+    const routing = new Routing({ libp2p, gateways, logger }, { servers, dht: dhtScope(dht) })
+    closers.push(() => routing.stop())
     await bitswap.start()
     closers.push(() => bitswap.stop(new Error('the IPFS node is stopping')))
     const peering = new Peering({ libp2p, logger })
@@ -130,7 +132,7 @@ export async function openNode(
     await Promise.resolve(libp2p.start()).catch(explainListenError)
     for (const { id, address } of bootstrap) peering.add(id, [address])
     const pins: Pins = new Pins(
-      { store, bitswap, dagTransfer },
+      { store, bitswap, dagTransfer, gateways },
       { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
     )
     const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
@@ -180,12 +182,17 @@ function explainListenError(cause: Error): never {
   )
 }
 
+/** A private network has its own DHT, whose nodes all have private addresses. */
+function dhtScope(bootstrap: readonly string[]): 'private' | 'public' | undefined {
+  if (bootstrap.length === 0) return undefined
+  return bootstrap.some((address) => isPrivateAddress(multiaddr(address))) ? 'private' : 'public'
+}
+
 /** Uses the DHT only as a client: this node sends questions and does not answer any. The code is loaded only if it is needed. */
 async function dhtService(bootstrap: readonly string[]): Promise<{ dht?: ReturnType<typeof kadDHT> }> {
   if (bootstrap.length === 0) return {}
   const library = await import('@libp2p/kad-dht')
-  // A private network has its own DHT, whose nodes all have private addresses.
-  const isLocal = bootstrap.some((address) => isPrivateAddress(multiaddr(address)))
+  const isLocal = dhtScope(bootstrap) === 'private'
   return {
     dht: library.kadDHT({
       protocol: isLocal ? '/ipfs/lan/kad/1.0.0' : '/ipfs/kad/1.0.0',

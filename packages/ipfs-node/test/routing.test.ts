@@ -1,42 +1,26 @@
 /** Searches with routing servers that answer well, slowly or with nonsense. */
-import { createServer } from 'node:http'
 import type { RequestListener, ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
+import { NOBODY, startServer } from './test-servers.ts'
 
 const MISSING = 'bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm'
-const NOBODY = '12D3KooWQrX56nG3yLbNk1xxrCc8XcUxgCVXT1GsGGYrRdTt5pCA'
 /** A node with an address where nothing listens. */
 const DEAD = { ID: NOBODY, Addrs: ['/ip4/127.0.0.1/tcp/1'] }
-const WITHOUT_TCP = {
+const UNSUPPORTED = {
   ID: NOBODY,
   Addrs: [
-    '/ip4/127.0.0.1/udp/4001/quic-v1',
-    '/dns4/example.org/tcp/443/wss',
+    '/ip4/127.0.0.1/udp/4001/webrtc-direct',
+    '/ip4/127.0.0.1/tcp/80/http',
     `/ip4/127.0.0.1/tcp/1/p2p/${NOBODY}/p2p-circuit`,
   ],
 }
 
 const nodes = new TestNodes()
-const closers: (() => void)[] = []
-afterEach(async () => {
-  for (const close of closers.splice(0)) close()
-  await nodes.close()
-})
-
-async function startServer(response: RequestListener): Promise<string> {
-  const server = createServer(response)
-  closers.push(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-}
+afterEach(() => nodes.close())
 
 const sendList = (res: ServerResponse, providers: readonly unknown[] | null): void => {
   res.setHeader('content-type', 'application/json')
@@ -70,7 +54,7 @@ describe('content that only an unknown node has', () => {
     const content = bytesOf(3_000_000, 1)
     const cid = await giver.add(content)
     const records = [
-      ...Array.from({ length: 300 }, () => WITHOUT_TCP),
+      ...Array.from({ length: 300 }, () => UNSUPPORTED),
       ...Array.from({ length: 20 }, () => DEAD),
       { Schema: 'unknown' },
       await recordOf(giver),
@@ -99,8 +83,9 @@ it('a pin without data explains the reason', async () => {
     [(_, res) => res.writeHead(404).end(), /^127.0.0.1:\d+ knows no node that has it$/],
     [(_, res) => sendList(res, null), /knows no node that has it$/],
     [(_, res) => sendList(res, [DEAD, DEAD]), /knows 2 nodes that have it, but none can be reached$/],
-    [(_, res) => sendList(res, [WITHOUT_TCP]), /1 node .*: 1 of them not by TCP, so a Kubo may reach more$/],
+    [(_, res) => sendList(res, [UNSUPPORTED]), /1 node .*: 1 with no address for TCP, QUIC, WebSockets or HTTPS$/],
     [(_, res) => res.writeHead(500).end(), /cannot be asked who has it: HTTP status 500$/],
+    [(_, res) => res.writeHead(302, { location: 'http://127.0.0.1:1' }).end(), /HTTP status 302$/],
     [(_, res) => res.end('<html>'), /cannot be asked who has it: the answer is not JSON$/],
   ]
   await Promise.all(

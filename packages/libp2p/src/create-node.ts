@@ -4,6 +4,8 @@ import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p, type Libp2pOptions, type ServiceFactoryMap } from 'libp2p'
 
 import { createEncrypter, createMuxer, type MuxerInit } from './encrypter-and-muxer.ts'
+import { multiaddrToEndpoint } from './outbound/endpoint.ts'
+import { outboundTls, outboundTransports } from './outbound/outbound.ts'
 import { limitNegotiation } from './patches/read-limits.ts'
 import { type SharedProtocol, shareListeners } from './patches/shared-listener.ts'
 import { PendingConnections } from './pending-connections.ts'
@@ -22,6 +24,8 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
   readonly idleTimeoutMs?: number
   /** Another protocol on the same TCP ports. @default none */
   readonly sharedProtocol?: SharedProtocol
+  /** Also dial with QUIC, WebSockets and TLS. These know no `secrets`. The node still accepts only TCP with noise. @default false */
+  readonly dialsAllTransports?: boolean
   readonly services?: ServiceFactoryMap<Services>
   /** Called when an inbound connection has ended before it was encrypted. */
   readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
@@ -44,14 +48,16 @@ const MAX_PENDING_CONNECTIONS = 1000
 
 /** Creates a libp2p node with TCP, noise and yamux. The caller starts and stops it. */
 export async function createNode<Services extends ServiceMap>(init: NodeInit<Services>): Promise<Node> {
-  const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined] } = init
+  const { privateKey, nodeInfo, peerStore, sharedProtocol, secrets = [undefined], dialsAllTransports = false } = init
   const pending = new PendingConnections({
     max: init.maxPendingConnections ?? MAX_PENDING_CONNECTIONS,
     onBroken: (remote) => init.onHandshakeFailed?.(remote),
   })
   const watch = (peer: PeerId, connection: MultiaddrConnection): false => {
     const { idleTimeoutMs, onData } = init
-    if (idleTimeoutMs !== undefined) abortWhenIdle(connection, idleTimeoutMs)
+    // QUIC has its own idle timeout, and its pings are not visible here.
+    const isQuic = multiaddrToEndpoint(connection.remoteAddr)?.kind === 'quic'
+    if (idleTimeoutMs !== undefined && !isQuic) abortWhenIdle(connection, idleTimeoutMs)
     if (onData !== undefined) connection.addEventListener('message', () => onData(peer))
     return false
   }
@@ -68,6 +74,7 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     },
     transports: [
       (components) => (sharedProtocol ? shareListeners(tcp()(components), sharedProtocol, pending) : tcp()(components)),
+      ...(dialsAllTransports ? outboundTransports(init) : []),
     ],
     connectionEncrypters: secrets.map((secret) => (components) => createEncrypter(components, secret)),
     streamMuxers: [() => createMuxer(init)],
@@ -93,7 +100,7 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     connectionManager: { ...init.connectionManager, maxIncomingPendingConnections: Number.POSITIVE_INFINITY },
     // The monitor closes healthy connections whose pings wait behind other data.
     connectionMonitor: { enabled: false },
-    services: { ...init.services, network },
+    services: { ...init.services, network, ...(dialsAllTransports && { outboundTls }) },
   })
   node.addEventListener('connection:open', ({ detail }) => pending.succeeded(detail.remoteAddr.toString()))
   return node

@@ -25,12 +25,17 @@ export function createEncrypter(components: NoiseComponents, secret?: Uint8Array
   const encrypter = noise(secret === undefined ? {} : { prologueBytes: secret })(components)
   if (secret !== undefined)
     encrypter.protocol = `/noise/${createHash('sha256').update('name').update(secret).digest('hex').slice(0, 16)}`
+  return limitHandshake(encrypter)
+}
+
+/** Lifts the read limit for the handshake, which has its own limits, and sets it again for the negotiation of the muxer. */
+export function limitHandshake(encrypter: ConnectionEncrypter): ConnectionEncrypter {
   for (const method of ['secureInbound', 'secureOutbound'] as const) {
     const secure = encrypter[method].bind(encrypter)
     encrypter[method] = async (connection, options) => {
       endNegotiation(connection)
       const secured = await secure(connection, options)
-      limitNegotiation(secured.connection) // of the muxer
+      limitNegotiation(secured.connection)
       return secured
     }
   }

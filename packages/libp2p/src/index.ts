@@ -1,2 +1,4 @@
 /** The one way to create a libp2p node, and all patches of libraries. */
 export { createNode, type Node, type NodeInit } from './create-node.ts'
+export { type Endpoint, endpointToRequestOptions, multiaddrToEndpoint } from './outbound/endpoint.ts'
+export { QuicUnavailableError } from './outbound/outbound.ts'

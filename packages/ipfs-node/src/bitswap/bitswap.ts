@@ -12,11 +12,12 @@ import type { CID } from 'multiformats/cid'
 import type { Access } from '../access.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import { NodeError, toError } from '../errors.ts'
+import { Gateways } from '../gateways/gateways.ts'
 import { readHashFunction } from './keys.ts'
 import { type BitswapMessage, bitswapMessage } from './messages.ts'
 import { HAVE, PROTOCOL, RemotePeer } from './remote-peer.ts'
 import { Wants } from './wants.ts'
-import type { Search, Session } from './wants.ts'
+import type { BlockSource, Search, Session } from './wants.ts'
 
 const MAX_MESSAGE_BYTES = 4 << 20
 /** Other implementations open a new stream for each message. */
@@ -39,8 +40,11 @@ export interface BitswapComponents {
 }
 
 export class Bitswap {
+  readonly gateways: Gateways
   readonly #components: BitswapComponents
   readonly #peers = new Map<string, RemotePeer>()
+  /** The peers by id, and the gateways by URL. */
+  readonly #sources = new Map<string, BlockSource>()
   readonly #wants: Wants
   #freeExtraSlots = EXTRA_SLOTS
   #topology: string | undefined
@@ -49,15 +53,18 @@ export class Bitswap {
     this.#components = components
     const { libp2p, access, logger } = components
     this.#wants = new Wants(
-      { peers: this.#peers, access },
+      { peers: this.#sources, access },
       {
         search: init.search,
-        onDead: ({ id }) => {
+        onDead: (name) => {
+          const id = this.#peers.get(name)?.id
+          if (id === undefined) return
           logger.info('An IPFS node no longer answers; the connection is closed.', { ipfsPeer: id.toString() })
           for (const connection of libp2p.getConnections(id)) connection.abort(new Error('the peer does not answer'))
         },
       },
     )
+    this.gateways = new Gateways({ ...components, wants: this.#wants, sources: this.#sources })
   }
 
   async start(): Promise<void> {
@@ -76,6 +83,7 @@ export class Bitswap {
   async stop(reason: Error): Promise<void> {
     const { libp2p } = this.#components
     this.#wants.stop(reason)
+    this.gateways.stop()
     if (this.#topology !== undefined) libp2p.unregister(this.#topology)
     for (const event of CONNECTION_EVENTS) libp2p.removeEventListener(event, this.#onConnectionChange)
     await libp2p.unhandle(PROTOCOL)
@@ -133,6 +141,7 @@ export class Bitswap {
     const peer = new RemotePeer(this.#components, id)
     peer.useNewestConnection()
     this.#peers.set(name, peer)
+    this.#sources.set(name, peer)
     this.#wants.connected(name)
   }
 
@@ -140,6 +149,7 @@ export class Bitswap {
     const name = id.toString()
     this.#peers.get(name)?.close()
     this.#peers.delete(name)
+    this.#sources.delete(name)
     this.#wants.disconnected(name)
   }
 

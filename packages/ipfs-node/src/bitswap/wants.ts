@@ -41,6 +41,9 @@ export class Session {
   }
 }
 
+/** A connected node, or a gateway. */
+export type BlockSource = Pick<RemotePeer, 'pending' | 'heardAtMs' | 'lastBlock' | 'unansweredMs' | 'want' | 'cancel'>
+
 interface Want {
   readonly cid: CID
   readonly session: Session
@@ -79,20 +82,20 @@ const FIRST_SEARCH_MS = 400
 const SEARCH_AGAIN_MS = 60_000
 
 export class Wants {
-  readonly #peers: ReadonlyMap<string, RemotePeer>
+  readonly #peers: ReadonlyMap<string, BlockSource>
   readonly #access: WantsAccess
   readonly #wants = new Map<string, Want>()
   /** Requests for which every peer that has the block is busy. */
   readonly #waiting = new Set<Want>()
   readonly #search: Search
-  readonly #onDead: (peer: RemotePeer) => void
+  readonly #onDead: (peer: string) => void
   readonly #stopped = new AbortController()
   #timer: ReturnType<typeof setInterval> | undefined
 
   /** @param init.onDead - called when a peer was asked but has sent nothing for a long time. */
   constructor(
-    components: { readonly peers: ReadonlyMap<string, RemotePeer>; readonly access: WantsAccess },
-    init: { readonly search: Search; readonly onDead: (peer: RemotePeer) => void },
+    components: { readonly peers: ReadonlyMap<string, BlockSource>; readonly access: WantsAccess },
+    init: { readonly search: Search; readonly onDead: (peer: string) => void },
   ) {
     this.#peers = components.peers
     this.#access = components.access
@@ -168,7 +171,11 @@ export class Wants {
       want.queried.delete(peer)
       if (want.session.takeOver?.(peer) === true) return
       const nowMs = performance.now()
-      if (want.asked?.peer !== peer && this.#silentMs(want, nowMs) >= SILENT_MS) this.#withdraw(want, nowMs)
+      if (want.asked !== undefined && want.asked.peer !== peer && this.#silentMs(want, nowMs) >= SILENT_MS) {
+        // Otherwise the silent peer would delay the next blocks too.
+        want.session.havers.delete(want.asked.peer)
+        this.#withdraw(want, nowMs)
+      }
     } else {
       want.queried.set(peer, performance.now())
       if (want.asked?.peer === peer) this.#release(want)
@@ -216,7 +223,7 @@ export class Wants {
   }
 
   #ask(want: Want, nowMs: number): void {
-    let best: [string, RemotePeer] | undefined
+    let best: [string, BlockSource] | undefined
     let isSomebodyBusy = false
     for (const name of want.session.havers) {
       const peer = this.#peers.get(name)
@@ -260,7 +267,7 @@ export class Wants {
       else if (want.session.pin === undefined) this.#access.addUndecided(want.cid)
       else want.session.searched = ONLY_MEMBERS
     }
-    for (const peer of this.#peers.values()) if (peer.unansweredMs >= DEAD_MS) this.#onDead(peer)
+    for (const [name, peer] of this.#peers) if (peer.unansweredMs >= DEAD_MS) this.#onDead(name)
     if (this.#wants.size > 0) return
     clearInterval(this.#timer)
     this.#timer = undefined

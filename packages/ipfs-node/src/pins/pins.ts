@@ -12,6 +12,7 @@ import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
 import { NodeError } from '../errors.ts'
+import type { Gateways } from '../gateways/gateways.ts'
 import { type Pin, PinTable } from './pin-table.ts'
 import { walkDag } from './walk-dag.ts'
 
@@ -45,6 +46,7 @@ export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'>
   readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
+  readonly gateways?: Pick<Gateways, 'pull'>
 }
 
 interface Fetch {
@@ -166,7 +168,7 @@ export class Pins {
     const visit = async (cid: CID): Promise<readonly CID[]> =>
       store.isComplete(cid) ? [] : storedLinks(cid, await this.#get(cid, fetch), fetch.session.smallBlocks)
     if (isRecursive) {
-      await this.#pullFromMembers(root, fetch)
+      await this.#pull(root, fetch)
       await walkDag({ root, visited: new CidSet(), concurrency: FETCH_CONCURRENCY, visit })
     } else await this.#get(root, fetch)
     await fetch.transfer.flush()
@@ -174,9 +176,9 @@ export class Pins {
       store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
   }
 
-  /** Bitswap finds a node with the root. If only non-members have the root, the members are not asked. */
-  async #pullFromMembers(root: CID, fetch: Fetch): Promise<void> {
-    const { store, dagTransfer } = this.#components
+  /** Bitswap finds a node with the root. If only non-members have the root, the members are not asked. Then a gateway with the root sends the rest. */
+  async #pull(root: CID, fetch: Fetch): Promise<void> {
+    const { store, dagTransfer, gateways } = this.#components
     const { transfer, session, signal, progress } = fetch
     // The DAG transfer brings the root too, so that content of a single block also leaves its source once.
     const found = new AbortController()
@@ -194,6 +196,7 @@ export class Pins {
     await transfer.flush()
     const onBlock = (bytes: number): void => count(progress, bytes)
     if (!store.isComplete(root)) await dagTransfer?.pull(root, session.havers, { transfer, signal, onBlock })
+    await gateways?.pull(root, session.havers, { transfer, signal, onBlock })
   }
 
   async #get(cid: CID, fetch: Fetch): Promise<Uint8Array> {

@@ -1,7 +1,7 @@
 /**
  * Asks an HTTP server which nodes have a block.
  *
- * The server is not trusted: at most `MAX_RESPONSE_BYTES` are read, and invalid entries are ignored.
+ * The server is not trusted: at most `MAX_RESPONSE_BYTES` are read, invalid entries are ignored, and redirects are not followed.
  *
  * @see https://specs.ipfs.tech/routing/http-routing-v1/
  */
@@ -16,14 +16,14 @@ export interface Provider {
 }
 
 const MAX_RESPONSE_BYTES = 4 << 20
-const BITSWAP = 'transport-bitswap'
+const PROTOCOLS = new Set<unknown>(['transport-bitswap', 'transport-ipfs-gateway-http'])
 
 /** @throws {Error} when the server gives no valid response. */
 export async function* findProviders(server: string, cid: CID, signal: AbortSignal): AsyncGenerator<Provider> {
   const url = new URL(`routing/v1/providers/${cid.toV1().toString()}`, server.endsWith('/') ? server : `${server}/`)
   // With a stream, the first nodes arrive at once. Servers without streams send one JSON document.
   const headers = { accept: 'application/x-ndjson, application/json;q=0.9' }
-  const response = await fetch(url, { headers, signal })
+  const response = await fetch(url, { headers, redirect: 'manual', signal })
   if (!response.ok || response.body === null) {
     await response.body?.cancel()
     if (response.status === 404 || response.ok) return
@@ -59,7 +59,7 @@ async function* limited(body: ReadableStream<Uint8Array>): AsyncGenerator<Uint8A
 function toProvider(record: unknown): readonly Provider[] {
   const { ID: id, Addrs, Protocols } = (record ?? {}) as Readonly<Record<string, unknown>>
   if (typeof id !== 'string') return []
-  const isKnown = !Array.isArray(Protocols) || Protocols.length === 0 || Protocols.includes(BITSWAP)
+  const isKnown = !Array.isArray(Protocols) || Protocols.length === 0 || Protocols.some((name) => PROTOCOLS.has(name))
   const addresses = isKnown && Array.isArray(Addrs) ? Addrs.filter((address) => typeof address === 'string') : []
   return [{ id, addresses }]
 }

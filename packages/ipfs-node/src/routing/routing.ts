@@ -1,36 +1,52 @@
 /**
- * Finds nodes that have a block, with HTTP servers or the DHT, and connects to them.
+ * Finds nodes and gateways that have a block, with HTTP servers or the DHT, and connects to them.
  *
  * - Each server has its own limit of searches, so a server that hangs does not delay the others.
  * - A search ends when the block has arrived, after `TIMEOUT_MS`, with `ENOUGH` connections, or after `MAX_PROVIDERS` nodes.
+ * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
 import type { Libp2p } from '@libp2p/interface'
+import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
+import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 import pLimit, { type LimitFunction } from 'p-limit'
 
 import { toError } from '../errors.ts'
+import type { Gateways } from '../gateways/gateways.ts'
+import { checkAddresses, endpointToText, isPrivateHost } from './provider-addresses.ts'
 import { findProviders } from './routing-server.ts'
 import type { Provider } from './routing-server.ts'
 
 const MAX_SEARCHES = 8
 const MAX_DIALS = 8
 const ENOUGH = 3
+/** Gateways do not count towards `ENOUGH`. */
+const ENOUGH_GATEWAYS = 8
 const MAX_PROVIDERS = 1000
 const MAX_CONNECTED = 64
 /** Some servers ask the DHT themselves, which takes up to 30 seconds. */
 const TIMEOUT_MS = 30_000
-const DIAL_MS = 10_000
-const MAX_ADDRESSES = 16
-/** This node supports only TCP, without WebSockets and relays. */
-const DIALABLE = /^\/(?:ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d+(?:\/p2p\/[^/]+)?$|^\/dnsaddr\//
+/** For each step of `DIAL_ORDER`, so that a blocked TCP port leaves time for QUIC. */
+const DIAL_MS = 8_000
+/** TCP needs no further code. */
+const DIAL_ORDER: readonly (readonly Endpoint['kind'][])[] = [['tcp'], ['https'], ['quic'], ['wss', 'ws']]
+const MAX_GATEWAY_ADDRESSES = 2
+const REASONS = {
+  unsupported: 'with no address for TCP, QUIC, WebSockets or HTTPS',
+  private: 'only at private addresses, which a public source may not name',
+  withoutQuic: 'perhaps by QUIC, which is not available in this installation',
+}
+
+/** What became of one provider. */
+type Result = 'connected' | 'gateway' | 'unreachable' | keyof typeof REASONS
 
 /** A routing server or the DHT. */
 interface Source {
   readonly name: string
+  readonly allowsPrivate: boolean
   readonly limit: LimitFunction
   readonly ask: (cid: CID, signal: AbortSignal) => AsyncIterable<Provider>
   isFailing: boolean
@@ -38,15 +54,13 @@ interface Source {
 
 /** The result of a search. */
 interface Outcome {
-  known: number
-  /** Number of nodes without an address that this node can use. */
-  unusable: number
-  connected: number
+  readonly results: Result[]
   problem: string
 }
 
 export class Routing {
   readonly #libp2p: Libp2p
+  readonly #gateways: Pick<Gateways, 'connect'>
   readonly #logger: Logger
   readonly #sources: readonly Source[]
   readonly #stopped = new AbortController()
@@ -54,20 +68,23 @@ export class Routing {
 
   /**
    * @param init.servers - URLs such as `https://routing.example.org`.
-   * @param init.usesDht - also search with the DHT of libp2p.
+   * @param init.dht - also search with the DHT of libp2p, which belongs to a private network or to the internet.
    */
   constructor(
-    components: { readonly libp2p: Libp2p; readonly logger: Logger },
-    init: { readonly servers: readonly string[]; readonly usesDht: boolean },
+    components: { readonly libp2p: Libp2p; readonly gateways: Pick<Gateways, 'connect'>; readonly logger: Logger },
+    init: { readonly servers: readonly string[]; readonly dht: 'private' | 'public' | undefined },
   ) {
     this.#libp2p = components.libp2p
     this.#logger = components.logger
-    const asks: [string, Source['ask']][] = init.servers.map((server) => [
-      new URL(server).host,
-      (cid, signal) => findProviders(server, cid, signal),
-    ])
-    if (init.usesDht) asks.push(['the DHT', (cid, signal) => this.#askDht(cid, signal)])
-    this.#sources = asks.map(([name, ask]) => ({ name, ask, limit: pLimit(MAX_SEARCHES), isFailing: false }))
+    this.#gateways = components.gateways
+    const sources = init.servers.map((server) => ({
+      name: new URL(server).host,
+      allowsPrivate: isPrivateHost(new URL(server).hostname),
+      ask: (cid: CID, signal: AbortSignal) => findProviders(server, cid, signal),
+    }))
+    if (init.dht !== undefined)
+      sources.push({ name: 'the DHT', allowsPrivate: init.dht === 'private', ask: this.#askDht.bind(this) })
+    this.#sources = sources.map((source) => ({ ...source, limit: pLimit(MAX_SEARCHES), isFailing: false }))
   }
 
   /**
@@ -80,7 +97,7 @@ export class Routing {
     const outcomes = await Promise.all(
       this.#sources.map((source) => source.limit(() => this.#searchIn(source, cid, wanted))),
     )
-    if (outcomes.some(({ connected }) => connected > 0))
+    if (outcomes.some(({ results }) => results.includes('connected') || results.includes('gateway')))
       return 'a node that should have it is connected, but has not sent it'
     return outcomes.map((outcome, index) => sentenceOf(this.#sources[index]?.name ?? '', outcome)).join('; ')
   }
@@ -90,23 +107,23 @@ export class Routing {
   }
 
   async #searchIn(source: Source, cid: CID, wanted: AbortSignal): Promise<Outcome> {
-    const outcome: Outcome = { known: 0, unusable: 0, connected: 0, problem: '' }
+    const outcome: Outcome = { results: [], problem: '' }
+    const { results } = outcome
     const limit = AbortSignal.timeout(TIMEOUT_MS)
     const enough = new AbortController()
     const signal = AbortSignal.any([this.#stopped.signal, wanted, limit, enough.signal])
     const providers = source.ask(cid, signal)
     const dialSome = async (): Promise<void> => {
-      for await (const { id, addresses } of providers) {
-        if (id === this.#libp2p.peerId.toString()) continue
-        outcome.known += 1
-        const usable = addresses.filter((address) => DIALABLE.test(address)).slice(0, MAX_ADDRESSES)
-        if (usable.length === 0) outcome.unusable += 1
-        else if (await this.#dial(id, usable, signal)) outcome.connected += 1
-        if (outcome.connected >= ENOUGH || outcome.known >= MAX_PROVIDERS) enough.abort()
+      for await (const provider of providers) {
+        if (provider.id === this.#libp2p.peerId.toString()) continue
+        results.push(await this.#connect(provider, source, signal))
+        const hasEnough = countOf(results, 'connected') >= ENOUGH || countOf(results, 'gateway') >= ENOUGH_GATEWAYS
+        if (hasEnough || results.length >= MAX_PROVIDERS) enough.abort()
+        if (signal.aborted) return
       }
     }
-    const results = await Promise.allSettled(Array.from({ length: MAX_DIALS }, dialSome))
-    const failed = results.find((result) => result.status === 'rejected')
+    const dials = await Promise.allSettled(Array.from({ length: MAX_DIALS }, dialSome))
+    const failed = dials.find((result) => result.status === 'rejected')
     if (failed !== undefined && !enough.signal.aborted) {
       const { message, cause } = toError(failed.reason)
       if (limit.aborted) outcome.problem = `no answer within ${TIMEOUT_MS / 1000} s`
@@ -129,20 +146,35 @@ export class Routing {
       yield { id: id.toString(), addresses: multiaddrs.map(String) }
   }
 
-  /** @returns true if there is a connection to the node. */
-  async #dial(id: string, addresses: readonly string[], signal: AbortSignal): Promise<boolean> {
-    try {
-      const targets = addresses.flatMap((text) => parse(text.includes('/p2p/') ? text : `${text}/p2p/${id}`))
-      const before = new Set(this.#libp2p.getConnections())
-      const connection = await this.#libp2p.dial(targets, {
-        signal: AbortSignal.any([signal, AbortSignal.timeout(DIAL_MS)]),
-      })
-      if (!before.has(connection)) this.#remember(connection.remotePeer.toString())
-      return true
-    } catch (err) {
-      this.#logger.debug('A node that should have a block cannot be reached', { addresses, err })
-      return false
+  async #connect(provider: Provider, { allowsPrivate }: Source, signal: AbortSignal): Promise<Result> {
+    const checked = await checkAddresses(provider, { allowsPrivate, signal })
+    if (checked.kind !== 'usable') return checked.kind
+    let result: Result = 'unreachable'
+    for (const kinds of DIAL_ORDER) {
+      const endpoints = checked.endpoints.filter(({ kind }) => kinds.includes(kind))
+      if (endpoints.length === 0) continue
+      try {
+        return await this.#dial(provider.id, endpoints, AbortSignal.any([signal, AbortSignal.timeout(DIAL_MS)]))
+      } catch (err) {
+        this.#logger.debug('A node that should have a block cannot be reached', { ...provider, err })
+        const errors: unknown[] = err instanceof AggregateError ? err.errors : [err]
+        if (errors.some((each) => each instanceof QuicUnavailableError)) result = 'withoutQuic'
+      }
     }
+    return result
+  }
+
+  async #dial(id: string, endpoints: readonly Endpoint[], signal: AbortSignal): Promise<Result> {
+    if (endpoints[0]?.kind === 'https') {
+      await Promise.any(endpoints.slice(0, MAX_GATEWAY_ADDRESSES).map((to) => this.#gateways.connect(to, signal)))
+      return 'gateway'
+    }
+    const peer = peerIdFromString(id).toString()
+    const targets = endpoints.map((endpoint) => multiaddr(`${endpointToText(endpoint)}/p2p/${peer}`))
+    const before = new Set(this.#libp2p.getConnections())
+    const connection = await this.#libp2p.dial(targets, { signal })
+    if (!before.has(connection)) this.#remember(peer)
+    return 'connected'
   }
 
   #remember(peer: string): void {
@@ -156,18 +188,18 @@ export class Routing {
   }
 }
 
-/** Empty if the text is not an address. */
-function parse(text: string): Multiaddr[] {
-  try {
-    return [multiaddr(text)]
-  } catch {
-    return []
-  }
-}
-
-function sentenceOf(source: string, { known, unusable, problem }: Outcome): string {
+function sentenceOf(source: string, { results, problem }: Outcome): string {
+  const known = results.length
   if (known === 0)
     return problem === '' ? `${source} knows no node that has it` : `${source} cannot be asked who has it: ${problem}`
   const nodes = `${source} knows ${known} ${known === 1 ? 'node that has' : 'nodes that have'} it, but none can be reached`
-  return unusable === 0 ? nodes : `${nodes}: ${unusable} of them not by TCP, so a Kubo may reach more`
+  const reasons = Object.entries(REASONS).flatMap(([result, reason]) => {
+    const count = countOf(results, result)
+    return count === 0 ? [] : `${count} ${reason}`
+  })
+  return reasons.length === 0 ? nodes : `${nodes}: ${reasons.join(', and ')}`
+}
+
+function countOf(results: readonly Result[], result: string): number {
+  return results.filter((each) => each === result).length
 }

@@ -1,5 +1,6 @@
 /** `id`, `version`, `repo/stat` and `swarm/*`. */
 import { peerIdFromString } from '@libp2p/peer-id'
+import { multiaddrToEndpoint } from '@pinset/libp2p'
 
 import { NodeError, toError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
@@ -57,7 +58,9 @@ export function nodeCommands(node: IpfsNode): Record<string, Command> {
           args.map(async (text) => {
             const { id, address } = parsePeerAddress(text)
             try {
-              await libp2p.dial(address, { signal })
+              const endpoint = multiaddrToEndpoint(address)
+              if (endpoint?.kind === 'https') await node.bitswap.gateways.connect(endpoint, signal)
+              else await libp2p.dial(address, { signal })
             } catch (cause) {
               signal.throwIfAborted()
               throw new NodeError(`connect ${id.toString()} failure: ${toError(cause).message}`, { cause })

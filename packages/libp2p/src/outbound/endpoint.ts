@@ -1,0 +1,53 @@
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { isIP } from 'node:net'
+
+const HOST = String.raw`^/(?<family>ip4|ip6|dns|dns4|dns6)/(?<host>[^/]+)`
+const PEER = '(?:/p2p/[^/]+)?$'
+const TLS = '/tls(?:/sni/(?<name>[^/]+))?'
+const PATTERNS = Object.entries({
+  tcp: String.raw`/tcp/(?<port>\d+)`,
+  quic: String.raw`/udp/(?<port>\d+)/quic-v1`,
+  ws: String.raw`/tcp/(?<port>\d+)/ws`,
+  wss: String.raw`/tcp/(?<port>\d+)(?:/wss|${TLS}/ws)`,
+  https: String.raw`(?:/tcp/(?<port>\d+))?(?:/https|${TLS}/http)`,
+}).map(([kind, pattern]) => [kind as Endpoint['kind'], new RegExp(HOST + pattern + PEER)] as const)
+const HTTPS_PORT = 443
+
+/** Where and how to connect. */
+export interface Endpoint {
+  /** `https` is a trustless gateway, not a transport of libp2p. */
+  readonly kind: 'tcp' | 'quic' | 'ws' | 'wss' | 'https'
+  /** An IP address or a DNS name. */
+  readonly host: string
+  /** 0: a DNS name with addresses of both families. */
+  readonly family: 0 | 4 | 6
+  readonly port: number
+  /** The name that the TLS certificate must have. It differs from `host` if the address has an `/sni` part. */
+  readonly name: string
+}
+
+/** Undefined for all other kinds of address, such as relays, WebRTC and plain HTTP. */
+export function multiaddrToEndpoint(address: Multiaddr | string): Endpoint | undefined {
+  for (const [kind, pattern] of PATTERNS) {
+    const { family = '', host, port = HTTPS_PORT, name } = pattern.exec(address.toString())?.groups ?? {}
+    if (host === undefined) continue
+    const version = family.endsWith('4') ? 4 : family.endsWith('6') ? 6 : 0
+    return { kind, host, family: version, port: Number(port), name: name ?? host }
+  }
+  return undefined
+}
+
+/** The options of `node:http` and `node:https` that connect to `host`, and ask for `name`. */
+export function endpointToRequestOptions({ host, family, port, name }: Endpoint): RequestOptions {
+  const authority = name.includes(':') ? `[${name}]` : name
+  const headers = { host: port === HTTPS_PORT ? authority : `${authority}:${port}` }
+  return { hostname: host, family, port, servername: isIP(name) === 0 ? name : '', headers }
+}
+
+interface RequestOptions {
+  readonly hostname: string
+  readonly family: number
+  readonly port: number
+  readonly servername: string
+  readonly headers: { readonly host: string }
+}

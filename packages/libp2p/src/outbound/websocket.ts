@@ -1,0 +1,74 @@
+/** Dials WebSockets with `ws`. docs/decisions/libraries.md says why this is not `@libp2p/websockets`. */
+import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type SendResult } from '@libp2p/utils'
+import { once } from 'node:events'
+import { WebSocket } from 'ws'
+
+import { endpointToRequestOptions, multiaddrToEndpoint } from './endpoint.ts'
+import type { Components, Dialer } from './outbound.ts'
+
+/** Noise and TLS send at most 64 KiB at once. Some nodes put several such parts into one message. */
+const MAX_MESSAGE_BYTES = 4 << 20
+const MAX_BUFFERED_BYTES = 1 << 20
+
+export function createWebSocketDialer({ logger }: Components): Dialer {
+  const log = logger.forComponent('pinset:websocket')
+  return {
+    async dial(remoteAddr, options) {
+      const endpoint = multiaddrToEndpoint(remoteAddr)
+      if (endpoint === undefined) throw new Error(`${remoteAddr.toString()} is not the address of a WebSocket`)
+      const { hostname, port, ...target } = endpointToRequestOptions(endpoint)
+      const socket = new WebSocket(
+        `${endpoint.kind}://${hostname.includes(':') ? `[${hostname}]` : hostname}:${port}`,
+        {
+          ...target,
+          followRedirects: false,
+          maxPayload: MAX_MESSAGE_BYTES,
+          perMessageDeflate: false,
+        },
+      )
+      const connection = new WebSocketConnection(socket, { remoteAddr, direction: 'outbound', log })
+      try {
+        await once(socket, 'open', { signal: options.signal })
+        return await options.upgrader.upgradeOutbound(connection, options)
+      } catch (err) {
+        connection.abort(err as Error)
+        throw err
+      }
+    },
+  }
+}
+
+class WebSocketConnection extends AbstractMultiaddrConnection {
+  readonly #socket: WebSocket
+
+  constructor(socket: WebSocket, init: AbstractMultiaddrConnectionInit) {
+    super(init)
+    this.#socket = socket
+    socket.on('message', (data) => this.onData(data as Buffer))
+    socket.on('error', (err) => this.abort(err))
+    socket.on('close', () => this.onTransportClosed())
+  }
+
+  sendData(data: Parameters<AbstractMultiaddrConnection['sendData']>[0]): SendResult {
+    const canSendMore = this.#socket.bufferedAmount + data.byteLength < MAX_BUFFERED_BYTES
+    this.#socket.send(data.subarray(), () => canSendMore || this.safeDispatchEvent('drain'))
+    return { sentBytes: data.byteLength, canSendMore }
+  }
+
+  /** `ws` destroys the socket if the other node does not respond within 30 s. */
+  async sendClose(): Promise<void> {
+    this.#socket.close()
+  }
+
+  sendReset(): void {
+    this.#socket.terminate()
+  }
+
+  sendPause(): void {
+    this.#socket.pause()
+  }
+
+  sendResume(): void {
+    this.#socket.resume()
+  }
+}

@@ -1,0 +1,80 @@
+import { noise } from '@chainsafe/libp2p-noise'
+/** The node dials with each transport. The other node is plain libp2p, and uses the connection to open streams. */
+import { quic } from '@chainsafe/libp2p-quic'
+import { yamux } from '@chainsafe/libp2p-yamux'
+import type { Connection } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { tls } from '@libp2p/tls'
+import { multiaddr } from '@multiformats/multiaddr'
+import { createLibp2p } from 'libp2p'
+import { once } from 'node:events'
+import { type AddressInfo, connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { createWebSocketStream, WebSocketServer } from 'ws'
+
+import { createNode, type Node } from '../src/index.ts'
+
+const PROTOCOL = '/test/1.0.0'
+const unknown = (count: number): string[] => Array.from({ length: count }, (_, at) => `/unknown/${at}`)
+
+/** Forwards WebSockets to a TCP address. @returns its own address. */
+async function startWebSocketProxy(address: string): Promise<string> {
+  const server = new WebSocketServer({ host: '127.0.0.1', port: 0 })
+  onTestFinished(() => server.close())
+  server.on('connection', (socket) => {
+    const stream = createWebSocketStream(socket)
+    pipeline(stream, connect(Number(address.split('/')[4]), '127.0.0.1'), stream, () => {})
+  })
+  await once(server, 'listening')
+  return address.replace(/\/tcp\/\d+/, `/tcp/${(server.address() as AddressInfo).port}/ws`)
+}
+
+describe.each(['QUIC', 'WebSockets', 'TLS'])('a connection with %s', (kind) => {
+  async function start(): Promise<{ node: Node; local: Connection; remote: Connection; heard: () => number }> {
+    const other = await createLibp2p({
+      addresses: { listen: [kind === 'QUIC' ? '/ip4/127.0.0.1/udp/0/quic-v1' : '/ip4/127.0.0.1/tcp/0'] },
+      transports: [kind === 'QUIC' ? quic() : tcp()],
+      connectionEncrypters: [kind === 'TLS' ? tls() : noise()],
+      streamMuxers: [yamux()],
+      connectionMonitor: { enabled: false },
+    })
+    onTestFinished(() => other.stop())
+    let heard = 0
+    const maxStreamBytes = new Map([[PROTOCOL, 1000]])
+    const node = await createNode({ listen: [], dialsAllTransports: true, maxStreamBytes, onData: () => (heard += 1) })
+    onTestFinished(() => node.stop())
+    await node.handle(PROTOCOL, (stream) => stream.addEventListener('message', () => {}))
+    await node.start()
+    const address = String(other.getMultiaddrs()[0])
+    const opened = once(other, 'connection:open') as Promise<[CustomEvent<Connection>]>
+    const local = await node.dial(multiaddr(kind === 'WebSockets' ? await startWebSocketProxy(address) : address))
+    return { node, local, remote: (await opened)[0].detail, heard: () => heard }
+  }
+
+  it('resets a stream that offers too many protocols', async () => {
+    const { remote } = await start()
+    await expect(remote.newStream([...unknown(30), PROTOCOL])).rejects.toBeInstanceOf(Error)
+    expect((await remote.newStream([...unknown(3), PROTOCOL])).protocol).toBe(PROTOCOL)
+  })
+
+  it('reports received bytes, and aborts a stream that is too long', async () => {
+    const { local, remote, heard } = await start()
+    const stream = await remote.newStream(PROTOCOL)
+    await vi.waitUntil(() => local.streams[0]?.protocol === PROTOCOL, 10_000)
+    const [received] = local.streams
+    const before = heard()
+    stream.send(new Uint8Array(2000))
+    await vi.waitUntil(() => received?.status === 'aborted', 10_000)
+    expect(heard()).toBeGreaterThan(before)
+  })
+
+  it('ends at the other node when this node aborts it, and opens no port', async () => {
+    const { node, local, remote } = await start()
+    await remote.newStream(PROTOCOL)
+    const closed = once(remote, 'close')
+    local.abort(new Error('the test aborts it'))
+    await closed
+    expect(node.getMultiaddrs()).toEqual([])
+  })
+})
