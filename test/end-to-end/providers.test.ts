@@ -58,8 +58,9 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
     const { child, call } = await start(PACKAGE, await addressOf(kubo, kind, pem))
     expect(await (await call(`pin/add?arg=${cid}`)).json()).toEqual({ Pins: [cid] })
     expect(Buffer.from(await (await call(`cat?arg=${cid}`)).arrayBuffer()).equals(content)).toBe(true)
-    if (process.platform === 'linux')
-      expect(readFileSync(`/proc/${child.pid}/maps`, 'utf8').includes('libp2p-quic')).toBe(kind === 'QUIC')
+    const isLinux = process.platform === 'linux'
+    const libraries = isLinux ? readFileSync(`/proc/${child.pid}/maps`, 'utf8') : ''
+    expect(libraries.includes('libp2p-quic')).toBe(isLinux && kind === 'QUIC')
   })
 
   it('says that QUIC is missing, and fetches in another way', async () => {

@@ -129,7 +129,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     })
     const node = await nodeWith(gateway)
     const pinned = expectPin(node)
-    await until(() => gateway.requests[0]?.socket.destroyed === true)
+    await until(() => gateway.requests.some(({ socket }) => socket.destroyed))
     await node.one(`swarm/connect?arg=${(await start(honest)).address}`)
     await pinned
     expect(redirected).toBe(0)
