@@ -24,6 +24,8 @@ interface OpenLink {
   readonly openedMs: number
   /** Number of transfers and calls that use this connection. */
   busy: number
+  /** When the last of them has ended here. Its last bytes may still be on the way. */
+  releasedMs: number
   /** Being closed because there are too many connections of non-members. */
   leaving: boolean
   /** Is closed as soon as it is idle, and gets no new calls. */
@@ -120,7 +122,9 @@ export class ConnectionManager {
     open.busy++
     let held = true
     return () => {
-      if (held) open.busy--
+      if (!held) return
+      open.busy--
+      open.releasedMs = performance.now()
       held = false
     }
   }
@@ -149,7 +153,10 @@ export class ConnectionManager {
     }
     const state = this.#state(link.remotePeer)
     const before = this.link(link.remotePeer)
-    state.links = [...state.links, { link, openedMs: performance.now(), busy: 0, leaving: false, isSpare: false }]
+    state.links = [
+      ...state.links,
+      { link, openedMs: performance.now(), busy: 0, releasedMs: -Infinity, leaving: false, isSpare: false },
+    ]
     if (link.relay === null) this.dialer.connected(link)
     const now = this.link(link.remotePeer)
     this.#init.logger.debug('A connection was opened', {
@@ -234,16 +241,14 @@ export class ConnectionManager {
       const best = this.#best(state)
       const kept = state.links.find(({ link }) => link === state.raftLink) ?? best
       if (best === undefined || kept === undefined || state.links.length === 1) return
-      // The other side may not have moved to the new direct connection yet.
+      // The other side may not have moved to a new connection yet. If both sides gave way, both connections would be closed.
       const isMoving =
-        best.link.relay === null &&
-        kept.link.relay !== null &&
-        kept.openedMs < best.openedMs &&
-        performance.now() - best.openedMs < handshakeMs
+        kept !== best && kept.openedMs < best.openedMs + spareLinkMs && performance.now() - best.openedMs < handshakeMs
       if (!isMoving) {
         for (const open of state.links) open.isSpare = open !== kept
         if (kept !== best) this.#changed(state.peer, kept.link)
-        for (const { link, isSpare, busy } of state.links) if (isSpare && busy === 0) link.close()
+        for (const { link, isSpare, busy, releasedMs } of state.links)
+          if (isSpare && busy === 0 && performance.now() - releasedMs >= 2 * spareLinkMs) link.close()
       }
       this.#closeSpare(state)
     }, spareLinkMs).unref()

@@ -2,6 +2,8 @@
  * Looks after the members that have no direct connection to this peer: dials them through relays, and searches for them in the local network.
  *
  * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a complete mesh costs nothing.
+ * Keep-alive frames and reports on circuits all pass the relay, so a peer with many circuits sends them less often.
+ *
  * A circuit has one relay. Two members without a common neighbour stay disconnected.
  */
 import type { Admission, LinkReport, Logger, PeerId } from '@pinset/interface'
@@ -13,12 +15,24 @@ import type { Network } from './network/network.ts'
 
 /** Each member sends a query after this time for each member, so that the number of queries does not grow with the cluster. */
 const QUERY_INTERVAL_MS = 2_000
+/** Reports have only the end of each peer id. That is 47 bits, and a collision could only show a wrong state. */
+const SHORT_ID_LENGTH = 8
+/** Keep-alive frames that a peer sends on all its circuits together, in one election timeout. */
+const RELAYED_KEEP_ALIVES = 16
+
+/** The report of this peer, ready to send. */
+export interface OwnReport {
+  readonly frame: Uint8Array
+  /** The time between keep-alive frames that this report announces for circuits. */
+  readonly relayedPauseMs: number
+}
 
 interface MemberLinksInit {
   readonly network: Network
   readonly links: ConnectionManager
   readonly admission: () => Admission
   readonly limits: TransportLimits
+  readonly electionTimeoutMs: number
   readonly logger: Logger
   readonly stopping: AbortSignal
 }
@@ -31,10 +45,11 @@ interface Outage {
 
 export class MemberLinks {
   readonly #init: MemberLinksInit
-  readonly #reports = new Map<PeerId, LinkReport>()
+  /** With short ids, because a report may name a member that this peer does not know yet. */
+  readonly #reports = new Map<PeerId, { readonly report: LinkReport; readonly relayedPauseMs: number }>()
   /** The members without any connection. */
   readonly #outages = new Map<PeerId, Outage>()
-  #frame: Uint8Array | null = null
+  #own: OwnReport | null = null
   #dials = 0
   #lastCompleteMs = performance.now()
   #endDiscovery: (() => void) | null = null
@@ -42,7 +57,7 @@ export class MemberLinks {
   constructor(init: MemberLinksInit) {
     this.#init = init
     init.links.onChange((peer, link) => {
-      this.#frame = null
+      this.#own = null
       if (link === null) this.#reports.delete(peer)
     })
   }
@@ -55,21 +70,43 @@ export class MemberLinks {
   }
 
   peersChanged(): void {
-    this.#frame = null
+    this.#own = null
   }
 
-  /** The report of this peer as a frame. It is the same object until something has changed. */
-  get frame(): Uint8Array {
-    return (this.#frame ??= encodeLinkReport(this.#ownReport()))
+  /** It is the same object until something has changed. */
+  get own(): OwnReport {
+    if (this.#own === null) {
+      const report = mapIds(this.#ownReport(), shortId)
+      this.#own = { frame: encodeLinkReport(report), relayedPauseMs: this.#relayedPauseMs(report) }
+    }
+    return this.#own
   }
 
   received(peer: PeerId, report: LinkReport): void {
-    if (this.#init.links.link(peer) !== null) this.#reports.set(peer, report)
+    if (this.#init.links.link(peer) !== null)
+      this.#reports.set(peer, { report, relayedPauseMs: this.#relayedPauseMs(report) })
+  }
+
+  /** How much longer than on a direct connection this peer may be silent, because it has many circuits. */
+  graceMs(peer: PeerId): number {
+    const { links, electionTimeoutMs } = this.#init
+    const pauseMs = this.#reports.get(peer)?.relayedPauseMs
+    return pauseMs === undefined || links.link(peer)?.relay === null ? 0 : pauseMs - electionTimeoutMs / 4
   }
 
   /** The reports of this peer and of the connected members. */
   reports(): ReadonlyMap<PeerId, LinkReport> {
-    return new Map(this.#reports).set(this.#init.network.localPeer, this.#ownReport())
+    const { network, links } = this.#init
+    const ids = new Map([network.localPeer, ...links.dialer.wanted()].map((peer) => [shortId(peer), peer]))
+    const fullId = (short: PeerId): PeerId => ids.get(short) ?? short
+    const reports = new Map([...this.#reports].map(([peer, { report }]) => [peer, mapIds(report, fullId)]))
+    return reports.set(network.localPeer, this.#ownReport())
+  }
+
+  /** At most four election timeouts, because a connection is closed after ten. */
+  #relayedPauseMs(report: LinkReport): number {
+    const circuits = report.filter(({ relay }) => relay !== null).length
+    return this.#init.electionTimeoutMs * Math.min(4, Math.max(1 / 4, circuits / RELAYED_KEEP_ALIVES))
   }
 
   #ownReport(): LinkReport {
@@ -117,8 +154,11 @@ export class MemberLinks {
   /** The members with direct connections to both peers. Those that this peer has dialled come first: a member with an open port is rarely in a home. */
   #relaysTo(peer: PeerId): readonly PeerId[] {
     const { links } = this.#init
+    const short = shortId(peer)
     const relays = [...this.#reports]
-      .filter(([relay, report]) => links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === peer))
+      .filter(
+        ([relay, { report }]) => links.link(relay)?.relay === null && !report.some(({ peerId }) => peerId === short),
+      )
       .map(([relay]) => ({ relay, isDialled: links.link(relay)?.openedBySelf === true }))
     return relays.sort((a, b) => Number(b.isDialled) - Number(a.isDialled)).map(({ relay }) => relay)
   }
@@ -137,4 +177,12 @@ export class MemberLinks {
       this.#endDiscovery = null
     }
   }
+}
+
+function shortId(peer: PeerId): PeerId {
+  return peer.slice(-SHORT_ID_LENGTH) as PeerId
+}
+
+function mapIds(report: LinkReport, map: (peer: PeerId) => PeerId): LinkReport {
+  return report.map(({ peerId, relay }) => ({ peerId: map(peerId), relay: relay === null ? null : map(relay) }))
 }

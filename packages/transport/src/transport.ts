@@ -119,7 +119,12 @@ export class NetworkTransport implements Transport {
       localPeer: network.localPeer,
       admission: NOBODY,
       links: this.#links,
-      memberLinks: new MemberLinks({ ...shared, links: this.#links, admission: () => this.#context.admission }),
+      memberLinks: new MemberLinks({
+        ...shared,
+        electionTimeoutMs,
+        links: this.#links,
+        admission: () => this.#context.admission,
+      }),
       limits,
       logger,
       notices,
@@ -248,7 +253,8 @@ export class NetworkTransport implements Transport {
   }
 
   sinceHeardMs(peer: PeerId): number | null {
-    return peer === this.peerId ? 0 : this.#links.sinceHeardMs(peer)
+    const sinceMs = peer === this.peerId ? 0 : this.#links.sinceHeardMs(peer)
+    return sinceMs === null ? null : Math.max(0, sinceMs - this.#context.memberLinks.graceMs(peer))
   }
 
   listenAddresses(): readonly MultiaddrText[] {

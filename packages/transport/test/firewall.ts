@@ -22,8 +22,11 @@ export async function createFirewall(address: string, mode: Firewall['mode']): P
     firewall.dials++
     keep(client)
     if (firewall.mode === 'closed') client.destroy()
-    if (firewall.mode === 'open')
-      client.pipe(keep(connect({ port: Number(port), host: '127.0.0.1', noDelay: true }))).pipe(client)
+    if (firewall.mode !== 'open') return
+    const peer = keep(connect({ port: Number(port), host: '127.0.0.1', noDelay: true }))
+    peer.once('error', () => client.destroy())
+    client.once('error', () => peer.destroy())
+    client.pipe(peer).pipe(client)
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => {
@@ -34,7 +37,13 @@ export async function createFirewall(address: string, mode: Firewall['mode']): P
     address: address.replace(`/tcp/${port}`, `/tcp/${(server.address() as AddressInfo).port}`),
     mode,
     dials: 0,
-    dropPresent: () => sockets.forEach((socket) => socket.unpipe()),
+    dropPresent: () =>
+      sockets.forEach((socket) =>
+        socket
+          .unpipe()
+          .removeAllListeners('error')
+          .on('error', () => {}),
+      ),
   }
   return firewall
 }

@@ -238,10 +238,14 @@ describe('direct dials', () => {
     await larger.transport.stop()
     smaller.firewall.mode = 'open'
     introduce(smaller, await start(larger === a ? 'a' : 'b', 'closed'))
-    await until('the new connection is in use', () => {
-      const route = smaller.transport.route(larger.id)
-      return route?.kind === 'direct' && !route.openedBySelf
-    })
+    await until(
+      'the new connection is in use',
+      () => {
+        const route = smaller.transport.route(larger.id)
+        return route?.kind === 'direct' && !route.openedBySelf
+      },
+      15_000,
+    )
     expect(await smaller.transport.call(larger.id, ping, null)).toBeTypeOf('string')
     await smaller.transport.stop()
     await waiting

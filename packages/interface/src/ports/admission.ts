@@ -43,7 +43,7 @@ export interface Dialer {
   setSecrets(secrets: readonly Uint8Array[]): void
   /**
    * Milliseconds since the last Raft message of this peer. Peers send several per election timeout. Null: not connected. Other calls do not count,
-   * because a halted peer still serves them.
+   * because a halted peer still serves them. A peer with many relayed connections sends less often; this extra time does not count.
    */
   sinceHeardMs(peer: PeerId): number | null
   /** Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no others. */

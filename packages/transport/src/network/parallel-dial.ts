@@ -43,7 +43,7 @@ export async function dialInParallel<Connection>(
       (connection) => {
         for (const other of attempts) if (other !== attempt && !isDone) other.abort()
         isDone = true
-        result.resolve(connection)
+        return result.resolve(connection)
       },
       (error: unknown) => {
         failed.push({ address, error, responded })

@@ -10,6 +10,7 @@ import { KEEP_ALIVE_FRAME } from '../codec/raft-codec.ts'
 import { FrameStream } from '../frame-stream.ts'
 import { clusterMismatch, greet } from '../handshake.ts'
 import type { Side } from '../handshake.ts'
+import type { OwnReport } from '../member-links.ts'
 import type { Link } from '../network/network.ts'
 import type { ProtocolContext } from '../protocol-context.ts'
 import { ownSide } from '../protocol-context.ts'
@@ -42,7 +43,7 @@ export class RaftSender {
   /** The database of the other peer when the newest stream was opened. */
   #storageId: string | null = null
   /** The last link report on the present stream. */
-  #report: Uint8Array | null = null
+  #report: (OwnReport & { readonly sentMs: number }) | null = null
   #failures = 0
   #notBeforeMs = 0
   #lastMessageMs = performance.now()
@@ -108,11 +109,12 @@ export class RaftSender {
       this.wake()
       return
     }
-    const { frames } = this.#state
+    const { frames, link } = this.#state
     const { electionTimeoutMs } = this.#context
     if (this.#context.links.isWanted(this.#peer)) {
-      this.#sendReport(frames)
-      if (nowMs - frames.lastSentMs >= electionTimeoutMs / 4 && frames.queuedBytes === 0) frames.send(KEEP_ALIVE_FRAME)
+      const pauseMs = (link.relay === null ? null : this.#report?.relayedPauseMs) ?? electionTimeoutMs / 4
+      if (link.relay === null || nowMs - (this.#report?.sentMs ?? 0) >= pauseMs) this.#sendReport(frames)
+      if (nowMs - frames.lastSentMs >= pauseMs && frames.queuedBytes === 0) frames.send(KEEP_ALIVE_FRAME)
     } else if (nowMs - this.#lastMessageMs > 4 * electionTimeoutMs) {
       this.#state = { kind: 'idle' }
       frames.finish()
@@ -120,9 +122,9 @@ export class RaftSender {
   }
 
   #sendReport(frames: FrameStream): void {
-    const { frame } = this.#context.memberLinks
-    const isSent = this.#report !== null && (this.#report === frame || Buffer.compare(this.#report, frame) === 0)
-    if (isSent || frames.send(frame)) this.#report = frame
+    const { own } = this.#context.memberLinks
+    const isSent = this.#report !== null && Buffer.compare(this.#report.frame, own.frame) === 0
+    if (!isSent && frames.send(own.frame)) this.#report = { ...own, sentMs: performance.now() }
   }
 
   #wait(frame: Uint8Array): void {
