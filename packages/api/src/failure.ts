@@ -12,7 +12,8 @@ export type Effect = 'read' | 'write'
 
 /** The effect of a route. The scope counts too, because the clients of Kubo use POST for everything. */
 export function effectOf(route: RouteDefinition | undefined): Effect {
-  return route === undefined || route.method === 'GET' || route.scope === 'read' ? 'read' : 'write'
+  if (route === undefined || route.isReadOnly === true) return 'read'
+  return route.method === 'GET' || route.scope === 'read' ? 'read' : 'write'
 }
 
 /** The message of IPFS Cluster for a missing pin. Its clients look for these words. */

@@ -256,6 +256,11 @@ describe('the log', () => {
     const headers = bearer('token-of-admin')
     await send(`${url}/pins/${cid}?name=x`, { method: 'POST', headers })
     await send(`${url}/allocations`, { headers })
+    await send(`${url}/ipfs/has`, {
+      method: 'POST',
+      headers: { ...headers, 'content-type': 'application/json' },
+      body: JSON.stringify({ cids: [cid] }),
+    })
     await send(`${url}/users`, {
       method: 'POST',
       headers: { ...headers, 'content-type': 'application/json' },

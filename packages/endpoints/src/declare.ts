@@ -57,6 +57,8 @@ interface Limits {
   readonly uploadType?: 'multipart/form-data' | 'application/octet-stream'
   /** The endpoint serves pinned web pages: any page may embed the response, and unknown query options are allowed. */
   readonly forPages?: true
+  /** The endpoint changes nothing, although its method and its scope are those of a change. */
+  readonly isReadOnly?: true
 }
 
 /** One endpoint: its address, its policy, and the formats of its request and response. */

@@ -238,6 +238,7 @@ export const CONTENT = {
     path: '/ipfs/has',
     summary: `Which of up to ${MAX_CIDS_ASKED} DAGs the IPFS node of this peer stores completely`,
     scope: 'pin',
+    isReadOnly: true,
     deadline: 'none',
     query: { blocks: about('Ask only for the first block of each DAG', FLAG) },
     body: format(z.object({ cids: cidList(MAX_CIDS_ASKED) })),
