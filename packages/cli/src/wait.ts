@@ -58,7 +58,7 @@ export async function waitForStatus(
   const signal = timeout === null ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
   const report = waitReporter(context, label, options.target)
-  const check = options.check ?? fullPeerReporter(context)
+  const check = options.check ?? (options.target === 'pinned' ? fullPeerCheck(context, label) : undefined)
   let progress: WaitProgress | null = null
   const startMs = performance.now()
   let nextLineMs = options.isQuiet === true ? QUIET_MS : 0
@@ -79,7 +79,7 @@ export async function waitForStatus(
         retries = false
         await client.recover(cid, { signal })
       }
-      check(info, progress)
+      check?.(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
         report(progress)
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
@@ -97,15 +97,26 @@ export async function waitForStatus(
   }
 }
 
-/** A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of its own. */
-function fullPeerReporter(context: Context): NonNullable<WaitOptions['check']> {
+/**
+ * A terminal cuts the progress line. A full peer may need help from the person who waits, so its message gets lines of its own.
+ * The wait ends if only full peers lack the pin. A pin with allocations first gets time to move to another peer.
+ */
+function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions['check']> {
   const noted = new Set<string>()
-  return (_info, { errors }) => {
+  let hopefulMs = performance.now()
+  return (info, { done, all, errors }) => {
     for (const error of errors) {
       if (!context.progress.isShown || !error.includes(DOES_NOT_FIT) || noted.has(error)) continue
       noted.add(error)
       context.note(error)
     }
+    const full = errors.filter((error) => error.includes(DOES_NOT_FIT))
+    if (full.length === 0 || done + full.length < all) hopefulMs = performance.now()
+    if (performance.now() - hopefulMs < (info.allocations.length === 0 ? GRACE_MS : MOST_IDLE_MS)) return
+    throw new CommandError(
+      `${label} is pinned on ${done} of ${all} peers, and does not fit on the others; ${whatStays(label, { target: 'pinned' })}`,
+      { details: full, exitCode: EXIT.timedOut },
+    )
   }
 }
 

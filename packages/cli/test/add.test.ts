@@ -1,5 +1,5 @@
 import { type Block, carHeader, carSection } from '@pinset/dag'
-import { NoLeaderError } from '@pinset/interface'
+import { DOES_NOT_FIT, NoLeaderError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { execFileSync } from 'node:child_process'
@@ -314,6 +314,19 @@ describe('the wait for a second copy', () => {
     expect(ran.code).toBe(62)
     expect(ran.stderr).toMatch(/waited.txt was added, but only 1 peer has it.*\n.*p1 does not answer\n.*p2 does not/u)
     expect(cluster.records.size).toBe(1)
+  })
+
+  it('ends --wait if a peer that must have the pin is full', async () => {
+    const status = cluster.status.bind(cluster)
+    using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
+      const info = await status(...query)
+      const full = { status: 'pin_error', error: DOES_NOT_FIT } as const
+      return { ...info, peers: info.peers.map((peer) => (peer.peerId === PEERS[2] ? { ...peer, ...full } : peer)) }
+    })
+    const ran = await add('--wait', '--wait-timeout', '12s')
+
+    expect(ran.code).toBe(62)
+    expect(ran.stderr).toContain('is pinned on 2 of 3 peers, and does not fit on the others')
   })
 
   it('counts peers that share an IPFS node as one copy', async () => {
