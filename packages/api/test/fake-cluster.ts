@@ -44,6 +44,7 @@ import {
   type UnpinOutcome,
   type WatchOptions,
   type WriteOptions,
+  type Visibility,
 } from '@pinset/interface'
 import { addRequest, isAllocatedTo, removeRequest } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -148,6 +149,13 @@ export class FakeCluster extends FakeContent implements Cluster {
 
   async changeMember(peerId: PeerId, settings: MemberSettingsChange): Promise<{ readonly revision: number }> {
     await this.enter('changeMember', { peerId, ...settings })
+    return { revision: this.revision }
+  }
+
+  async setDefaultVisibility(visibility: Visibility): Promise<{ readonly revision: number }> {
+    await this.enter('setDefaultVisibility', visibility)
+    this.revision += 1
+    this.clusterStatusChanges = { ...this.clusterStatusChanges, visibility }
     return { revision: this.revision }
   }
 
@@ -401,6 +409,7 @@ export class FakeCluster extends FakeContent implements Cluster {
       name: record?.pin.name ?? '',
       allocations,
       origins: record?.pin.origins ?? [],
+      ...(record?.pin.visibility && { visibility: record.pin.visibility }),
       createdMs: record?.pin.timestampMs ?? 0,
       metadata: record?.pin.metadata ?? {},
       revision: this.revision,

@@ -12,6 +12,8 @@ import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { hasTerminal, TestTerminal, TestWindow } from './terminal.ts'
 import type { TerminalInit } from './terminal.ts'
 
+const PRIVATE = { ...DEFAULT_PIN_OPTIONS, visibility: 'private' } as const
+
 let fixture: ApiFixture
 let directory: string
 
@@ -35,7 +37,7 @@ function openTerminal(init: TerminalInit): Promise<TestTerminal> {
 
 async function pin(name: string): Promise<string> {
   const cid = await cidOf(name)
-  await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name })
+  await fixture.cluster.pin({ ...PRIVATE, cid, name })
   return cid.toString()
 }
 
@@ -72,8 +74,10 @@ describe('a terminal window', () => {
         '\n',
       ),
     )
-    const removed = `removed photos; to keep it again: \`pinset pin add ${cid} --name photos\``
-    expect(await openWindow(64).run('pinset rm photos')).toBe(`${removed.slice(0, 64)}\n${removed.slice(64)}`)
+    const removed = `removed photos; to keep it again: \`pinset pin add ${cid} --name photos --private\``
+    expect(await openWindow(64).run('pinset rm photos')).toBe(
+      `${removed.slice(0, 64)}\n${removed.slice(64, 128)}\n${removed.slice(128)}`,
+    )
   })
 
   it('asks before pinset state import --replace unpins something', async () => {
@@ -110,7 +114,7 @@ describe('a terminal window', () => {
     const terminal = openWindow(100)
 
     expect(await terminal.run('pinset pin rm photos')).toBe(
-      `removed photos; to keep it again:\n\`pinset pin add ${cid} --name photos\``,
+      `removed photos; to keep it again:\n\`pinset pin add ${cid} --name photos --private\``,
     )
   })
 
@@ -158,7 +162,7 @@ describe('a terminal window', () => {
     const cid = await cidOf('notes')
     const expireAtMs = Date.now() + 3 * 24 * 3_600_000
     const replicated = { replicationFactorMin: 2, replicationFactorMax: 2, expireAtMs }
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...replicated, cid, name: 'notes' })
+    await fixture.cluster.pin({ ...PRIVATE, ...replicated, cid, name: 'notes' })
     expect((await terminal.run('pinset pin ls')).split('\n')).toEqual([
       expect.stringMatching(/^NAME +CID +PEERS +ADDED +EXPIRES$/u),
       expect.stringMatching(new RegExp(`^everywhere +${everywhere} +all +2026-01-01 00:00:00 +never$`, 'u')),
@@ -166,10 +170,20 @@ describe('a terminal window', () => {
     ])
   })
 
+  it('shows which pins are public', async () => {
+    await pin('diary')
+    await pin('site')
+    const terminal = openWindow(140)
+    expect(await terminal.run('pinset pin set site --public')).toMatch(/^site is public: /u)
+    for (const command of ['pinset ls', 'pinset status'])
+      expect(await terminal.run(command)).toMatch(/ PUBLIC\ndiary .* no\nsite .* yes\b/u)
+    expect(await terminal.run('pinset status site')).toMatch(/^site \(\w+\), public\n/u)
+  })
+
   it('shows peers that do not have to keep a pin in one line', async () => {
     const cid = await cidOf('photos')
     const factors = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...factors, cid, name: 'photos' })
+    await fixture.cluster.pin({ ...PRIVATE, ...factors, cid, name: 'photos' })
     const terminal = openWindow(100)
 
     expect(await terminal.run('pinset status photos')).toBe(
@@ -202,7 +216,7 @@ describe('a terminal window', () => {
     const request = metadataOf({ id: '1'.padStart(32, '0'), owner: 'alice', name: 'my photos', meta: {} })
     const options = { replicationFactorMin: 1, replicationFactorMax: 2, metadata: { owner: 'me', ...request } }
     const userAllocations = PEERS.slice(1, 2)
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...options, userAllocations, cid, name: 'photos' })
+    await fixture.cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'photos' })
     const terminal = openWindow(100)
 
     expect(await terminal.run('pinset pin ls photos')).toBe(
@@ -212,6 +226,7 @@ describe('a terminal window', () => {
         'PEERS        p0, p1',
         'REPLICATION  1 to 2 peers',
         'PREFERRED    p1',
+        'VISIBILITY   private',
         'METADATA     owner=me',
         'REQUESTS     my photos (alice)',
         'ADDED        2026-01-01 00:00:00',
@@ -223,7 +238,7 @@ describe('a terminal window', () => {
   it('does not mention a stopped peer at a pin that this peer does not have to keep', async () => {
     const cid = await cidOf('photos')
     const factors = { replicationFactorMin: 1, replicationFactorMax: 1 }
-    await fixture.cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...factors, cid, name: 'photos' })
+    await fixture.cluster.pin({ ...PRIVATE, ...factors, cid, name: 'photos' })
     fixture.cluster.peersDown = PEERS.slice(2)
     const terminal = openWindow(100)
 

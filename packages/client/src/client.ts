@@ -37,6 +37,7 @@ import type {
   WatchOptions,
   UnpinOptions,
   WriteOptions,
+  Visibility,
 } from '@pinset/interface'
 
 import type { Operation } from './operation.ts'
@@ -112,6 +113,10 @@ export interface ClusterCalls {
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
+  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
+  setVisibility(cid: CidInput, visibility: Visibility, options?: AbortOptions): Promise<Pin>
   /** The user whose token this client has, and what this user may do. */
   me(options?: AbortOptions): Promise<Pick<User, 'name' | 'scope'>>
   /**

@@ -81,6 +81,10 @@ function clusterCalls(http: Http): ClusterCalls {
     verify: async ({ signal } = {}) => (await http.call(REST.verify, { signal })).value,
     copies: async ({ signal } = {}) => (await http.call(REST.copies, { signal })).value,
     cluster: async ({ signal } = {}) => (await http.call(REST.cluster, { signal })).value,
+    setDefaultVisibility: async (visibility, { signal } = {}) =>
+      committed((await http.call(REST.setDefaultVisibility, { query: { visibility }, signal })).headers),
+    setVisibility: async (cid, visibility, { signal } = {}) =>
+      (await http.call(REST.setVisibility, { params: { cid: toCid(cid) }, query: { visibility }, signal })).value,
     setReplication: async ({ min, max }, { signal } = {}) =>
       committed((await http.call(REST.setReplication, { query: { min, max }, signal })).headers),
     transferLeadership: async (to, { signal } = {}) =>

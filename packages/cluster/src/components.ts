@@ -18,6 +18,7 @@ import type { Allocator } from './allocator/allocator.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsProblems } from './monitor/ipfs-problems.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
+import type { PrivateContent } from './privacy/private-content.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
@@ -29,6 +30,7 @@ export interface ClusterComponents {
   readonly allocator: Allocator
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
+  readonly privateContent: Pick<PrivateContent, 'check'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly ipfsProblems: IpfsProblems

@@ -197,7 +197,7 @@ export const CONFIG = z.strictObject({
       example: '/ip4/104.131.131.82/tcp/4001/p2p/QmaCpDMGvV2BGHeYERUEnRQAwe3N8SzbUtfsmvsqQLuvuJ',
     }),
     announcePins: setting(FLAG, {
-      about: 'Tell the DHT what is pinned here, so that everybody can find it. Needs `ipfs.dht`.',
+      about: 'Tell the DHT about the public pins here, so that everybody can find them. Needs `ipfs.dht`.',
       default: false,
       example: 'true',
     }),

@@ -35,7 +35,7 @@ export function clusterStatus(replica: StatusSource): ClusterStatus {
   // A halted peer sends nothing, so the role in its core has no meaning any more.
   const raft: RaftStatus =
     driver.haltCause === null ? replica.status() : { ...replica.status(), role: 'halted', leader: null }
-  const { replication, secrets } = peerset.newest.membership
+  const { replication, visibility, secrets } = peerset.newest.membership
   const isLearner = raft.role === 'follower' && peerset.self?.suffrage === 'learner'
   return {
     clusterId,
@@ -55,6 +55,7 @@ export function clusterStatus(replica: StatusSource): ClusterStatus {
     members: memberStatuses(replica, raft),
     quorum: quorumOf(peerset.members, (peer) => replica.isReachable(peer)),
     replication,
+    ...(visibility && { visibility }),
     secretIsChanging: secrets.length > 1,
     haltedReason: driver.haltCause?.message ?? null,
   }

@@ -35,6 +35,9 @@ import { peerIdFromText, timeToText } from './values.ts'
 
 const metadata = nullIfEmpty(textRecord, {})
 
+/** Addition. Missing: public. */
+const visibility = z.optional(z.enum(['private', 'public']))
+
 const REQUEST_FIELDS = {
   replication_factor_min: integer,
   replication_factor_max: integer,
@@ -45,6 +48,7 @@ const REQUEST_FIELDS = {
   metadata,
   pin_update: z.prefault(z.nullable(cid), null),
   origins: nullIfEmpty(texts, []),
+  visibility,
   cid,
 }
 const REQUEST_NAMES = {
@@ -98,6 +102,7 @@ function requestToJson(pin: PinRequest): Record<string, unknown> {
     metadata: Object.keys(pin.metadata).length === 0 ? null : pin.metadata,
     pin_update: pin.pinUpdate === null ? null : cidText(pin.pinUpdate),
     origins: pin.origins.length === 0 ? null : pin.origins,
+    visibility: pin.visibility,
     cid: cidText(pin.cid),
     timestamp: pin.timestampMs === undefined ? undefined : timeToText(pin.timestampMs),
   }
@@ -158,6 +163,7 @@ export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
       name: text,
       allocations: peerIds,
       origins: texts,
+      visibility,
       created: unixTime,
       metadata,
       peer_map: byPeer(STATUS_ON_PEER),

@@ -31,7 +31,10 @@ export function listedPinReader(options: Partial<PinOptions>): (text: string) =>
         ? given
         : { ...given, ...options, metadata: { ...given.metadata, ...options.metadata } }
     const expireAtMs = request?.expireAtMs ?? Infinity
-    return expireAtMs > Date.now() ? request : null
+    if (request === null || expireAtMs <= Date.now()) return null
+    return request.visibility === 'public' && options.visibility === undefined
+      ? { ...request, staysPrivate: true }
+      : request
   }
 }
 

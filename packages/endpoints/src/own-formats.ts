@@ -139,6 +139,7 @@ export const CLUSTER_STATUS = format<ClusterStatus>(
       ),
     ),
     replication: REPLICATION.schema,
+    visibility: z.optional(z.enum(['private', 'public'])),
     secretIsChanging: z.boolean(),
     haltedReason: omitEmpty(z.nullable(text), null),
     backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),

@@ -5,6 +5,8 @@ import { RESERVED_METADATA } from '@pinset/model'
 import type { QueryOf } from './declare.ts'
 import { about, CID_TEXT, DURATION, FACTOR, number, ORIGIN, PEER_ID, TEXT, TIME, values, word } from './parameter.ts'
 
+export const VISIBILITY = word(['private', 'public'])
+
 /** The query options that describe a pin, by their names in the URL. */
 export const PIN_OPTIONS = {
   replication: about('How many peers keep the content. -1: all. Sets both numbers below', FACTOR),
@@ -16,6 +18,10 @@ export const PIN_OPTIONS = {
   'expire-at': about('When the pin may be removed', TIME),
   'expire-in': about('How long the pin stays', DURATION),
   origins: about('Addresses of IPFS nodes that have the content', values(ORIGIN)),
+  visibility: about(
+    'Whether IPFS nodes outside of the cluster get the content. Default: as before; for a new pin, private if the content was added',
+    VISIBILITY,
+  ),
   'shard-size': about('Has no effect; for clients of IPFS Cluster', number(0, Number.MAX_SAFE_INTEGER)),
   'pin-update': about('An older version of the content. The new pin gets its options, except the expiry', CID_TEXT),
   'meta-*': about('Any text for your own programs, such as `meta-owner=alice`', TEXT),
@@ -57,6 +63,7 @@ export function chosenPinOptions(query: PinQuery, nowMs: number): Partial<PinOpt
     metadata,
     pinUpdate: query['pin-update'],
     origins: query.origins,
+    visibility: query.visibility,
   }
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
 }
@@ -73,5 +80,6 @@ export function pinOptionsToQuery(options: Partial<PinOptions>): PinQuery {
     'meta-*': options.metadata,
     'pin-update': options.pinUpdate ?? undefined,
     origins: options.origins,
+    visibility: options.visibility,
   }
 }

@@ -1,5 +1,6 @@
 /** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
+import type { Visibility } from './pin.ts'
 import type { MemberSettings, Suffrage } from './suffrage.ts'
 import type { StoredUser } from './user.ts'
 
@@ -40,6 +41,8 @@ export interface Membership {
   readonly members: readonly Member[]
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
+  /** For added content without a visibility of its own. Missing: private. */
+  readonly visibility?: Visibility | undefined
   /** Sorted by name. */
   readonly users: readonly StoredUser[]
   /** The secrets that let peers connect, the newest first. The old one stays until all members have the new one. */
@@ -66,6 +69,7 @@ export const NO_MEMBERS: Membership = Object.freeze({
 /** A change of the settings that all members share. */
 export type SettingsChange =
   | { readonly kind: 'set-replication'; readonly replication: ReplicationFactors }
+  | { readonly kind: 'set-visibility'; readonly visibility: Visibility }
   | { readonly kind: 'add-user'; readonly user: StoredUser }
   | { readonly kind: 'rm-user'; readonly userName: string }
   | { readonly kind: 'new-secret'; readonly secret: Uint8Array }

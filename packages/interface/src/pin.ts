@@ -6,6 +6,9 @@ import type { MultiaddrText, PeerId } from './peer.ts'
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
 
+/** `private`: only members get the content and learn its CIDs. `public`: every IPFS node may. */
+export type Visibility = 'private' | 'public'
+
 /** The options that a user can choose. */
 export interface PinOptions {
   /** The number of peers that must have the content. −1: all peers. 0: the default of the cluster. */
@@ -23,6 +26,11 @@ export interface PinOptions {
   readonly pinUpdate: CID | null
   /** Addresses of IPFS nodes that have the content, each with a `/p2p/` part. */
   readonly origins: readonly MultiaddrText[]
+  /**
+   * Missing in a request: an existing pin keeps its visibility. A new pin is private if its content was added to the
+   * cluster, and public if it comes from outside. Missing in the pinset: public, as in IPFS Cluster.
+   */
+  readonly visibility?: Visibility | undefined
 }
 
 /** A validated pin, before the leader adds the allocations. */

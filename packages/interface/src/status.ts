@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
+import type { Visibility } from './pin.ts'
 
 /** The statuses of IPFS Cluster, as its API prints them. */
 export const PIN_STATUSES = [
@@ -114,6 +115,8 @@ export interface GlobalPinInfo {
   readonly name: string
   readonly allocations: readonly PeerId[]
   readonly origins: readonly MultiaddrText[]
+  /** As in the pin. */
+  readonly visibility?: Visibility | undefined
   readonly createdMs: number
   readonly metadata: Readonly<Record<string, string>>
   readonly peers: readonly PinInfo[]

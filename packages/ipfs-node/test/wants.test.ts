@@ -58,6 +58,27 @@ describe('Wants', () => {
     }
   }
 
+  it('tells an outsider nothing about a private block, even if the outsider offers it', async () => {
+    const outsider = new RecordingPeer()
+    const cancel = vi.spyOn(outsider, 'cancel')
+    const search = vi.fn(async () => '')
+    const access = { isMember: () => false, mayAskOutsiders: () => false, addUndecided() {} }
+    const own = new Wants({ peers: new Map([['outsider', outsider]]), access }, { search, onDead() {} })
+    const reading = new AbortController()
+    const block = own.get(first, new Session(), reading.signal).catch(() => {})
+    for (const has of [true, false]) own.receivePresence('outsider', first, has)
+    await vi.advanceTimersByTimeAsync(15_000)
+    reading.abort()
+    await block
+    own.stop(new Error('the test has ended'))
+    expect([outsider.blockRequests, outsider.haveRequests, cancel.mock.calls, search.mock.calls]).toEqual([
+      [],
+      [],
+      [],
+      [],
+    ])
+  })
+
   it('requests each block once from a peer that needs minutes to send them all', async () => {
     await deliver(cids, 8_000)
     expect(slow.blockRequests).toEqual(cids)

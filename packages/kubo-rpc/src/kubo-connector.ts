@@ -9,6 +9,7 @@ import {
   type ContentOptions,
   type GetOptions,
   type HasOptions,
+  type IpfsAccess,
   type IpfsResponse,
   type IpfsCall,
   type IpfsConnector,
@@ -32,6 +33,7 @@ import {
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
+import { builtInAccess } from './built-in-access.ts'
 import { BuiltInCopies } from './built-in-copies.ts'
 import { KuboContent } from './kubo-content.ts'
 import { KuboCopies } from './kubo-copies.ts'
@@ -69,6 +71,7 @@ const OLDEST_KUBO_MINOR = 38
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 
 export class KuboConnector implements IpfsConnector, IpfsRpc {
+  readonly access: IpfsAccess
   readonly #rpc: RpcClient
   readonly #logger: Logger
   readonly #pins: KuboPins
@@ -99,6 +102,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#logger = logger
     this.#maxBytes = maxBytes
     this.#rpc = new RpcClient(api)
+    this.access = builtInAccess(this.#rpc, (options = {}) => this.#isBuiltIn(options), ANSWER_MS)
     this.#pins = new KuboPins(this.#rpc, { clusterId, isBuiltIn: () => this.#hasBatches, responseTimeoutMs, stallMs })
     const parts = { rpc: this.#rpc, pins: this.#pins, node: this, logger }
     this.#kuboCopies = new KuboCopies(parts, responseTimeoutMs)
@@ -150,6 +154,10 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   #greet(agent: string): void {
     this.#agent = agent
     this.#logger.info('The IPFS node answers', { api: this.#rpc.api, agent })
+    if (this.#isKubo)
+      this.#logger.warn(
+        'Kubo gives private content to every node that asks, and tells others its CIDs; see the page about Kubo in the guide',
+      )
     const [, major, minor] = /^kubo\/(\d+)\.(\d+)\./.exec(agent) ?? []
     if (major === '0' && Number(minor) < OLDEST_KUBO_MINOR)
       this.#logger.error(

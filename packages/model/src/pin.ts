@@ -1,9 +1,14 @@
 /** Compares pins, and finds their peers. */
-import type { PeerId, Pin, PinInfo, PinOptions, ReplicationFactors } from '@pinset/interface'
+import type { PeerId, Pin, PinInfo, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
 
 /** Whether this peer has to keep the content of the pin. */
 export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
   return allocations.length === 0 || allocations.includes(peerId)
+}
+
+/** A pin of the pinset is public unless it says otherwise. */
+export function visibilityOf({ visibility = 'public' }: Pick<Pin, 'visibility'>): Visibility {
+  return visibility
 }
 
 /**
@@ -21,6 +26,7 @@ export function pinOptionsKey(pin: PinOptions, defaults: ReplicationFactors): st
     pin.expireAtMs,
     Object.entries(pin.metadata).sort(([a], [b]) => (a < b ? -1 : 1)),
     pin.origins,
+    visibilityOf(pin),
   ])
 }
 
@@ -28,6 +34,7 @@ export function pinOptionsKey(pin: PinOptions, defaults: ReplicationFactors): st
 export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
   return (
     a.mode === b.mode &&
+    a.visibility === b.visibility &&
     a.expireAtMs === b.expireAtMs &&
     a.pinUpdate?.toString() === b.pinUpdate?.toString() &&
     a.replicationFactorMin === b.replicationFactorMin &&

@@ -5,11 +5,14 @@
 import {
   Allocator,
   createCluster,
+  followMemberNodes,
+  followPublicRoots,
   followSiblings,
   IpfsConnections,
   IpfsProblems,
   IpfsWatch,
   PinTracker,
+  PrivateContent,
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
@@ -252,6 +255,8 @@ async function startAboveConsensus(
     { directory: directory.backups, everyMs: parseDuration(every), keep },
   )
   owned.push(() => backups.stop())
+  const privacy = { consensus, rpc: transport, access: ipfs.access, watch, logger }
+  const privateContent = new PrivateContent(privacy, peerId)
   const cluster = createCluster(
     {
       consensus,
@@ -262,6 +267,7 @@ async function startAboveConsensus(
       allocator,
       tracker,
       ipfs,
+      privateContent,
       watch,
       ipfsConnections,
       ipfsProblems,
@@ -294,10 +300,12 @@ async function startAboveConsensus(
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  for (const part of [clusterSecret, watch, tracker, cluster]) {
+  for (const part of [clusterSecret, watch, tracker, privateContent, cluster]) {
     owned.push(() => part.stop())
     await part.start()
   }
+  for (const { stop } of [followMemberNodes(privacy, peerId), followPublicRoots({ ...privacy, privateContent })])
+    owned.push(stop)
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
@@ -335,6 +343,7 @@ async function startIpfsNode(
       announcePins,
       maxBytes: maxBytesOf(config),
       awaitReconciliation: true,
+      isPrivate: true,
     },
   )
   owned.push(() => node.stop())

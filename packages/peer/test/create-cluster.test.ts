@@ -81,6 +81,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         freeLogBytes: async () => 1e12,
         tracker,
         ipfs,
+        privateContent: { check: async (cids) => cids.map(() => 'foreign') },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, logger: silentLogger }, init),
         ipfsProblems: new IpfsProblems({ watch, tracker }, init),

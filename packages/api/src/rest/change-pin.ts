@@ -1,9 +1,18 @@
 /** Changes a pin in a way that depends on the present pin. */
-import type { Cluster, Pin, PinRequest, WriteOptions } from '@pinset/interface'
+import {
+  type Cluster,
+  NotFoundError,
+  type Pin,
+  type PinOutcome,
+  type PinRequest,
+  RefusedError,
+  type UnpinOutcome,
+  type WriteOptions,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Call } from '../endpoint.ts'
-import { withoutEffect } from './pins.ts'
+import { ConflictError, IdempotencyExpiredError, NOT_PINNED } from '../failure.ts'
 
 export type Asking = Pick<Call, 'actor' | 'signal'> & Pick<WriteOptions, 'isUpload'>
 
@@ -28,4 +37,12 @@ export async function changePin(
     if (outcome.kind === 'pinned' || outcome.kind === 'unpinned') return outcome.pin
     if (outcome.kind !== 'conflict') throw withoutEffect(outcome, cid)
   }
+}
+
+type OutcomeWithoutEffect = Exclude<PinOutcome | UnpinOutcome, { readonly kind: 'pinned' | 'unpinned' }>
+
+export function withoutEffect(outcome: OutcomeWithoutEffect, cid: CID): Error {
+  if (outcome.kind === 'not-pinned') return new NotFoundError(NOT_PINNED)
+  if (outcome.kind === 'refused') return new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
+  return outcome.kind === 'conflict' ? new ConflictError(cid, outcome.modifiedIndex) : new IdempotencyExpiredError()
 }

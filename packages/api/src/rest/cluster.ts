@@ -40,6 +40,12 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
     return { kind: 'json', headers: revisionHeader({ revision }), value: { min, max } }
   },
 
+  async setDefaultVisibility({ query: { visibility }, signal }, { cluster }) {
+    if (visibility === undefined)
+      throw new InvalidRequestError('give the option visibility=public or visibility=private')
+    return { kind: 'empty', headers: revisionHeader(await cluster.setDefaultVisibility(visibility, { signal })) }
+  },
+
   async transferLeadership({ query, signal }, { cluster }) {
     return { kind: 'json', value: { leader: await cluster.transferLeadership(query.to ?? null, { signal }) } }
   },

@@ -8,16 +8,17 @@ import {
   type Pin,
   type PinOutcome,
   type ReadOptions,
-  RefusedError,
   type UnpinOutcome,
   type WriteOptions,
 } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
-import { ConflictError, IdempotencyExpiredError, NOT_PINNED } from '../failure.ts'
+import { NOT_PINNED } from '../failure.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { pinList } from '../upload/pin-list.ts'
+import { changePin, withoutEffect } from './change-pin.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
 
 type PinCall = Call<string, (typeof PINS)['pin']['query']>
@@ -32,6 +33,17 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   unpinIpfsPath: async (call, context) => unpin(await cidAt('ipfs', call, context), call, context),
   unpinIpnsPath: async (call, context) => unpin(await cidAt('ipns', call, context), call, context),
   unpinIpldPath: async (call, context) => unpin(await cidAt('ipld', call, context), call, context),
+
+  async setVisibility(call, { cluster }) {
+    const { visibility } = call.query
+    if (visibility === undefined)
+      throw new InvalidRequestError('give the option visibility=public or visibility=private')
+    const value = await changePin(cluster, call.params.cid, call, (present) => {
+      if (present === undefined) throw new NotFoundError(NOT_PINNED)
+      return visibilityOf(present) === visibility ? present : { ...present, pinUpdate: null, visibility }
+    })
+    return { kind: 'json', value }
+  },
 
   pinMany({ query, raw, actor, scope, signal }, { cluster, limits }) {
     const options = chosenPinOptions(query, Date.now())
@@ -124,14 +136,6 @@ export function pinnedOrThrow(outcome: PinOutcome, cid: CID): PinOutcome & { rea
 export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
   if (outcome.kind !== 'unpinned') throw withoutEffect(outcome, cid)
   return outcome
-}
-
-type OutcomeWithoutEffect = Exclude<PinOutcome | UnpinOutcome, { readonly kind: 'pinned' | 'unpinned' }>
-
-export function withoutEffect(outcome: OutcomeWithoutEffect, cid: CID): Error {
-  if (outcome.kind === 'not-pinned') return new NotFoundError(NOT_PINNED)
-  if (outcome.kind === 'refused') return new RefusedError(`${cid.toString()} was not changed: ${outcome.reason}`)
-  return outcome.kind === 'conflict' ? new ConflictError(cid, outcome.modifiedIndex) : new IdempotencyExpiredError()
 }
 
 function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, context: EndpointContext): Promise<CID> {

@@ -12,6 +12,7 @@ import { findPeer } from '../options/names.ts'
 import { byName, clusterText, dateText, quorumText, replicationText, visible, voteText } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { recoverClusterCommand } from './cluster-recover.ts'
+import { defaultVisibilityCommand } from './visibility.ts'
 
 const SECRET_WAIT_MS = 5_000
 
@@ -61,6 +62,7 @@ export function clusterCommand(context: Context): Command {
     .addCommand(
       new Command('set')
         .description('Change a setting of the whole cluster')
+        .addCommand(example(defaultVisibilityCommand(context), 'pinset cluster set visibility public'))
         .addCommand(example(replication, 'pinset cluster set replication 2..3', 'pinset cluster set replication all')),
     )
 }

@@ -2,14 +2,14 @@
 import type { IpfsPath, PinsetClient, UnpinResult } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
 import { type AbortOptions, NotFoundError, type PeerId, type Pin, type WriteOptions } from '@pinset/interface'
-import { countText, HOLD_OWNER, ownMetadata, requestsIn } from '@pinset/model'
+import { countText, HOLD_OWNER, ownMetadata, requestsIn, visibilityOf } from '@pinset/model'
 import { Command, Option } from 'commander'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import type { PinFlags } from '../options/arguments.ts'
+import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
 import {
   content,
   duration,
@@ -20,7 +20,9 @@ import {
   origins,
   pinOptionsOf,
   pinTypes,
+  visibilityOptionOf,
   withPinFlags,
+  withVisibilityFlags,
 } from '../options/arguments.ts'
 import { findCid, findOld, findPath, findRemoved, peerNames } from '../options/names.ts'
 import {
@@ -34,10 +36,11 @@ import {
   untilText,
   visible,
 } from '../output/format.ts'
-import { printStatus } from '../output/status-list.ts'
+import { printStatus, PUBLIC_COLUMN } from '../output/status-list.ts'
 import type { Column } from '../output/table.ts'
 import { waitForStatus } from '../wait.ts'
 import { importCommand } from './import.ts'
+import { notePrivate, setPinCommand } from './visibility.ts'
 
 const LIST_COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },
@@ -70,7 +73,7 @@ interface RemoveFlags extends WaitFlags {
   readonly successor?: string
 }
 
-interface UpdateFlags extends WaitFlags {
+interface UpdateFlags extends WaitFlags, VisibilityFlags {
   readonly name?: string
   readonly expireIn?: number
 }
@@ -94,7 +97,7 @@ export function pinCommand(context: Context): Command {
       origins,
     )
     .action((what: string, flags: AddPinFlags) => addPin(context, what, flags))
-  const update = new Command('update')
+  const update = withVisibilityFlags(new Command('update'))
     .description(
       'Pin a new version with the options of an old pin, on the same peers. It expires only with --expire-in. The old pin stays.',
     )
@@ -122,6 +125,7 @@ export function pinCommand(context: Context): Command {
     .addCommand(importCommand(context), { hidden: true }) // the same as `pinset state import`
     .addCommand(example(removeCommand(context), 'pinset pin rm --wait site'))
     .addCommand(example(withWaitFlags(update), 'pinset pin update --wait site bafybei…'))
+    .addCommand(example(setPinCommand(context), 'pinset pin set site --public', 'pinset pin set site --private'))
     .addCommand(example(list, 'pinset pin ls', 'pinset pin ls --json site'))
 }
 
@@ -163,6 +167,7 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   const name = flags.name ?? (await presentName(client, found, { signal: context.signal }))
   const { pin, revision } = await client.pin(found, { ...options, name }, writeOptions(context, flags))
   noteVainAllocations(context, flags, pin)
+  notePrivate(context, flags, pin)
   await waitAndPrint(context, client, flags, {
     pin,
     revision,
@@ -197,11 +202,13 @@ async function updatePin(context: Context, old: string, what: string, flags: Upd
   const pinUpdate = await findCid(client, old, { signal: context.signal })
   const options = {
     pinUpdate,
+    ...visibilityOptionOf(flags),
     ...(flags.name === undefined ? {} : { name: flags.name }),
     ...(flags.expireIn === undefined ? {} : { expireAtMs: Date.now() + flags.expireIn }),
   }
   const found = await findPath(client, what, { signal: context.signal })
   const { pin, revision } = await client.pin(found, options, writeOptions(context, flags))
+  notePrivate(context, flags, pin)
   const limit = flags.waitLimit ?? limitOf(pin)
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned', limit })
   if (!context.json && pin.cid.toString() !== pinUpdate.toString())
@@ -236,7 +243,9 @@ async function removePins(context: Context, wanted: readonly string[], flags: Re
       const cid = pin.cid.toString()
       const name = pin.name === '' ? '' : ` --name ${quoted(pin.name)}`
       const [version, order] = flags.old === true ? ['an old version of ', ', as the newest version'] : ['', '']
-      context.note(`removed ${version}${pin.name || cid}; to keep it again${order}: \`pinset pin add ${cid}${name}\``)
+      context.note(
+        `removed ${version}${pin.name || cid}; to keep it again${order}: \`pinset pin add ${cid}${name} --${visibilityOf(pin)}\``,
+      )
     } else
       await waitAndPrint(context, client, flags, { pin, revision, target: 'unpinned', limit: flags.waitLimit ?? null })
   }
@@ -354,6 +363,7 @@ function detailLines(pin: Pin, names: ReadonlyMap<PeerId, string>): string[] {
     ['PEERS', max === -1 ? 'all' : pin.allocations.map(nameOf).sort().join(', ')],
     ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
     ['PREFERRED', userAllocations.map(nameOf).sort().join(', ')],
+    ['VISIBILITY', visibilityOf(pin)],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
     ['METADATA', tagsText(ownMetadata(pin.metadata))],
     ['REQUESTS', requestsText(pin)],
@@ -381,6 +391,7 @@ async function printPinTable(context: Context, client: PinsetClient): Promise<vo
   const names = await peerNames(client, { signal: context.signal })
   const nowMs = Date.now()
   const doExpire = pins.some(({ expireAtMs }) => expireAtMs !== null)
+  const arePublic = pins.some((pin) => visibilityOf(pin) === 'public')
   const cells = pins
     .sort((a, b) => byName(a, b) || a.timestampMs - b.timestampMs)
     .map((pin) => [
@@ -388,9 +399,10 @@ async function printPinTable(context: Context, client: PinsetClient): Promise<vo
       pin.cid.toString(),
       allocationsText(pin, names),
       dateText(pin.timestampMs),
+      ...(arePublic ? [visibilityOf(pin) === 'public' ? 'yes' : 'no'] : []),
       ...(doExpire ? [pin.expireAtMs === null ? 'never' : untilText(pin.expireAtMs, nowMs)] : []),
     ])
-  const columns = doExpire ? [...LIST_COLUMNS, EXPIRY_COLUMN] : LIST_COLUMNS
+  const columns = [...LIST_COLUMNS, ...(arePublic ? [PUBLIC_COLUMN] : []), ...(doExpire ? [EXPIRY_COLUMN] : [])]
   await context.printTable(columns, cells)
 }
 

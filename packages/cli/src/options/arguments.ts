@@ -126,7 +126,24 @@ export function pinTypes(text: string): string[] {
   )
 }
 
-export interface PinFlags {
+export interface VisibilityFlags {
+  readonly public?: boolean
+  readonly private?: boolean
+}
+
+export function withVisibilityFlags(command: Command): Command {
+  return command
+    .option('--public', 'give the content to every IPFS node that asks for it')
+    .addOption(new Option('--private', 'give the content only to members of the cluster').conflicts('public'))
+}
+
+/** Empty if the cluster decides. */
+export function visibilityOptionOf(flags: VisibilityFlags): Pick<PinOptions, 'visibility'> {
+  if (flags.private === true) return { visibility: 'private' }
+  return flags.public === true ? { visibility: 'public' } : {}
+}
+
+export interface PinFlags extends VisibilityFlags {
   readonly replication?: ReplicationFactors
   readonly replicationMin?: number
   readonly replicationMax?: number
@@ -138,7 +155,7 @@ export interface PinFlags {
 
 /** @param short - the letter for `--replication`. The command `add` uses this letter for another option. */
 export function withPinFlags(command: Command, short: 'r' | null): Command {
-  return command
+  return withVisibilityFlags(command)
     .option(
       `${short === null ? '' : `-${short}, `}--replication <copies>`,
       'how many peers keep the content: a number, a range such as 2..3, or all',
@@ -173,6 +190,7 @@ export async function pinOptionsOf(
   const min = flags.replicationMin ?? flags.replication?.min
   const max = flags.replicationMax ?? flags.replication?.max
   return {
+    ...visibilityOptionOf(flags),
     ...(min === undefined ? {} : { replicationFactorMin: min }),
     ...(max === undefined ? {} : { replicationFactorMax: max }),
     ...(flags.name === undefined ? {} : { name: flags.name }),

@@ -1,7 +1,7 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
-import { bytesText, hasCopy, isAllocatedTo, nameOf } from '@pinset/model'
+import { bytesText, hasCopy, isAllocatedTo, nameOf, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
@@ -13,6 +13,8 @@ const COLUMNS: readonly Column[] = [
   { title: 'PINNED ON', least: 9 },
   { title: '', least: 36 },
 ]
+/** Tables have this column only if a pin is public. */
+export const PUBLIC_COLUMN: Column = { title: 'PUBLIC', least: 6 }
 const PEER_COLUMNS: readonly Column[] = [
   { title: 'PEER', least: 12 },
   { title: 'STATUS', least: 9 },
@@ -27,6 +29,7 @@ interface Row {
   readonly cid: string
   readonly pinnedOn: string
   readonly detail: string
+  readonly isPublic: boolean
   /** False if no peer that responds has a complete copy. */
   readonly hasCopy: boolean
   readonly state: (typeof STATES)[number]
@@ -52,11 +55,13 @@ export async function printStatusList(
   const rows: Row[] = []
   for await (const info of infos) rows.push(rowOf(info))
   if (rows.length === 0) return context.note(nothing)
+  // Scripts rely on the columns, and find the visibility in --json.
+  const arePublic = context.io.stdout.isTTY === true && rows.some((row) => row.isPublic)
   const cells = rows
     .filter(({ state }) => removing || state !== 'being removed')
     .sort(byName)
-    .map(({ name, cid, pinnedOn, detail }) => [name, cid, pinnedOn, detail])
-  if (cells.length > 0) await context.printTable(COLUMNS, cells)
+    .map((row) => [row.name, row.cid, row.pinnedOn, ...(arePublic ? [row.isPublic ? 'yes' : 'no'] : []), row.detail])
+  if (cells.length > 0) await context.printTable(arePublic ? COLUMNS.toSpliced(-1, 0, PUBLIC_COLUMN) : COLUMNS, cells)
   context.note(summary(rows, isLocal))
 }
 
@@ -65,7 +70,9 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   if (context.json || context.io.stdout.isTTY !== true) return await context.print(info, PIN_STATUS.write, statusText)
   const concerned = concernedPeers(info)
   const cid = info.cid.toString()
-  await context.write(`${info.name === '' ? cid : `${visible(info.name)} (${cid})`}\n`)
+  await context.write(
+    `${info.name === '' ? cid : `${visible(info.name)} (${cid})`}${isPublic(info) ? ', public' : ''}\n`,
+  )
   const rows = concerned.map((peer) => ({ name: nameOf(peer), peer })).sort(byName)
   const cells = rows.map(({ name, peer }) => [name, stateText(peer), dateText(peer.timestampMs), copyText(peer)])
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, cells)
@@ -128,6 +135,11 @@ function problemText({ status, error, ...peer }: PinInfo): string {
   return error === '' ? '' : `${name}: ${error}`
 }
 
+/** A CID without a pin has no visibility either. */
+function isPublic(info: GlobalPinInfo): boolean {
+  return visibilityOf(info) === 'public' && !info.peers.every(({ status }) => REMOVING.has(status))
+}
+
 function rowOf(info: GlobalPinInfo): Row {
   const { name, cid, peers } = info
   const { done, all } = pinnedOn(info)
@@ -140,6 +152,7 @@ function rowOf(info: GlobalPinInfo): Row {
     cid: cid.toString(),
     pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
     detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
+    isPublic: isPublic(info),
     state: hasFailed ? 'failed' : isRemoving ? 'being removed' : done >= all ? 'complete' : 'incomplete',
     hasCopy: isRemoving || peers.some(hasCopy),
     silent: silent.map(nameOf),

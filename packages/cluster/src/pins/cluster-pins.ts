@@ -9,6 +9,7 @@ import {
   type PinRequest,
   RefusedError,
   type RpcMethod,
+  type WriteOptions,
 } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 
@@ -36,12 +37,14 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkEnoughPeers(consensus, factors.min, (member) => !member.mayBeAway)
       return await consensus.changeSettings({ kind: 'set-replication', replication: factors }, options)
     },
+    setDefaultVisibility: (visibility, options) =>
+      consensus.changeSettings({ kind: 'set-visibility', visibility }, options),
     checkPinOptions(options) {
       checkPinOptions(options)
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
     async pin(given, options) {
-      const request = validatePinRequest(given)
+      const [request = given] = await withVisibility(components, [validatePinRequest(given)], options)
       await reserve.check(options)
       const date = (await joinsVersions(consensus, request, options)) ? { timestampMs: Date.now() } : {}
       return await counters.write(consensus.logPin({ ...request, ...date }, options))
@@ -49,9 +52,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
         find: (...query) => consensus.find(...query),
-        logPins: async (...operation) => {
+        logPins: async (pins, writing) => {
           await reserve.check(options)
-          return await counters.write(consensus.logPins(...operation))
+          return await counters.write(consensus.logPins(await withVisibility(components, pins, writing), writing))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
@@ -97,6 +100,23 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     copies: (options) => countCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }
+}
+
+/** Makes the requests private that name no visibility and are for private content. Other requests do not change an existing pin's visibility. */
+async function withVisibility(
+  { consensus, privateContent }: ClusterComponents,
+  requests: readonly PinRequest[],
+  { isUpload = false, signal }: Pick<WriteOptions, 'isUpload' | 'signal'> = {},
+): Promise<readonly PinRequest[]> {
+  const open = requests.filter(({ visibility }) => visibility === undefined)
+  if (open.length === 0) return requests
+  const cids = open.map(({ cid }) => cid)
+  let arePrivate: readonly boolean[]
+  if (!isUpload) arePrivate = (await privateContent.check(cids, { signal })).map((verdict) => verdict === 'private')
+  else if (consensus.status().visibility === 'public') return requests
+  else arePrivate = (await consensus.find(cids, { signal })).records.map((record) => record === undefined)
+  const chosen = new Set(open.filter((_, at) => arePrivate[at]))
+  return requests.map((request) => (chosen.has(request) ? { ...request, visibility: 'private' } : request))
 }
 
 /** Whether an existing pin gets the name of other pins. It then becomes the newest version, or `pinset rm --old` would remove it. */

@@ -253,7 +253,9 @@ async function compare(
     const present = records[at]?.pin
     if (present === undefined) return []
     if (pin.onlyIfAbsent === true) return isKeptForever(present) ? [] : [keptForever(present)]
-    const wanted = withPossibleDate(replace === true ? pin : keepRequests(pin, present), present, startMs)
+    const keepsVisibility = pin.visibility === undefined || pin.staysPrivate === true
+    const given = keepsVisibility && present.visibility ? { ...pin, visibility: present.visibility } : pin
+    const wanted = withPossibleDate(replace === true ? given : keepRequests(given, present), present, startMs)
     const isSame =
       (wanted.timestampMs ?? present.timestampMs) === present.timestampMs &&
       pinOptionsKey(wanted, replication) === pinOptionsKey(present, replication)

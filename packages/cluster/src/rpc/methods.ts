@@ -237,7 +237,7 @@ const garbage: Codec<IpfsGarbage> = createCodec(
 )
 
 /** @param timeoutMs - how long the caller waits. */
-function call<Request, Response>(
+export function call<Request, Response>(
   name: string,
   request: Codec<Request>,
   response: Codec<Response>,

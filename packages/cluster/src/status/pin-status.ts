@@ -207,6 +207,7 @@ class Listing {
       name: record?.pin.name ?? '',
       allocations: record?.pin.allocations ?? [],
       origins: record?.pin.origins ?? [],
+      ...(record?.pin.visibility && { visibility: record.pin.visibility }),
       createdMs: record?.pin.timestampMs ?? nowMs,
       metadata: record?.pin.metadata ?? {},
       peers: this.#members.flatMap((member, at): PinInfo | [] => {

@@ -82,3 +82,11 @@ export function bytesKey(bytes: Uint8Array): string {
 export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return Buffer.compare(a, b) === 0
 }
+
+const VISIBILITIES = [undefined, 'private', 'public'] as const
+export const optionalVisibility = field
+  .mapped(field.int({ max: 2 }), {
+    decode: (number) => VISIBILITIES[number],
+    encode: (value: (typeof VISIBILITIES)[number]) => VISIBILITIES.indexOf(value),
+  })
+  .optional()

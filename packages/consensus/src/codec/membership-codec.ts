@@ -21,6 +21,7 @@ import {
   storageId,
   timeMs,
   userName,
+  optionalVisibility,
 } from './fields.ts'
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
 
@@ -67,6 +68,7 @@ const content = z
     secrets: field.list(secret, 2),
     invitations: field.list(invitation, INVITATION_LIMITS.maxInvitations),
     returning: members,
+    visibility: optionalVisibility,
   })
   .check(checkMembers)
 

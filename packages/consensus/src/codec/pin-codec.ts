@@ -17,7 +17,7 @@ import { haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
-import { cid, cids, index, origins, peerId, replicationFactor, timeMs } from './fields.ts'
+import { cid, cids, index, optionalVisibility, origins, peerId, replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
@@ -34,6 +34,7 @@ const options = z.object({
   }),
   pinUpdate: cid.nullable(),
   origins,
+  visibility: optionalVisibility,
 })
 type Options = ValueOf<typeof options>
 
@@ -51,7 +52,7 @@ const pinRequest = field.mapped(request.extend({ timestampMs: timeMs }), {
   decode: withoutZeroDate,
 })
 
-function withoutZeroDate({ timestampMs, ...request }: Required<PinRequest>): PinRequest {
+function withoutZeroDate({ timestampMs, ...request }: PinRequest & { readonly timestampMs: number }): PinRequest {
   return timestampMs === 0 ? request : { ...request, timestampMs }
 }
 

@@ -140,6 +140,7 @@ const change = field.oneof({
   'change-member': z.object({ peerId, vote: vote.nullable(), mayBeAway: z.boolean().nullable() }),
   'update-peer': ['newcomer', newcomer],
   'set-replication': ['replication', replicationFactors],
+  'set-visibility': ['visibility', field.word(pb.Visibility)],
   'add-user': ['user', user],
   'rm-user': ['userName', userName],
   'new-secret': ['secret', secret],

@@ -241,12 +241,15 @@ function unchanged(current: PinRow): PinOutcome {
 /** What happens to the requests of the Pinning Service that the present pin has. */
 type StoreMode = 'keep-requests' | 'add-request' | 'replace'
 
-/** The pin with the requests that it must have, or why it is refused. */
+/** The pin with the requests and the visibility that it must have, or why it is refused. */
 function pinToStore(pin: Pin, current: PinRow | null, mode: StoreMode): Pin | RefusedOutcome {
   const present = current && pinOfRow(current)
   if (pin.mode === 'direct' && present?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
+  const given = pin.visibility === undefined && present?.visibility ? { ...pin, visibility: present.visibility } : pin
   const stored =
-    present === null || mode === 'replace' ? pin : (mode === 'add-request' ? addRequest : keepRequests)(pin, present)
+    present === null || mode === 'replace'
+      ? given
+      : (mode === 'add-request' ? addRequest : keepRequests)(given, present)
   const fits =
     stored === pin ||
     (Object.keys(stored.metadata).length <= PIN_LIMITS.maxMetadataEntries &&

@@ -114,6 +114,7 @@ function decide(current: Membership, change: MembershipChange, { nowMs, passedMs
     case 'update-peer':
       return updatePeer(current, change.newcomer)
     case 'set-replication':
+    case 'set-visibility':
     case 'add-user':
     case 'rm-user':
     case 'new-secret':

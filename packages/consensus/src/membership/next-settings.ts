@@ -27,6 +27,9 @@ export function nextSettings(current: Membership, change: SettingsChange, passed
       if (min === change.replication.min && max === change.replication.max) return { kind: 'unchanged' }
       return { kind: 'changed', next: { ...current, replication: change.replication } }
     }
+    case 'set-visibility':
+      if (change.visibility === (current.visibility ?? 'private')) return { kind: 'unchanged' }
+      return { kind: 'changed', next: { ...current, visibility: change.visibility } }
     case 'add-user':
       return addUser(current, change.user, passedMs)
     case 'rm-user': {

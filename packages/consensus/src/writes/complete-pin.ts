@@ -42,7 +42,7 @@ export function completePin(given: PinRequest, context: CompletionContext): Pin 
       `${given.pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`,
     )
   }
-  const request = updated === undefined ? given : inherit(given, updated)
+  const request = updated === undefined ? given : inherit(given, updated, find(given.cid))
   checkExpiry(request, find(request.cid), nowMs)
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
@@ -68,10 +68,13 @@ function checkExpiry({ expireAtMs }: PinRequest, present: Pin | undefined, nowMs
 }
 
 /** A new version of a pin has the options of the old one, except those that the request names. It expires only if the request says so. */
-function inherit(request: PinRequest, old: PinRequest): PinRequest {
+function inherit(request: PinRequest, old: PinRequest, present: Pin | undefined): PinRequest {
   const given = request.replicationFactorMin === 0 && request.replicationFactorMax === 0 ? old : request
   return {
     ...request,
+    ...(request.visibility === undefined &&
+      present === undefined &&
+      old.visibility === 'private' && { visibility: 'private' }),
     mode: old.mode,
     replicationFactorMin: given.replicationFactorMin,
     replicationFactorMax: given.replicationFactorMax,

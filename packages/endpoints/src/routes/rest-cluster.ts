@@ -24,6 +24,7 @@ import {
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
 import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
+import { VISIBILITY } from '../pin-options.ts'
 
 /** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
@@ -130,6 +131,13 @@ export const CLUSTER = {
       max: about('The largest number of peers for each new pin', FACTOR),
     },
     response: json(REPLICATION),
+  }),
+  setDefaultVisibility: post({
+    path: '/cluster/visibility',
+    summary: 'Set whether added content is private or public, unless its upload says so',
+    scope: 'admin',
+    query: { visibility: about('For content that is added from now on', VISIBILITY) },
+    response: EMPTY,
   }),
   transferLeadership: post({
     path: '/cluster/leader',

@@ -23,7 +23,7 @@ import {
   word,
   REVISION,
 } from '../parameter.ts'
-import { PIN_OPTIONS } from '../pin-options.ts'
+import { PIN_OPTIONS, VISIBILITY } from '../pin-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
@@ -96,6 +96,13 @@ export const PINS = {
     summary: 'Pin what is at a path of linked data',
     scope: 'pin',
     query: PIN_QUERY,
+    response: json(PIN),
+  }),
+  setVisibility: post({
+    path: '/pins/:cid/visibility',
+    summary: 'Make a pin public or private, and change nothing else',
+    scope: 'pin',
+    query: { visibility: about('Whether IPFS nodes outside of the cluster get the content', VISIBILITY) },
     response: json(PIN),
   }),
   pinMany: post({

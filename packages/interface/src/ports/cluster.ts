@@ -6,7 +6,7 @@ import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, UnpinOptions, WriteOptions } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
-import type { PinOptions, PinRequest } from '../pin.ts'
+import type { PinOptions, PinRequest, Visibility } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
@@ -124,6 +124,8 @@ export interface PinsetAgreement {
 export interface ListedPin extends PinRequest {
   /** Leave a pin as it is if it keeps this content for ever already. */
   readonly onlyIfAbsent?: boolean
+  /** An existing pin keeps its visibility. An old backup must not publish a pin that is private now. */
+  readonly staysPrivate?: boolean
 }
 
 /** The options of `ClusterPins.pinMany`. */
@@ -238,6 +240,8 @@ export interface ClusterPins {
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
+  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
   checkPinOptions(options: PinOptions): void
   /**

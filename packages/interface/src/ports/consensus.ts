@@ -5,7 +5,7 @@ import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, WriteOptions } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
-import type { Pin, PinRecord, PinRequest } from '../pin.ts'
+import type { Pin, PinRecord, PinRequest, Visibility } from '../pin.ts'
 import type { IndexedRequest, RequestsOptions } from '../service-requests.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 
@@ -146,6 +146,8 @@ export interface ClusterStatus {
   readonly links?: readonly MemberLink[]
   /** For pins without factors of their own. */
   readonly replication: ReplicationFactors
+  /** For added content. Missing: private. */
+  readonly visibility?: Visibility | undefined
   /** The secret was changed, and not all members have the new one yet. Until then, the old one works, too. */
   readonly secretIsChanging: boolean
   /** Why this peer has halted. Null: it takes part. */

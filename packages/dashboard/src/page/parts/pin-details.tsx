@@ -153,6 +153,14 @@ function Facts({ pin: { cid, timestampMs } }: { readonly pin: ListedPin }): JSX.
           <dd>{timeText(timestampMs)}</dd>
         </>
       )}
+      {pin !== null && (
+        <>
+          <dt>Who gets it</dt>
+          <dd>
+            {pin.visibility === 'private' ? 'Private: only this cluster' : 'Public: every IPFS node that knows the CID'}
+          </dd>
+        </>
+      )}
       {pin !== null && pin.expireAtMs !== null && (
         <>
           <dt>Kept until</dt>

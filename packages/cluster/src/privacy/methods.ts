@@ -1,0 +1,24 @@
+/** Calls between members about private content. */
+import type { Provenance } from '@pinset/interface'
+import { createCodec, field, pb } from '@pinset/protocol'
+
+import { call } from '../rpc/methods.ts'
+
+export const MAX_PROVENANCES = 1024
+
+const PROVENANCES: readonly Provenance[] = ['unknown', 'private', 'foreign']
+const nodeId = createCodec('ipfs.node-id', pb.IpfsNodeId, field.single('id', field.text({ max: 128 })))
+const provenances = field.mapped(field.bytes({ max: MAX_PROVENANCES }), {
+  decode: (bytes): readonly Provenance[] => Array.from(bytes, (code) => PROVENANCES[code] ?? 'private'),
+  encode: (values: readonly Provenance[]) => Uint8Array.from(values, (value) => PROVENANCES.indexOf(value)),
+})
+
+/** Sends the id of this peer's IPFS node, and returns that of the member. Empty: the node does not respond. */
+export const NODE_ID = call('ipfs.node-id', nodeId, nodeId)
+
+/** See `IpfsAccess.provenance`. */
+export const PROVENANCE = call(
+  'ipfs.provenance',
+  createCodec('ipfs.provenance', pb.CidList, field.single('cids', field.list(field.cid, MAX_PROVENANCES))),
+  createCodec('ipfs.provenance', pb.ProvenanceResponse, field.single('provenances', provenances)),
+)

@@ -1,0 +1,217 @@
+/**
+ * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
+ * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked.
+ *
+ * In doubt, a CID is private. There is doubt if a member does not respond that may have the only copy of a private pin.
+ */
+import {
+  type AbortOptions,
+  type Consensus,
+  type IpfsAccess,
+  type PeerId,
+  type Pin,
+  type Provenance,
+  type Rpc,
+  type Startable,
+} from '@pinset/interface'
+import { isAllocatedTo, visibilityOf } from '@pinset/model'
+import { CID } from 'multiformats/cid'
+import { addAbortListener } from 'node:events'
+
+import { cidKey } from '../cid-key.ts'
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
+import { MAX_PROVENANCES, PROVENANCE } from './methods.ts'
+import { pinPages } from './pin-pages.ts'
+
+/** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
+export type Verdict = 'private' | 'public' | 'foreign'
+
+export interface PrivateContentComponents {
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
+  readonly rpc: Rpc
+  readonly access: Pick<IpfsAccess, 'provenance'>
+  readonly watch: Pick<IpfsWatch, 'error'>
+}
+
+/** A member that needs longer is skipped until its call has ended. So a frozen IPFS node delays few pins. */
+const RESPONSE_MS = 1_000
+const FETCHING = ['pin_queued', 'pinning', 'pin_error'] as const
+const DAG_PB = 0x70
+const SHA2_256 = 0x12
+
+export class PrivateContent implements Startable {
+  readonly #components: PrivateContentComponents
+  readonly #self: PeerId
+  readonly #stopped = new AbortController()
+  readonly #ends: (() => void)[] = []
+  readonly #queue: ({ readonly cid: CID } & PromiseWithResolvers<Verdict>)[] = []
+  #isAsking = false
+  readonly #overdue = new Set<PeerId>()
+  /** The different allocations of private pins. Those of removed and moved pins stay until the next scan. */
+  #allocations = new Map<string, Pick<Pin, 'allocations'>>()
+  #mayBeStale = false
+  #scan: { readonly done: Promise<void>; readonly found: Map<string, Pick<Pin, 'allocations'>> } | null = null
+  /** False until a scan has read the present pinset. */
+  #isScanned = false
+
+  constructor(components: PrivateContentComponents, self: PeerId) {
+    this.#components = components
+    this.#self = self
+  }
+
+  async start(): Promise<void> {
+    const { consensus, rpc } = this.#components
+    this.#ends.push(
+      rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
+      consensus.events.on('pin:apply', ({ pinned, unpinned }) => {
+        this.#mayBeStale ||= this.#allocations.size > 0 && pinned.length + unpinned.length > 0
+        for (const found of [this.#allocations, this.#scan?.found]) if (found) addAllocations(found, pinned)
+      }),
+      consensus.events.on('snapshot:install', () => {
+        this.#isScanned = false
+        this.#scan = null
+      }),
+    )
+  }
+
+  async stop(): Promise<void> {
+    for (const end of this.#ends.splice(0)) end()
+    this.#stopped.abort(new Error('the peer is stopping'))
+    await this.#scan?.done
+  }
+
+  /** One verdict for each CID, in order. Calls that wait at the same time share their requests. */
+  async check(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<readonly Verdict[]> {
+    const waiting = cids.map((cid) => ({ cid, ...Promise.withResolvers<Verdict>() }))
+    this.#queue.push(...waiting)
+    if (!this.#isAsking) void this.#drain()
+    using _ = signal && addAbortListener(signal, () => waiting[0]?.reject(signal.reason))
+    return await Promise.all(waiting.map(({ promise }) => promise))
+  }
+
+  async #drain(): Promise<void> {
+    this.#isAsking = true
+    while (this.#queue.length > 0) {
+      const batch = this.#queue.splice(0, MAX_PROVENANCES)
+      try {
+        const verdicts = await this.#decide(batch.map(({ cid }) => cid))
+        for (const [at, { resolve }] of batch.entries()) resolve(verdicts[at] ?? 'private')
+      } catch (err) {
+        for (const { reject } of batch) reject(err)
+      }
+    }
+    this.#isAsking = false
+  }
+
+  async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
+    const { consensus } = this.#components
+    const { records } = await consensus.find([...cids, ...cids.map(otherVersion)], { signal: this.#stopped.signal })
+    const pins = cids.map((_, at) => (records[at] ?? records[cids.length + at])?.pin)
+    const unpinned = await this.#askMembers(cids.filter((_, at) => pins[at] === undefined))
+    let next = 0
+    return pins.map((pin) => (pin === undefined ? (unpinned[next++] ?? 'private') : visibilityOf(pin)))
+  }
+
+  async #askMembers(cids: readonly CID[]): Promise<readonly Verdict[]> {
+    if (cids.length === 0) return []
+    const { consensus, rpc } = this.#components
+    const { signal } = this.#stopped
+    if (!this.#isScanned) await this.#scanBriefly()
+    const hasPrivatePins = !this.#isScanned || this.#allocations.size > 0
+    const members = consensus.status().members.filter(({ peerId }) => hasPrivatePins || peerId === this.#self)
+    const responses = await this.#ask(
+      members.flatMap(({ peerId, reachable }) => (reachable || peerId === this.#self ? peerId : [])),
+      (peerId) =>
+        peerId === this.#self ? this.#askOwnNode(cids, signal) : rpc.call(peerId, PROVENANCE, cids, { signal }),
+    )
+    const isSure =
+      !hasPrivatePins || responses.size === members.length || (await this.#haveAllPins([...responses.keys()]))
+    return cids.map((_, at) => {
+      const known = new Set([...responses.values()].map((response) => response[at]))
+      return known.has('foreign') || (isSure && !known.has('private')) ? 'foreign' : 'private'
+    })
+  }
+
+  async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
+    const { access, watch } = this.#components
+    if (watch.error !== null) throw new Error(watch.error)
+    return await access.provenance(cids, { signal })
+  }
+
+  /** Whether one of these members has a complete copy of each private pin. */
+  async #haveAllPins(peerIds: readonly PeerId[]): Promise<boolean> {
+    const { consensus, rpc } = this.#components
+    const { signal } = this.#stopped
+    const areAllocated = (peers: readonly PeerId[]): boolean =>
+      [...this.#allocations.values()].every((pin) => peers.some((peerId) => isAllocatedTo(pin, peerId)))
+    if (this.#isScanned && this.#mayBeStale && !areAllocated(peerIds)) await this.#scanBriefly()
+    if (!this.#isScanned || !areAllocated(peerIds)) return false
+    const lists = await this.#ask(peerIds, (peerId) =>
+      rpc.call(peerId, UNFINISHED, { statuses: [...FETCHING], after: null }, { signal }),
+    )
+    const keys = [...lists].map(([peerId, list]) => ({ peerId, fetching: new Set(list.map(cidKey)) }))
+    // A member with a longer list may lack any pin. Then only its first page is judged.
+    const { records } = await consensus.find([...lists.values()].flat().slice(0, MAX_UNFINISHED), { signal })
+    const isHeld = (pin: Pin): boolean =>
+      keys.some(({ peerId, fetching }) => isAllocatedTo(pin, peerId) && !fetching.has(cidKey(pin.cid)))
+    return (
+      areAllocated([...lists.keys()]) &&
+      records.every((record) => record?.pin.visibility !== 'private' || isHeld(record.pin))
+    )
+  }
+
+  /** The responses that come in time. */
+  async #ask<Reply>(peerIds: readonly PeerId[], call: (peerId: PeerId) => Promise<Reply>): Promise<Map<PeerId, Reply>> {
+    const responses = new Map<PeerId, Reply>()
+    const pending = new Set(peerIds.filter((peerId) => !this.#overdue.has(peerId)))
+    const ask = async (peerId: PeerId): Promise<void> => {
+      await call(peerId).then(
+        (response) => responses.set(peerId, response),
+        () => {},
+      )
+      pending.delete(peerId)
+      this.#overdue.delete(peerId)
+    }
+    await briefly(Promise.all([...pending].map(ask)))
+    for (const peerId of pending) this.#overdue.add(peerId)
+    return new Map(responses)
+  }
+
+  /** Reads the allocations again. Only the caller that starts the scan waits for it. */
+  async #scanBriefly(): Promise<void> {
+    if (this.#scan !== null) return
+    const found = new Map<string, Pick<Pin, 'allocations'>>()
+    const scan = async (): Promise<void> => {
+      for await (const pins of pinPages(this.#components.consensus, this.#stopped.signal)) addAllocations(found, pins)
+      if (this.#scan?.found !== found) return
+      this.#allocations = found
+      this.#isScanned = true
+    }
+    this.#mayBeStale = false
+    const done = scan()
+      .catch(() => void (this.#mayBeStale = true))
+      .finally(() => this.#scan?.found === found && (this.#scan = null))
+    this.#scan = { done, found }
+    await briefly(done)
+  }
+}
+
+function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, pins: readonly Pin[]): void {
+  for (const { visibility, allocations } of pins)
+    if (visibility === 'private') found.set(allocations.join(), { allocations })
+}
+
+/** The same block can have a CID of version 0 and one of version 1. */
+function otherVersion(cid: CID): CID {
+  if (cid.version === 0) return cid.toV1()
+  const { code, multihash } = cid
+  return code === DAG_PB && multihash.code === SHA2_256 && multihash.size === 32 ? CID.create(0, code, multihash) : cid
+}
+
+async function briefly(work: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined
+  // After a stall of this process, the responses that have arrived are read first.
+  await Promise.race([work, new Promise((resolve) => (timer = setTimeout(() => setImmediate(resolve), RESPONSE_MS)))])
+  clearTimeout(timer)
+}

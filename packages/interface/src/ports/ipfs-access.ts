@@ -1,0 +1,29 @@
+/** What an IPFS node must know to keep private content inside of the cluster. */
+import type { CID } from 'multiformats/cid'
+
+import type { AbortOptions } from '../options.ts'
+import type { PinMode } from '../pin.ts'
+
+/** `foreign`: the CID is not pinned, and no member has it as private content. So the node may look for it outside. */
+export interface IpfsRoot {
+  readonly cid: CID
+  readonly state: 'public' | 'private' | 'unpinned' | 'foreign'
+  readonly mode: PinMode
+}
+
+/** What a node knows about a block. `private`: it has or had the block, and nothing says that the block is public. */
+export type Provenance = 'private' | 'foreign' | 'unknown'
+
+/** The built-in node forgets the members and the public pins when it restarts. Kubo ignores these calls. */
+export interface IpfsAccess {
+  /** Whether the node has these calls. */
+  isSupported(options?: AbortOptions): Promise<boolean>
+  /** Names the nodes of all other members. The node closes its connections to former members. */
+  setMembers(nodeIds: readonly string[], options?: AbortOptions): Promise<void>
+  /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins. */
+  setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
+  /** One value for each CID, in order. Asks no other node. */
+  provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
+  /** Blocks that somebody reads, and that no member sends. Waits up to ten seconds for one. */
+  undecided(options?: AbortOptions): Promise<readonly CID[]>
+}

@@ -1,0 +1,64 @@
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterEach, describe, expect, it } from 'vitest'
+
+import { type TestNode, TestNodes, until } from './test-nodes.ts'
+
+const nodes = new TestNodes()
+afterEach(() => nodes.close())
+
+const CHUNKS = 'cid-version=1&chunker=size-8'
+const setRoots = (node: TestNode, State: string, Cid: string, query = ''): Promise<unknown> =>
+  node.json(`pinset/roots?${query}`, [{ Cid, State, Recursive: true }])
+
+/** Which of these blocks a new outsider gets. It asks for them before `control`, which is public. */
+async function served(node: TestNode, cids: readonly string[]): Promise<readonly boolean[]> {
+  const control = await node.add('control')
+  await setRoots(node, 'public', control)
+  const outsider = await nodes.start()
+  await outsider.connect(node)
+  await Promise.allSettled(cids.map((cid) => outsider.one(`block/stat?arg=${cid}&timeout=300ms`)))
+  await outsider.one(`block/stat?arg=${control}`)
+  return (await outsider.json('pinset/has?blocks=true', cids)) as boolean[]
+}
+
+describe('a private node', () => {
+  it('serves a block that a public and a private pin share, also after its index is rebuilt', async () => {
+    let node = await nodes.start({ isPrivate: true })
+    const [open, secret] = [await node.add('shared..public..', CHUNKS), await node.add('shared..private.', CHUNKS)]
+    const [shared, hidden] = [await node.add('shared..'), await node.add('private.')]
+    for (let round = 0; round < 2; round += 1) {
+      await setRoots(node, 'public', open, 'first=true')
+      expect(await served(node, [secret, hidden])).toEqual([false, false])
+      const outsider = await nodes.start()
+      await outsider.connect(node)
+      expect(String(await outsider.bytes(`cat?arg=${shared}`))).toBe('shared..')
+      await node.running?.close()
+      for (const end of ['', '-wal']) await rm(join(node.directory, 'blocks', `index.sqlite${end}`), { force: true })
+      node = await nodes.start({ directory: node.directory, isPrivate: true, awaitReconciliation: true })
+    }
+  })
+
+  it('forgets its public pins when it restarts', async () => {
+    const before = await nodes.start({ isPrivate: true })
+    const cid = await before.add('public for a while')
+    await setRoots(before, 'public', cid, 'first=true')
+    expect(await before.json('pinset/provenance', [cid])).toEqual(['unknown'])
+    await before.running?.close()
+    const node = await nodes.start({ directory: before.directory, isPrivate: true })
+    expect(await node.json('pinset/provenance', [cid])).toEqual(['private'])
+    await node.json('pinset/roots?first=true', [])
+    expect(await served(node, [cid])).toEqual([false])
+  })
+
+  it('serves a waiting request when its node becomes a member, and disconnects a former member', async () => {
+    const [node, other] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const cid = await node.add('for members')
+    await other.connect(node)
+    const reading = other.bytes(`cat?arg=${cid}`)
+    await node.json('pinset/members', [(await other.one<{ ID: string }>('id')).ID])
+    expect(String(await reading)).toBe('for members')
+    await node.json('pinset/members', [])
+    await until(async () => (await other.one<{ Peers: unknown }>('swarm/peers')).Peers === null)
+  })
+})
