@@ -96,9 +96,9 @@ export async function openNode(
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
       dialsAllTransports: true,
-      onData: (id) => {
+      onData: (id, bytes) => {
         bitswap.heard(id)
-        dagTransfer.heard(id)
+        dagTransfer.heard(id, bytes)
       },
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },

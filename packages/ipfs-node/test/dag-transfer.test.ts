@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
@@ -111,6 +111,23 @@ describe('the transfer of a DAG', () => {
     await node.one(`pin/add?arg=${await add(source, tree(101))}`)
     expect(cidsOf(node)).toEqual(cidsOf(source))
     expect(received(/pinset/u) - first).toBeLessThan(10_000)
+  })
+
+  it('continues on a stream when the source is back after a lost connection', async () => {
+    const [node, source] = (await members(2)) as [TestNode, TestNode]
+    const cid = await add(source, tree(100))
+    const { libp2p, store } = must(source.running)
+    const read = store.disk.read.bind(store.disk)
+    let reads = 0
+    store.disk.read = (row) => {
+      if ((reads += 1) === 12) for (const connection of libp2p.getConnections()) connection.abort(new Error('lost'))
+      return read(row)
+    }
+    const get = vi.spyOn(store, 'get')
+    await node.one(`pin/add?arg=${cid}`)
+    expect(cidsOf(node)).toEqual(cidsOf(source))
+    // Only Bitswap reads with `get`.
+    expect(get.mock.calls.length).toBeLessThan(10)
   })
 
   it('gives nothing to a non-member, which uses Bitswap instead', async () => {

@@ -20,6 +20,7 @@ import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import { DagClient, StreamError } from './dag-client.ts'
 import { DagServer } from './dag-server.ts'
 import { BLOCKS, type Listed, MANIFEST, MAX_CIDS, PROTOCOL } from './messages.ts'
+import { RateMeter } from './rate-meter.ts'
 import type { Release } from './request-window.ts'
 
 /** The length of the first manifest. The next ones are longer if most of their blocks are new. */
@@ -38,6 +39,8 @@ const MAX_POLL_MS = 250
 const MAX_PENDING_MS = 120_000
 /** Referrals to a member are ignored for this time after its stream has failed. */
 const FAILED_MS = 30_000
+/** From a member that has been faster than this, Bitswap fetches the first block. That needs half the CPU time. */
+const FAST_BYTES_PER_SECOND = 2_000_000
 const ENDED = new Error('the transfer has ended')
 
 export interface DagTransferComponents {
@@ -54,6 +57,8 @@ export interface PullOptions {
   readonly onBlock: (bytes: number) => void
 }
 
+type Outcome = 'ended' | 'interrupted'
+
 /** The blocks of a request that have not come. */
 interface Rest {
   readonly referred: Map<string, Listed[]>
@@ -63,8 +68,8 @@ interface Rest {
 
 export class DagTransfer {
   readonly #components: DagTransferComponents
-  /** The connected nodes that have this protocol. Kubo lacks it. */
-  readonly #peers = new Set<string>()
+  /** The connected nodes that have this protocol, and how fast they send. Kubo lacks the protocol. */
+  readonly #peers = new Map<string, RateMeter>()
   readonly #clients = new Map<string, DagClient>()
   /** The requests to sources, by multihash, until their blocks are in the index. */
   readonly #pending = new Map<string, Promise<unknown>>()
@@ -81,7 +86,7 @@ export class DagTransfer {
       maxOutboundStreams: MAX_STREAMS,
     })
     await libp2p.register(PROTOCOL, {
-      onConnect: (id) => void this.#peers.add(id.toString()),
+      onConnect: (id) => void this.#peers.set(id.toString(), new RateMeter()),
       onDisconnect: (id) => void this.#peers.delete(id.toString()),
     })
     // After a change of address, the older connections are dead.
@@ -92,14 +97,17 @@ export class DagTransfer {
     })
   }
 
-  /** Whether this node can pull from the other node. */
-  canPullFrom(peer: string): boolean {
-    return this.#peers.has(peer) && this.#components.isMember(peer)
+  /** Whether to pull even the first block from this node: it is a member, and its line may be slow. */
+  sparesUplinkOf(peer: string): boolean {
+    const peak = this.#peers.get(peer)?.peakBytesPerSecond ?? Infinity
+    return peak < FAST_BYTES_PER_SECOND && this.#components.isMember(peer)
   }
 
   /** Call this when bytes from a node arrive. */
-  heard(id: PeerId): void {
-    this.#clients.get(id.toString())?.heard()
+  heard(id: PeerId, bytes: number): void {
+    const name = id.toString()
+    this.#peers.get(name)?.add(bytes)
+    this.#clients.get(name)?.heard()
   }
 
   /**
@@ -107,18 +115,23 @@ export class DagTransfer {
    * still stored, so that the next attempt does not fetch them again.
    *
    * @param sources - nodes that have the root. They are asked first. If there are only non-members, nobody is asked.
+   * @returns `interrupted` if a member was disconnected during its transfer.
    */
-  async pull(root: CID, sources: ReadonlySet<string>, options: PullOptions): Promise<void> {
+  async pull(root: CID, sources: ReadonlySet<string>, options: PullOptions): Promise<Outcome> {
     const { libp2p, store, isMember } = this.#components
-    if (sources.size > 0 && ![...sources].some(isMember)) return
+    if (sources.size > 0 && ![...sources].some(isMember)) return 'ended'
     const members = new Set([...sources, ...libp2p.getPeers().map(String)].filter(isMember))
+    let outcome: Outcome = 'ended'
     for (const member of members)
-      for (let attempt = 0; attempt < MAX_ATTEMPTS && !store.isComplete(root); attempt += 1)
+      for (let attempt = 0; attempt < MAX_ATTEMPTS && !store.isComplete(root); attempt += 1) {
         if ((await this.#pullFrom(member, root, options)) === 'ended') break
+        if (this.#newestConnection(member) === undefined) outcome = 'interrupted'
+      }
+    return outcome
   }
 
   /** `interrupted`: the connection has changed. */
-  async #pullFrom(member: string, root: CID, options: PullOptions): Promise<'ended' | 'interrupted'> {
+  async #pullFrom(member: string, root: CID, options: PullOptions): Promise<Outcome> {
     const source = this.#client(member, 0)
     if (source === undefined) return 'ended'
     const ended = new AbortController()
@@ -148,6 +161,8 @@ export class DagTransfer {
     if (absent.length === 0) return 0
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
     const wanted = this.#notStored(await source.request(request, MANIFEST.decode))
+    // If everything is new, a long manifest saves the pause between two rounds.
+    if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(root, MAX_CIDS, source, options)
     const fetches: Promise<void>[] = []
     const failure = Promise.withResolvers<void>()
     const start = async (): Promise<void> => {

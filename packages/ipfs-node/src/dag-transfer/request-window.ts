@@ -4,11 +4,11 @@
  * The window is about what the member has answered in the last second. So it fills a fast line, and on a slow line a
  * new request waits only for about one second and one block.
  */
+import { RateMeter } from './rate-meter.ts'
 
 const MIN_WINDOW_BYTES = 128 << 10
 /** This limits the memory of both nodes, and allows 60 MB/s at a round trip of 100 ms. */
 const MAX_WINDOW_BYTES = 6 << 20
-const MEMORY_MS = 1000
 
 /** A part of the window. Release it exactly once. */
 export type Release = () => void
@@ -16,11 +16,10 @@ export type Release = () => void
 export class RequestWindow {
   readonly #queue = new Set<() => void>()
   #usedBytes = 0
-  /** The answered bytes, with exponential decay. */
-  #recent = { bytes: 0, atMs: 0 }
+  readonly #answered = new RateMeter()
 
   get bytes(): number {
-    return Math.min(MAX_WINDOW_BYTES, MIN_WINDOW_BYTES + this.#recentBytes())
+    return Math.min(MAX_WINDOW_BYTES, MIN_WINDOW_BYTES + this.#answered.bytesPerSecond)
   }
 
   /** Waits in a queue until the window is not full. The last request may exceed the window. */
@@ -40,7 +39,7 @@ export class RequestWindow {
 
   /** Call this when the member has sent requested blocks, or has referred them. */
   answered(bytes: number): void {
-    this.#recent = { bytes: this.#recentBytes() + bytes, atMs: performance.now() }
+    this.#answered.add(bytes)
   }
 
   #take(bytes: number): Release {
@@ -53,9 +52,5 @@ export class RequestWindow {
         grant()
       }
     }
-  }
-
-  #recentBytes(): number {
-    return this.#recent.bytes * Math.exp((this.#recent.atMs - performance.now()) / MEMORY_MS)
   }
 }

@@ -19,7 +19,7 @@ import { walkDag } from './walk-dag.ts'
 /** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
 const MAX_NAME_BYTES = 255
-const FOUND = new Error('a member has the root')
+const FOUND = new Error('a member has the block')
 
 /** The blocks that a pin has fetched or found, and their bytes. */
 export interface PinProgress {
@@ -45,7 +45,7 @@ export interface Copy {
 export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'>
-  readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
+  readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'sparesUplinkOf'>
   readonly gateways?: Pick<Gateways, 'pull'>
 }
 
@@ -180,23 +180,35 @@ export class Pins {
   async #pull(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer, gateways } = this.#components
     const { transfer, session, signal, progress } = fetch
-    // The DAG transfer brings the root too, so that content of a single block also leaves its source once.
+    const onBlock = (bytes: number): void => count(progress, bytes)
+    for (let next: CID | undefined = root; next !== undefined;) {
+      await this.#findSource(next, fetch)
+      await transfer.flush()
+      if (store.isComplete(root)) break
+      const { blocks } = progress
+      const outcome = await dagTransfer?.pull(root, session.havers, { transfer, signal, onBlock })
+      // A transfer that has worked continues when its source is back.
+      next = outcome === 'interrupted' && progress.blocks > blocks ? store.index.missing(root, 1)[0] : undefined
+    }
+    await gateways?.pull(root, session.havers, { transfer, signal, onBlock })
+  }
+
+  /** Gets a block with Bitswap, unless the DAG transfer can bring it. So a single block also leaves its source once. */
+  async #findSource(cid: CID, fetch: Fetch): Promise<void> {
+    const { session, signal } = fetch
     const found = new AbortController()
+    session.havers.clear()
     session.takeOver = (peer) => {
-      if (dagTransfer?.canPullFrom(peer) === true) found.abort(FOUND)
+      if (this.#components.dagTransfer?.sparesUplinkOf(peer) === true) found.abort(FOUND)
       return found.signal.aborted
     }
     try {
-      await this.#get(root, { ...fetch, signal: AbortSignal.any([signal, found.signal]) })
+      await this.#get(cid, { ...fetch, signal: AbortSignal.any([signal, found.signal]) })
     } catch (err) {
       if (!found.signal.aborted) throw err
     } finally {
       session.takeOver = undefined
     }
-    await transfer.flush()
-    const onBlock = (bytes: number): void => count(progress, bytes)
-    if (!store.isComplete(root)) await dagTransfer?.pull(root, session.havers, { transfer, signal, onBlock })
-    await gateways?.pull(root, session.havers, { transfer, signal, onBlock })
   }
 
   async #get(cid: CID, fetch: Fetch): Promise<Uint8Array> {

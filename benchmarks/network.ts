@@ -1,0 +1,176 @@
+/**
+ * Copies content from a leader behind a slow or long line, beside plain Kubo nodes on the same machines.
+ *
+ *     npm run bench -- network
+ *     npm run bench -- network --only slow --megabits 2 --queue 2000 --no-kubo
+ *     npm run bench -- network --only slow --megabits 10 --limit 100000 --megabytes 4 --behind-kubo
+ *
+ * `slow`: what the router sends for two copies, and whether its queue (`--queue` ms) causes elections. The content is
+ * one file, then 40 pins of one block. `--limit` sets `cluster.uploadBytesPerSecond`; `--behind-kubo` gives each peer a Kubo.
+ * `far`: the time for one copy at a round trip of 100 ms, as the median of `--runs`. Pinset's time includes the write to the pinset.
+ *
+ * Needs root, iproute2, nftables, and Python for the delay. The machines are network namespaces; the source uses CUBIC.
+ */
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+import { parseArgs } from 'node:util'
+
+import { type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { BINARY, hasKubo } from '../test/kubo/test-kubo.ts'
+import { canMakeMachines } from '../test/machines/machines.ts'
+import { bytesWhenQuiet, delayLine, limitUplink, uplinkOf } from '../test/machines/slow-line.ts'
+import { UplinkLayout } from '../test/machines/uplink-layout.ts'
+
+const PINS = 40
+const PIN_BYTES = 100_000
+
+const { values } = parseArgs({
+  allowNegative: true,
+  options: {
+    only: { type: 'string', default: 'slow,far' },
+    megabits: { type: 'string', default: '10,2' },
+    megabytes: { type: 'string' },
+    queue: { type: 'string', default: '2000' },
+    runs: { type: 'string', default: '3' },
+    limit: { type: 'string' },
+    kubo: { type: 'boolean', default: true },
+    'behind-kubo': { type: 'boolean', default: false },
+  },
+})
+
+/** Pinset, or three Kubos. */
+interface System {
+  /** Adds a path in the home directory of `nas`, without copies. @returns its CID. */
+  store(path: string): Promise<string>
+  copy(cids: readonly string[], peers: readonly TestPeer[]): Promise<unknown>
+}
+
+if (!canMakeMachines()) process.exit(1)
+if (values.only.includes('slow')) await slow()
+if (values.only.includes('far')) await far()
+
+async function slow(): Promise<void> {
+  await using layout = new UplinkLayout()
+  const { router, server, office } = layout
+  const systems = await start(layout)
+  say('', 'sent ÷ size', 's', 'queue, ms', 'elections')
+  for (const megabits of values.megabits.split(',').map(Number)) {
+    const fileBytes = 1e6 * Number(values.megabytes ?? (megabits < 10 ? 8 : 30))
+    limitUplink(router, { megabits, queueMs: Number(values.queue) })
+    for (const sizes of [[fileBytes], Array.from({ length: PINS }, () => PIN_BYTES)])
+      for (const [name, system] of systems) {
+        const cids: string[] = []
+        for (const size of sizes) {
+          writeFileSync(join(layout.directoryOf('nas'), 'file'), randomBytes(size))
+          cids.push(await (sizes.length > 1 && system === layout ? storeQuickly(layout, size) : system.store('file')))
+        }
+        await layout.lead(layout.nas)
+        const [before, term] = [await bytesWhenQuiet(router), await layout.term()]
+        let backlog = 0
+        const watch = setInterval(() => (backlog = Math.max(backlog, uplinkOf(router).backlog)), 250)
+        const seconds = await time(() => system.copy(cids, [server, office])).finally(() => clearInterval(watch))
+        const bytes = sizes.reduce((sum, size) => sum + size)
+        say(
+          `${megabits} Mbit/s, ${sizes.length} × ${bytes / sizes.length / 1e6} MB, ${name}`,
+          (((await bytesWhenQuiet(router)) - before) / bytes).toFixed(2),
+          seconds.toFixed(1),
+          (backlog / megabits / 125).toFixed(0),
+          system === layout ? `${(await layout.term()) - term}` : '-',
+        )
+      }
+  }
+}
+
+async function far(): Promise<void> {
+  await using layout = new UplinkLayout()
+  await delayLine(layout.router, { roundTripMs: 100 })
+  const systems = await start(layout)
+  const shapes = {
+    '2000 files of 4 kB': Array.from({ length: 2000 }, (_, n) => [`${n % 20}`, `${n}`]),
+    '50 nested folders': Array.from({ length: 50 }, (_, n) => [...'d'.repeat(n), 'file']),
+  }
+  say('100 ms', 'Pinset, s', 'Kubo, s', '× faster')
+  let trees = 0
+  for (const [title, paths] of Object.entries(shapes)) {
+    const medians: number[] = []
+    for (const system of systems.values()) {
+      const times: number[] = []
+      for (let run = 0; run < Number(values.runs); run += 1) {
+        const tree = join(layout.directoryOf('nas'), `tree-${(trees += 1)}`)
+        for (const path of paths) {
+          mkdirSync(join(tree, ...path.slice(0, -1)), { recursive: true })
+          writeFileSync(join(tree, ...path), randomBytes(4000))
+        }
+        const cid = await system.store(tree)
+        times.push(await time(() => system.copy([cid], [layout.server])))
+      }
+      medians.push(times.toSorted((a, b) => a - b)[times.length >> 1] ?? NaN)
+    }
+    const [ours = NaN, theirs = NaN] = medians
+    say(title, ...[ours, theirs, theirs / ours].map((figure) => (Number.isNaN(figure) ? '-' : figure.toFixed(2))))
+  }
+}
+
+async function start(layout: UplinkLayout): Promise<Map<string, System>> {
+  if (values.limit !== undefined) layout.configure(layout.nas, { PINSET_CLUSTER_UPLOAD_BYTES_PER_SECOND: values.limit })
+  if (values['behind-kubo']) await Promise.all(layout.peers.map((peer) => layout.startKubo(peer)))
+  await layout.form()
+  const systems = new Map<string, System>([['Pinset', layout]])
+  return values.kubo && hasKubo ? systems.set('Kubo', await startKubos(layout)) : systems
+}
+
+/** Adds a small file without starting a command. */
+async function storeQuickly({ nas }: UplinkLayout, size: number): Promise<string> {
+  const content = randomBytes(size / 2).toString('hex')
+  const body = `--part\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n${content}\r\n--part--\r\n`
+  const url = `${nas.runFile.api}/add?replication=1&user-allocations=${nas.runFile.peerId}`
+  const headers = { 'content-type': 'multipart/form-data; boundary=part' }
+  const response = await (await nas.host.fetch(url, { method: 'POST', body, headers })).text()
+  return (JSON.parse(response) as { cid: string }).cid
+}
+
+/** The Kubos are connected to each other directly. They end with their machines. */
+async function startKubos({ nas, server, office }: UplinkLayout): Promise<System> {
+  const call = async (peer: TestPeer, command: string): Promise<string> => {
+    const response = await peer.host.fetch(`http://127.0.0.1:5101/api/v0/${command}`, { method: 'POST' })
+    if (!response.ok) throw new Error(`${command}: ${await response.text()}`)
+    return await response.text()
+  }
+  const env = { ...process.env, IPFS_PATH: '.plain-kubo', IPFS_TELEMETRY: 'off' }
+  const spawn = (peer: TestPeer, ...args: string[]): Readable =>
+    peer.host.spawn(BINARY, args, { env, stdio: ['ignore', 'pipe', 'ignore'] }).stdout as Readable
+  const addresses = JSON.stringify({ API: '/ip4/127.0.0.1/tcp/5101', Swarm: ['/ip4/0.0.0.0/tcp/4101'] })
+  for (const peer of [server, office, nas]) {
+    await text(spawn(peer, 'init', '--profile', 'test', '--empty-repo'))
+    await text(spawn(peer, 'config', '--json', 'Addresses', addresses))
+    spawn(peer, 'daemon', '--routing=none').resume()
+    await until('Kubo responds', () => call(peer, 'id'))
+  }
+  for (const [from, to] of [
+    [nas, server],
+    [nas, office],
+    [office, server],
+  ] as const) {
+    const { Addresses } = JSON.parse(await call(to, 'id')) as { readonly Addresses: readonly string[] }
+    await call(from, `swarm/connect?arg=${Addresses.find((address) => address.startsWith('/ip4/10.'))}`)
+  }
+  return {
+    store: async (path) => (await text(spawn(nas, 'add', '--recursive', '--quieter', path))).trim(),
+    copy: (cids, peers) =>
+      Promise.all(peers.flatMap((peer) => cids.map((cid) => call(peer, `pin/add?progress=true&arg=${cid}`)))),
+  }
+}
+
+/** In seconds. */
+async function time(work: () => Promise<unknown>): Promise<number> {
+  const beginMs = performance.now()
+  await work()
+  return (performance.now() - beginMs) / 1000
+}
+
+function say(title: string, ...columns: readonly string[]): void {
+  process.stdout.write(`${title.padEnd(36)}${columns.map((column) => column.padStart(13)).join('')}\n`)
+}
