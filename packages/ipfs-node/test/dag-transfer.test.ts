@@ -1,5 +1,6 @@
+import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
@@ -15,18 +16,22 @@ async function admit(other: TestNode, node: TestNode): Promise<void> {
 }
 
 /** Counts the bytes that a node receives, by the protocol of the stream. */
-function receivedBy({ running }: TestNode): (protocol: RegExp) => number {
+function receivedBy({ running }: TestNode, onBytes = (): void => {}): (protocol: RegExp) => number {
+  const { libp2p } = must(running)
   const streams = new Map<{ readonly protocol: string }, number>()
-  for (const connection of must(running).libp2p.getConnections()) {
-    const watch = (stream: (typeof connection.streams)[number]): void =>
-      stream.addEventListener('message', ({ data }) => streams.set(stream, (streams.get(stream) ?? 0) + data.length))
+  const watch = (connection: Connection): void => {
     const newStream = connection.newStream.bind(connection)
     connection.newStream = async (...args) => {
       const stream = await newStream(...args)
-      watch(stream)
+      stream.addEventListener('message', ({ data }) => {
+        streams.set(stream, (streams.get(stream) ?? 0) + data.length)
+        queueMicrotask(onBytes)
+      })
       return stream
     }
   }
+  for (const connection of libp2p.getConnections()) watch(connection)
+  libp2p.addEventListener('connection:open', ({ detail }) => watch(detail))
   return (protocol) =>
     [...streams].reduce((sum, [stream, bytes]) => sum + (protocol.test(stream.protocol) ? bytes : 0), 0)
 }
@@ -116,18 +121,14 @@ describe('the transfer of a DAG', () => {
   it('continues on a stream when the source is back after a lost connection', async () => {
     const [node, source] = (await members(2)) as [TestNode, TestNode]
     const cid = await add(source, tree(100))
-    const { libp2p, store } = must(source.running)
-    const read = store.disk.read.bind(store.disk)
-    let reads = 0
-    store.disk.read = (row) => {
-      if ((reads += 1) === 12) for (const connection of libp2p.getConnections()) connection.abort(new Error('lost'))
-      return read(row)
-    }
-    const get = vi.spyOn(store, 'get')
+    const [first, ...others] = must(node.running).libp2p.getConnections()
+    const received = receivedBy(node, () => {
+      if (received(/pinset/u) > 1_500_000) for (const each of [first, ...others]) each?.abort(new Error('lost'))
+    })
     await node.one(`pin/add?arg=${cid}`)
     expect(cidsOf(node)).toEqual(cidsOf(source))
-    // Only Bitswap reads with `get`.
-    expect(get.mock.calls.length).toBeLessThan(10)
+    expect(first?.status).not.toBe('open')
+    expect(received(/pinset/u)).toBeGreaterThan(2_900_000)
   })
 
   it('gives nothing to a non-member, which uses Bitswap instead', async () => {
