@@ -90,7 +90,7 @@ async function far(): Promise<void> {
   const systems = await start(layout)
   const shapes = {
     '2000 files of 4 kB': Array.from({ length: 2000 }, (_, n) => [`${n % 20}`, `${n}`]),
-    '50 nested folders': Array.from({ length: 50 }, (_, n) => [...'d'.repeat(n), 'file']),
+    '50 nested folders': Array.from({ length: 50 }, (_, n) => [...Array.from({ length: n }, () => 'folder'), 'file']),
   }
   say('100 ms', 'Pinset, s', 'Kubo, s', '× faster')
   let trees = 0

@@ -212,7 +212,8 @@ export class DagTransfer {
     const untilMs = performance.now() + MAX_PENDING_MS
     const failed: Listed[] = []
     let pending = blocks
-    for (let pauseMs = MIN_POLL_MS; holder !== undefined && performance.now() < untilMs; pauseMs *= 1.5) {
+    for (let pauseMs = MIN_POLL_MS; performance.now() < untilMs; pauseMs *= 1.5) {
+      if (holder === undefined) break
       const [client, release] = await acquireEither(holder, source, bytesOf(pending), signal)
       try {
         const rest = await this.#request(pending, client, request).finally(release)
@@ -300,12 +301,13 @@ async function acquireEither(
   const decided = new AbortController()
   const either = AbortSignal.any([signal, decided.signal])
   const { promise, resolve, reject } = Promise.withResolvers<readonly [DagClient, Release]>()
+  const take = (client: DagClient, release: Release): void => {
+    if (decided.signal.aborted) release()
+    else resolve([client, release])
+    decided.abort(ENDED)
+  }
   const acquire = (client: DagClient): void =>
-    void client.window.acquire(bytes, either).then((release) => {
-      if (decided.signal.aborted) release()
-      else resolve([client, release])
-      decided.abort(ENDED)
-    }, reject)
+    void client.window.acquire(bytes, either).then((release) => take(client, release), reject)
   acquire(first)
   const timer = setTimeout(acquire, PATIENCE_MS, second)
   try {
