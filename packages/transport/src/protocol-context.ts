@@ -1,11 +1,11 @@
 /** What the Raft, snapshot and RPC protocols share. */
 import type { Admission, Logger, PeerId } from '@pinset/interface'
 
-import type { ConnectionManager } from './connection-manager.ts'
 import type { Side } from './handshake.ts'
 import { helloOf } from './handshake.ts'
 import type { TransportLimits } from './limits.ts'
-import type { MemberLinks } from './member-links.ts'
+import type { ConnectionManager } from './links/connection-manager.ts'
+import type { MemberLinks } from './links/member-links.ts'
 import type { NoticeLog } from './notice-log.ts'
 import type { Processes } from './processes.ts'
 import type { TrafficMeters } from './traffic.ts'

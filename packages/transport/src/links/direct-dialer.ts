@@ -1,10 +1,10 @@
 /** Knows the addresses of other peers, and dials each member until it has a direct connection. */
 import { messageOf, type MultiaddrText, type PeerAddresses, type PeerId, PeerUnreachableError } from '@pinset/interface'
 
-import type { TransportLimits } from './limits.ts'
-import { withoutPeerId } from './multiaddrs.ts'
-import type { Link, Network } from './network/network.ts'
-import type { NoticeLog } from './notice-log.ts'
+import type { TransportLimits } from '../limits.ts'
+import { withoutPeerId } from '../multiaddrs.ts'
+import type { Link, Network } from '../network/network.ts'
+import type { NoticeLog } from '../notice-log.ts'
 
 /** The peer with the larger id dials this much later, so that two peers rarely dial each other at once. */
 const HEAD_START_MS = 100

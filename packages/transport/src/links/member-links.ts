@@ -8,10 +8,10 @@
  */
 import type { Admission, LinkReport, Logger, PeerId } from '@pinset/interface'
 
-import { encodeLinkReport } from './codec/raft-codec.ts'
+import { encodeLinkReport } from '../codec/raft-codec.ts'
+import type { TransportLimits } from '../limits.ts'
+import type { Network } from '../network/network.ts'
 import type { ConnectionManager } from './connection-manager.ts'
-import type { TransportLimits } from './limits.ts'
-import type { Network } from './network/network.ts'
 
 /** Each member sends a query after this time for each member, so that the number of queries does not grow with the cluster. */
 const QUERY_INTERVAL_MS = 2_000

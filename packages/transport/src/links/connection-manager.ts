@@ -6,8 +6,8 @@
  */
 import type { Logger, MultiaddrText, PeerAddresses, PeerId } from '@pinset/interface'
 
+import type { Link } from '../network/network.ts'
 import { DirectDialer, type DirectDialerInit, NOT_REACHED } from './direct-dialer.ts'
-import type { Link } from './network/network.ts'
 
 /** A connection that ends sooner counts as a failed dial, so that the time between dials grows. */
 const GOOD_LINK_MS = 1_000
