@@ -154,7 +154,7 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
     it('keeps what it knows about the copies when a caller gives up a request for the id', async () => {
       await ipfs.id()
       const { instance } = await ipfs.storeHealth()
-      await expect(ipfs.id({ signal: AbortSignal.abort() })).rejects.toThrow()
+      await expect(ipfs.id({ signal: AbortSignal.abort() })).rejects.toThrow('aborted')
       await ipfs.id()
       expect(await ipfs.storeHealth()).toMatchObject({ instance })
     })

@@ -83,7 +83,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         ipfs,
         privateContent: { check: async (cids) => cids.map(() => 'foreign') },
         watch,
-        ipfsConnections: new IpfsConnections({ ipfs, logger: silentLogger }, init),
+        ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
         ipfsProblems: new IpfsProblems({ watch, tracker }, init),
         counters: new Counters(),
         metrics: async () => '',

@@ -29,7 +29,7 @@ import type { TransportLimits } from './limits.ts'
 import { ConnectionManager } from './links/connection-manager.ts'
 import type { AddressBook } from './links/direct-dialer.ts'
 import { MemberLinks } from './links/member-links.ts'
-import type { ByteStream, Link, Network, Protocol } from './network/network.ts'
+import type { ByteStream, Link, Network, Protocol, Route } from './network/network.ts'
 import { NoticeLog } from './notice-log.ts'
 import { Processes } from './processes.ts'
 import type { ProtocolContext } from './protocol-context.ts'
@@ -40,13 +40,6 @@ import { SnapshotReceiver } from './snapshot/snapshot-receiver.ts'
 import { sendSnapshot } from './snapshot/snapshot-sender.ts'
 import { createTrafficMeters, readTraffic } from './traffic.ts'
 import { MemberTunnels, type Tunnels } from './tunnel/tunnels.ts'
-
-/** How this peer is connected to another peer. */
-export type Route =
-  /** Others can dial `remoteAddress` only if `openedBySelf` is true. It ends with `/p2p/<peer id>`. */
-  | { readonly kind: 'direct'; readonly openedBySelf: boolean; readonly remoteAddress: MultiaddrText }
-  /** Both peers have a direct connection to the member `relay`. */
-  | { readonly kind: 'relayed'; readonly relay: PeerId }
 
 /** Connects one peer with the others. */
 export interface Transport extends RaftTransport, Rpc, Dialer {

@@ -242,10 +242,22 @@ describe('the libp2p transport', () => {
     const member = await lab.peer('member')
     hub.admission.members = new Set([member.id])
     const nonMembers: Network[] = []
-    const idle = { onLink: () => undefined, onLinkClosed: () => undefined, onStream: () => undefined }
+    const idle = {
+      onLink: () => undefined,
+      onLinkClosed: () => undefined,
+      onStream: () => undefined,
+      onTunnel: () => undefined,
+    }
     try {
       for (let position = 0; position < 8; position++) {
-        const init = { privateKey: await generatePrivateKey(), secrets, listen: [], announce: [], maxPending: 1 }
+        const init = {
+          privateKey: await generatePrivateKey(),
+          secrets,
+          listen: [],
+          announce: [],
+          maxPending: 1,
+          handshakeMs: 10_000,
+        }
         const nonMember = await createLibp2pNetwork(init, new FakeLogger())
         nonMembers.push(nonMember)
         await nonMember.start(idle)
@@ -277,10 +289,22 @@ describe('the libp2p transport', () => {
     let network: Network
     beforeEach(async () => {
       network = await createLibp2pNetwork(
-        { privateKey: await generatePrivateKey(), secrets, listen: [LOOPBACK], announce: [], maxPending: 1 },
+        {
+          privateKey: await generatePrivateKey(),
+          secrets,
+          listen: [LOOPBACK],
+          announce: [],
+          maxPending: 1,
+          handshakeMs: 10_000,
+        },
         new FakeLogger(),
       )
-      await network.start({ onLink: () => undefined, onLinkClosed: () => undefined, onStream: () => undefined })
+      await network.start({
+        onLink: () => undefined,
+        onLinkClosed: () => undefined,
+        onStream: () => undefined,
+        onTunnel: () => undefined,
+      })
     })
     afterEach(async () => {
       await network.stop()

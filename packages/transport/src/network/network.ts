@@ -50,6 +50,13 @@ export interface Link {
   close(): void
 }
 
+/** How this peer is connected to another peer. */
+export type Route =
+  /** Others can dial `remoteAddress` only if `openedBySelf` is true. It ends with `/p2p/<peer id>`. */
+  | { readonly kind: 'direct'; readonly openedBySelf: boolean; readonly remoteAddress: MultiaddrText }
+  /** Both peers have a direct connection to the member `relay`. */
+  | { readonly kind: 'relayed'; readonly relay: PeerId }
+
 export interface NetworkHandler {
   onLink(link: Link): void
   onLinkClosed(link: Link): void

@@ -13,6 +13,7 @@ import {
   OverloadedError,
   type PeerId,
   PeerUnreachableError,
+  type Rpc,
   type RpcMethod,
 } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
@@ -21,7 +22,7 @@ import { type AddressInfo, createServer, type Server, type Socket } from 'node:n
 import * as z from 'zod'
 
 import type { TransportLimits } from '../limits.ts'
-import type { Transport } from '../transport.ts'
+import type { Route } from '../network/network.ts'
 import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel } from './tunnel.ts'
@@ -51,7 +52,11 @@ export interface Tunnels {
 }
 
 interface TunnelsComponents {
-  readonly transport: Pick<Transport, 'peerId' | 'call' | 'handle' | 'route' | 'onRouteChange'>
+  readonly transport: Pick<Rpc, 'call' | 'handle'> & {
+    readonly peerId: PeerId
+    route(peer: PeerId): Route | null
+    onRouteChange(listener: (peer: PeerId) => void): void
+  }
   readonly isMember: (peer: PeerId) => boolean
   readonly limits: TransportLimits
   readonly logger: Logger
