@@ -91,6 +91,36 @@ describe('Allocator', () => {
     expect(allocator.allocate(request)).toEqual([member.peerId])
   })
 
+  it('gives all pins of a replaced peer to its successor, and to nobody else while the successor is expected', async ({
+    onTestFinished,
+  }) => {
+    const clock = new VirtualClock()
+    const consensus = new AllocatingConsensus()
+    const [old, next, others] = [memberOf('old').peerId, memberOf('next'), [member, memberOf('b'), memberOf('c')]]
+    const replaced = [{ peerId: old, successor: next.peerId }]
+    let at = { index: 1, membership: { ...NO_MEMBERS, members: others, returning: [next], replaced } }
+    consensus.peers = () => at
+    const rpc = new FakeRpc()
+    for (const { peerId } of [...others, next]) rpc.respond(peerId, INFO, () => toResponse({}))
+    const options = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [old] }
+    for (let n = 0; n < 8; n++) consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
+    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    consensus.allocate = (request) => allocator.allocate(request)
+    lead(allocator, onTestFinished)
+    const namedSoon = async (): Promise<readonly PeerId[]> => {
+      for (let second = 0; second < 5; second++) {
+        await turn()
+        clock.advance(1000)
+        await turn()
+      }
+      return (await consensus.all()).flatMap((pin) => pin.allocations.concat(pin.userAllocations))
+    }
+
+    expect(await namedSoon()).toEqual(Array.from({ length: 12 }, () => old))
+    at = { index: 2, membership: { ...at.membership, members: [...others, next], returning: [] } }
+    expect(await namedSoon()).toEqual(Array.from({ length: 12 }, () => next.peerId))
+  })
+
   it('soon tries again to move a pin when the cluster was too busy', async ({ onTestFinished }) => {
     const clock = new VirtualClock()
     const consensus = new BusyConsensus()

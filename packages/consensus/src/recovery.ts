@@ -1,5 +1,5 @@
 /** Reads the database of a peer that does not run, and lets this peer go on alone when the other members are lost. */
-import { type Member, type Membership, type PeerId, type StateWrite } from '@pinset/interface'
+import { type Member, type Membership, type PeerId, PREPARED_INVITATION, type StateWrite } from '@pinset/interface'
 import type { NodeId } from '@pinset/raft'
 
 import { decodeEntries } from './codec/entry-codec.ts'
@@ -71,10 +71,11 @@ export async function recoverCluster(
     mayBeAway: false,
     supportedVersion: OPERATION_VERSION,
   }
+  // A peer that was given up may have an invitation. Only the prepared secret goes on working, for the machines with empty volumes.
+  const invitations = membership.invitations.filter((each) => each.name === PREPARED_INVITATION)
   const data = encodeMembershipEntry({
     version: OPERATION_VERSION,
-    // A peer that was given up may have an invitation.
-    next: { ...membership, members: [self], invitations: [], returning: [] },
+    next: { ...membership, members: [self], invitations, returning: [] },
     cause: { op: 'recover', requestId: { peerId, storageId, startedMs: timeMs, serial: 1, lowWater: 0 }, timeMs },
   })
   // With the time, two peers that both go on alone are in different epochs. Their logs contradict each other.

@@ -7,6 +7,8 @@ export interface JoinInit {
   readonly clusterId?: string
   /** Addresses of members. One member that responds is enough. Each address ends in `/p2p/<peerId>`. */
   readonly addresses: readonly MultiaddrText[]
+  /** Finds the addresses again before each attempt. Its result replaces `addresses`. Rejects only when the signal is aborted. */
+  readonly discover?: (signal: AbortSignal) => Promise<readonly MultiaddrText[]>
   /** The secret part of the invitation. Missing: this peer is a member already. */
   readonly ticket?: Uint8Array
   /** This peer may be off for weeks. See `MemberSettings`. @default false */

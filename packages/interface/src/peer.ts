@@ -54,6 +54,8 @@ export interface Membership {
    * leader finds the peer here and adds it without an invitation.
    */
   readonly returning: readonly Member[]
+  /** Peers that have lost their key, each with the peer that has taken its place and gets its allocations. The oldest first. */
+  readonly replaced: readonly { readonly peerId: PeerId; readonly successor: PeerId }[]
 }
 
 /** The membership of a peer that has not joined a cluster yet. */
@@ -64,6 +66,7 @@ export const NO_MEMBERS: Membership = Object.freeze({
   secrets: [],
   invitations: [],
   returning: [],
+  replaced: [],
 })
 
 /** A change of the settings that all members share. */

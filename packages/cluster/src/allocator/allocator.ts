@@ -28,6 +28,7 @@ import { allocate, type Candidate } from './allocate.ts'
 import { PeerReports } from './peer-reports.ts'
 import { averagePinBytes, planRebalancing } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
+import { Successors } from './successors.ts'
 
 export interface AllocatorComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logPin'>
@@ -93,6 +94,7 @@ export class Allocator {
   readonly #components: AllocatorComponents
   readonly #repinAfterMs: number
   readonly #reports: PeerReports
+  readonly #successors: Successors
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
   /** By lost peer. */
@@ -109,11 +111,13 @@ export class Allocator {
     this.#components = components
     this.#repinAfterMs = repinAfterMs
     this.#stuck = new StuckPins(components)
+    this.#successors = new Successors(components, repinAfterMs)
     this.#reports = new PeerReports(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
   /** Chooses the allocations of a pin, for consensus. */
-  allocate(request: AllocationRequest): readonly PeerId[] {
+  allocate(asked: AllocationRequest): readonly PeerId[] {
+    const request = this.#successors.applyTo(asked)
     const move = this.#moves.size === 0 ? undefined : this.#moves.get(cidKey(request.cid))
     const candidates = this.#recentCandidates()
     return move === undefined ? allocate(request, candidates) : reallocate(request, candidates, move)
@@ -299,7 +303,7 @@ export class Allocator {
     await using view = await consensus.state()
     return view.allocatedPeers
       .map((peerId) => ({ peerId, leaves: !members.has(peerId) || this.#isLeaving(peerId) }))
-      .filter(({ peerId, leaves }) => leaves || this.#isGone(peerId))
+      .filter(({ peerId, leaves }) => (leaves || this.#isGone(peerId)) && !this.#successors.isExpected(peerId))
   }
 
   /**
@@ -373,7 +377,7 @@ export class Allocator {
           // Somebody may have changed the pin in the meantime. Then that change is right.
           await consensus.logPin(
             // The content of an updated pin may be gone, and its options do not matter any more.
-            { ...request, pinUpdate: null },
+            { ...request, userAllocations: this.#successors.of(pin.userAllocations), pinUpdate: null },
             { ifModifiedIndex: modifiedIndex, signal },
           )
           return ''

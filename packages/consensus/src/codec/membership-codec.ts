@@ -69,6 +69,7 @@ const content = z
     invitations: field.list(invitation, INVITATION_LIMITS.maxInvitations),
     returning: members,
     visibility: optionalVisibility,
+    replaced: field.list(z.object({ peerId, successor: peerId }), LOG_LIMITS.maxMembers),
   })
   .check(checkMembers)
 

@@ -24,6 +24,9 @@ import { type MembershipChange, type Newcomer } from './membership-change.ts'
 import { encodeChange, type MembershipDecision, nextMembership } from './next-membership.ts'
 import { agreedVersion, whyNeeded } from './quorum.ts'
 
+/** A member must be silent for so many election timeouts before a new peer takes its place. */
+const SILENCE = 5
+
 const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
 
 export class MembershipChanges {
@@ -107,6 +110,10 @@ export class MembershipChanges {
       // The request is older than the present database, and may name one that is lost.
       throw new RefusedError(`nothing was changed: ${decision.loses} was added with another database in the meantime`)
     }
+    if (decision.goesOn && change.kind === 'add-peer' && decision.loses !== change.newcomer.peerId) {
+      await this.#checkSilent(decision.loses as PeerId, change.newcomer.name, signal)
+      if (!this.#replica.isLeader) return NOT_LEADER
+    }
     this.#checkNotNeeded(change, decision, newest.membership.members)
     if (decision.loses === peerId) {
       // First try to hand over leadership. The new leader then makes the change.
@@ -119,6 +126,19 @@ export class MembershipChanges {
     if (clock.nowMs() >= deadlineMs) return { kind: 'not-now', detail: dropped.detail }
     await delay(clock, retryDelayMs, signal)
     return 'again'
+  }
+
+  /** A new leader has not heard all members yet, so it listens for a while. @throws {RefusedError} the member runs. */
+  async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
+    const { clock, limits, timing } = this.#replica
+    const endMs = clock.nowMs() + Math.min(SILENCE * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
+    while (!this.#replica.isReachable(member)) {
+      if (clock.nowMs() >= endMs) return
+      await delay(clock, timing.heartbeatMs, signal)
+    }
+    throw new RefusedError(
+      `nothing was changed: the member ${member} has the same name, ${name}, and still runs. Stop that member, or give the new peer another name with PINSET_NAME`,
+    )
   }
 
   /** The present database of the peer that this change adds. */

@@ -3,6 +3,7 @@ import {
   INVITATION_LIMITS,
   type Member,
   type Membership,
+  PREPARED_INVITATION,
   type StoredInvitation,
   type MemberSettings,
 } from '@pinset/interface'
@@ -50,13 +51,19 @@ function useInvitation(current: Membership, ticket: Uint8Array, by: string, nowM
   const settings = { vote: 'auto', mayBeAway } as const
   if (used !== null) return refused(`this invitation was used on ${timeText(used.atMs)} by ${used.by}; ${ADVICE}`)
   if (expireAtMs <= nowMs) return refused(`this invitation ended on ${timeText(expireAtMs)}; ${ADVICE}`)
-  if (name === '') return { kind: 'admitted', next: current, settings }
+  if (name === '' || name === PREPARED_INVITATION) return { kind: 'admitted', next: current, settings }
   const spent = { ...found, used: { by, atMs: nowMs } }
   const next = withInvitations(
     current,
     invitations.map((each) => (each === found ? spent : each)),
   )
   return { kind: 'admitted', next, settings }
+}
+
+/** Whether this is the ticket of the prepared secret. */
+export function isPrepared({ invitations }: Membership, ticket: Uint8Array | null): boolean {
+  const ticketHash = hash('sha256', ticket ?? '', 'buffer')
+  return invitations.some((each) => each.name === PREPARED_INVITATION && bytesEqual(each.ticketHash, ticketHash))
 }
 
 /** @param former - one of the members that were expected with a new database. */

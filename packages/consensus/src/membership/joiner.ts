@@ -3,7 +3,8 @@
  *
  * - A peer joins one cluster, for ever. Later only its log says who the members are.
  * - It joins only a cluster that lists it with its present database.
- * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret.
+ * - With an invitation, it believes only the peers in the invitation, because a non-member may know the secret. With a list of addresses, it believes
+ *   only the responses to its own requests.
  * - It records the cluster on disk before it reports success.
  * - It asks again until it has joined, halted or stopped.
  */
@@ -120,8 +121,10 @@ export class Joiner {
   async #join(join: JoinInit): Promise<void> {
     const { clock, random, timing } = this.#replica
     const { signal } = this.#stopping
-    for (let pauseMs = timing.electionTimeoutMs; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
-      for (const address of join.addresses) {
+    // Peers that start together wait for each other, so long pauses would add up.
+    const maxPauseMs = join.discover === undefined ? MAX_PAUSE_MS : timing.electionTimeoutMs
+    for (let pauseMs = timing.electionTimeoutMs; ; pauseMs = Math.min(2 * pauseMs, maxPauseMs)) {
+      for (const address of join.discover === undefined ? join.addresses : await join.discover(signal)) {
         if (this.#isBound() || (await this.#ask(address, join))) return
         signal.throwIfAborted()
       }

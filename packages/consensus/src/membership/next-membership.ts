@@ -5,6 +5,7 @@
  * - A new peer is a learner first.
  * - If a peer comes with another database, its old record is removed first, in an entry of its own. Otherwise the leader would still count on
  *   entries that only the old database had.
+ * - A peer that has lost its key too comes with a new peer id, and replaces its old record in the same two steps.
  * - A repeated change has no effect.
  * - A peer that asks for itself needs an invitation, unless it is a member or comes back with a new database.
  */
@@ -31,6 +32,7 @@ import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
 import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from './membership-change.ts'
 import { nextSettings } from './next-settings.ts'
 import { agreedVersion } from './quorum.ts'
+import { predecessorOf, withSuccessor } from './replacement.ts'
 import { canDemote, canPromote, mayVote } from './voters.ts'
 
 type Refused = {
@@ -136,7 +138,8 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number): Membershi
   const invalid = checkNewcomer(isAnother ? without(current, known) : current, newcomer)
   if (invalid !== null) return invalid
   if (known === undefined) {
-    if (current.members.length >= LOG_LIMITS.maxMembers) {
+    const former = predecessorOf(current, change)
+    if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
       return refused(
         'full',
         `a cluster can have at most ${LOG_LIMITS.maxMembers} members, and this one is full; remove a member with \`pinset peers rm\` before you add ${nameOf(newcomer)}`,
@@ -144,6 +147,11 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number): Membershi
     }
     const admission = admit(current, change, nowMs)
     if (admission.kind === 'refused') return refused('not-invited', admission.reason)
+    if (former !== undefined) {
+      if (isLastVoter(current, former)) return lastVoter(former, 'be replaced')
+      const next = withSuccessor(admission.next, former, newcomer)
+      return { kind: 'changed', op: 'rm-peer', next, loses: former.peerId, goesOn: true }
+    }
     return changed('add-peer', admission.next, { ...newcomer, suffrage: 'learner', ...admission.settings })
   }
   if (isAnother && isLastVoter(current, known)) return lastVoter(known, 'be replaced')

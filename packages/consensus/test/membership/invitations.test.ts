@@ -1,4 +1,10 @@
-import { INVITATION_LIMITS, type Membership, NO_MEMBERS, type StoredInvitation } from '@pinset/interface'
+import {
+  INVITATION_LIMITS,
+  type Membership,
+  NO_MEMBERS,
+  PREPARED_INVITATION,
+  type StoredInvitation,
+} from '@pinset/interface'
 import { invitationId } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
@@ -51,6 +57,27 @@ describe('invitations', () => {
       why: 'not-invited',
       reason: expect.stringMatching(/^this invitation was used on 2023-11-14 22:13 UTC by c; run `pinset invite`/u),
     })
+  })
+
+  it('lets a new peer replace a member with its name and its addresses, or with its name and the prepared secret', () => {
+    const prepared = invited('prepared', { name: PREPARED_INVITATION })
+    const current = { ...open, invitations: [...open.invitations, prepared] }
+    const asB = (id: string, ticket: string, port: number): MembershipChange => {
+      const self = { ...newcomer(id), name: 'b', addresses: [`/ip4/127.0.0.1/tcp/${port}/p2p/${id}`] }
+      return { ...join(id, ticket), newcomer: self } as MembershipChange
+    }
+    const twice = (from: Membership, change: MembershipChange): Membership => after(after(from, change), change)
+    const ids = (membership: Membership): string => membership.members.map(({ peerId }) => peerId).join()
+
+    expect(ids(after(current, asB('x', 'everybody', 2)))).toBe('a,b,x')
+    expect(ids(twice(current, asB('x', 'carol', 1)))).toBe('a,x')
+    expect(decide(current, asB('x', '', 1))).toMatchObject({ why: 'not-invited' })
+    expect(decide(current, asB('x', 'other', 1))).toMatchObject({ why: 'not-invited' })
+
+    const again = twice(twice(current, asB('x', 'prepared', 2)), asB('y', 'prepared', 3))
+    expect(again).toMatchObject({ returning: [], invitations: current.invitations })
+    expect(again.members).toMatchObject([{ peerId: 'a' }, { peerId: 'y', suffrage: 'learner' }])
+    expect(again.replaced).toEqual(['b', 'x'].map((peerId) => ({ peerId, successor: 'y' })))
   })
 
   it('refuses a peer without an invitation, with an unknown one, and with one that has ended', () => {

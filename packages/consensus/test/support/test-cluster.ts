@@ -50,6 +50,7 @@ export interface Running {
 }
 
 export interface TestPeerOptions {
+  readonly name?: string
   readonly limits?: Partial<ConsensusLimits>
   readonly join?: JoinInit | null
 }
@@ -119,7 +120,7 @@ export class TestPeer {
       },
       {
         peerId: this.peerId,
-        name: `name of ${this.peerId}`,
+        name: this.options.name ?? `name of ${this.peerId}`,
         addresses: [this.address],
         electionTimeoutMs,
         heartbeatMs: electionTimeoutMs / 5,

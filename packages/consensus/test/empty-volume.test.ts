@@ -1,0 +1,47 @@
+/** A machine has lost everything, even its key, and asks to join under its old name. */
+import { PREPARED_INVITATION, silentLogger } from '@pinset/interface'
+import { afterEach, describe, expect, it } from 'vitest'
+
+import { invitationOf, ticketOf } from './fakes/samples.ts'
+import { namesIn, requestOf, TestCluster, type TestPeer, until, votersOf } from './support/test-cluster.ts'
+
+describe('a new peer with the prepared secret and the name of a member', () => {
+  let cluster: TestCluster
+  afterEach(() => cluster.stop())
+
+  it('waits while the member runs, and takes its place as a learner when the member is lost', async () => {
+    const warnings: string[] = []
+    const warn = (_: string, fields?: object): void => void warnings.push(String(Object.values(fields ?? {})))
+    cluster = await TestCluster.start(3, { logger: { ...silentLogger, warn } })
+    const [leader, old] = [await cluster.leader(), await cluster.follower()]
+    const ticket = ticketOf('prepared')
+    const invitation = invitationOf(ticket, { name: PREPARED_INVITATION })
+    await leader.consensus.changeSettings({ kind: 'add-invitation', invitation })
+    await leader.consensus.logPin(await requestOf('a'))
+    const seen: string[] = []
+    leader.consensus.events.on('membership:change', ({ membership: { members } }) =>
+      seen.push(`${members.filter(({ suffrage }) => suffrage === 'voter').length} of ${members.length}`),
+    )
+    const isMember = ({ peerId }: TestPeer): boolean => leader.status.members.some((each) => each.peerId === peerId)
+
+    const next = await cluster.add({ name: `name of ${old.peerId}`, join: { addresses: [leader.address], ticket } })
+    await next.start()
+    await until(() => isMember(next) || warnings.some((text) => text.includes('has the same name')))
+    expect(seen).toEqual([])
+
+    await old.stop()
+    await until(
+      () => !isMember(old) && votersOf(next.status) === 3 && next.status.relation === 'member' && seen.length === 3,
+      () => cluster.describe(),
+    )
+    expect(seen).toEqual(['2 of 2', '2 of 3', '3 of 3'])
+    await cluster.agreed()
+    expect(await namesIn(await next.consensus.state())).toEqual(['a'])
+
+    await next.stop()
+    old.options = { join: { addresses: [leader.address], ticket } }
+    await old.start()
+    await until(() => old.status.relation === 'removed')
+    expect([isMember(old), isMember(next)]).toEqual([false, true])
+  })
+})
