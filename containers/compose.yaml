@@ -1,5 +1,6 @@
 # Three peers on one computer, to try Pinset, with Prometheus and Grafana:
 #
+#   echo "PINSET_SECRET=$(openssl rand -hex 32)" > containers/.env     # only once
 #   docker compose --file containers/compose.yaml up
 #
 # Grafana is at http://localhost:3000. The web page of Pinset at http://localhost:9094 asks for a token. This command prints one:
@@ -16,50 +17,39 @@ x-peer: &peer
     dockerfile: containers/Containerfile
   restart: unless-stopped
   stop_grace_period: 1m
-
-x-other-peer: &other-peer
-  <<: *peer
-  depends_on:
-    invitation:
-      condition: service_completed_successfully
+  command: [pinset, start]
+  environment:
+    PINSET_PEERS: alice,bob,carol
+    PINSET_SECRET: ${PINSET_SECRET:?is missing; the first lines of compose.yaml say how to make it}
+    PINSET_API_LISTEN: 0.0.0.0:9094
+  healthcheck:
+    test: [CMD, node, --eval, "fetch('http://127.0.0.1:9094/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+    interval: 10s
+    start_period: 2m
 
 services:
   alice:
     <<: *peer
     hostname: alice
-    environment:
-      PINSET_API_LISTEN: 0.0.0.0:9094
-      # A container can get another IP address at each start, but it keeps its name.
-      PINSET_CLUSTER_ANNOUNCE: /dns4/alice/tcp/9096
     ports:
       - 127.0.0.1:9094:9094
     volumes:
       - alice:/data
 
   bob:
-    <<: *other-peer
+    <<: *peer
     hostname: bob
-    environment:
-      PINSET_API_LISTEN: 0.0.0.0:9094
-      PINSET_CLUSTER_ANNOUNCE: /dns4/bob/tcp/9096
-      PINSET_JOIN: /shared/invitation
     volumes:
       - bob:/data
-      - shared:/shared:ro
 
   carol:
-    <<: *other-peer
+    <<: *peer
     hostname: carol
-    environment:
-      PINSET_API_LISTEN: 0.0.0.0:9094
-      PINSET_CLUSTER_ANNOUNCE: /dns4/carol/tcp/9096
-      PINSET_JOIN: /shared/invitation
     volumes:
       - carol:/data
-      - shared:/shared:ro
 
-  # Runs beside the first peer. At the first start, it invites the others and makes a token for Prometheus.
-  invitation:
+  # Runs beside a peer. At the first start, it makes a token for Prometheus.
+  token:
     <<: *peer
     restart: 'no'
     network_mode: service:alice
@@ -69,7 +59,7 @@ services:
     command:
       - sh
       - -c
-      - '[ -s /shared/token ] || { pinset invite >/shared/invitation && pinset users add prometheus --scope read >/shared/token; }'
+      - '[ -s /shared/token ] || pinset users add prometheus --scope read >/shared/token'
     depends_on:
       alice:
         condition: service_healthy
@@ -85,7 +75,7 @@ services:
       - source: prometheus
         target: /etc/prometheus/prometheus.yml
     depends_on:
-      invitation:
+      token:
         condition: service_completed_successfully
     volumes:
       - ../monitoring/alerts.yml:/etc/prometheus/alerts.yml:ro

@@ -136,8 +136,8 @@ export class TestPeer {
   }
 
   /** Runs `pinset start`. Resolves when the peer is ready. */
-  async start(env: Readonly<Record<string, string>> = {}): Promise<void> {
-    const child = this.host.spawn(process.execPath, [this.program, 'start', '--data', this.directory], {
+  async start(env: Readonly<Record<string, string>> = {}, args: readonly string[] = ['start']): Promise<void> {
+    const child = this.host.spawn(process.execPath, [this.program, ...args, '--data', this.directory], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, PINSET_LOG: 'info', ...env },
     })

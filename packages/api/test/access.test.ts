@@ -81,6 +81,21 @@ describe('credentials', () => {
     expect((await send(`${fixture.url}/health`)).status).toBe(204)
   })
 
+  it('are not needed by probes, which learn only whether the peer is ready', async () => {
+    await using fixture = await startApi({ requireLogin: true })
+    const { cluster, url } = fixture
+    await addUsers(cluster)
+    expect((await send(`${url}/ready`)).status).toBe(200)
+    cluster.clusterStatusChanges = { haltedReason: 'fsync failed' }
+    for (const headers of [{}, bearer('wrong')]) {
+      const response = await send(`${url}/ready`, { headers })
+      expect(response.status).toBe(503)
+      expect(json(response)['message']).toBe('this peer is not ready; send a token to see why')
+      expect(Object.keys(response.headers).join()).not.toContain('x-pinset')
+    }
+    expect(json(await send(`${url}/ready`, { headers: bearer('token-of-read') }))['message']).toContain('fsync failed')
+  })
+
   it('are needed wherever other machines can send requests, and the response says how to get them', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
     const { cluster, url } = fixture

@@ -67,7 +67,7 @@ export function describeQuorum(status: ClusterStatus): string {
   const absence = absenceText(status)
   if (absence !== null) return absence
   if (relation === 'joining') {
-    return 'this peer is not a member of a cluster yet; add it with "pinset peers add", or make it again with an invitation'
+    return 'this peer is not a member of a cluster yet, and its log says what it waits for. Otherwise add it with "pinset peers add", or make it again with an invitation'
   }
   const voters = members.filter((member) => member.suffrage === 'voter')
   const reachable = `${quorum.reachable} of ${voters.length} voters reachable`

@@ -40,13 +40,15 @@ import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { ClusterInvitations } from './auth/invitations.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
+import { type Bootstrap, isEmpty, joinByList } from './bootstrap/bootstrap.ts'
+import { ownListedAddress } from './bootstrap/peer-list.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
 import { openAddressBook } from './repo/address-book.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
 import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
-import { type Identity, readClusterKey } from './repo/keys.ts'
+import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { stopAll } from './stop-all.ts'
 import { VERSION } from './version.ts'
@@ -56,6 +58,7 @@ export interface CreatePeerOptions {
   readonly config: Config
   readonly identity: Identity
   readonly logger: Logger
+  readonly bootstrap?: Bootstrap | undefined
 }
 
 /** A peer whose parts run. The HTTP API is separate. */
@@ -65,8 +68,8 @@ export interface Peer {
   readonly counters: Counters
   readonly ipfs: IpfsRpc
   readonly addresses: readonly string[]
-  /** Resolves when the peer has to be stopped and started again, because of a damaged database, or because a full disk has free space again. */
-  readonly ended: Promise<'damaged' | 'has-free-space'>
+  /** Resolves when the peer has to be stopped and started again, because its database is damaged, a full disk has free space again, or it may create the cluster. */
+  readonly ended: Promise<'damaged' | 'has-free-space' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
   stop(): Promise<void>
@@ -89,7 +92,7 @@ const clock: Clock = {
 
 /** Opens the storage, listens, takes part in consensus, and follows the pinset. Does not wait for a leader. */
 export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
-  const { directory, config, identity, logger } = options
+  const { directory, config, identity, logger, bootstrap } = options
   const { peerId } = identity
   const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
   const owned: (() => Promise<unknown>)[] = []
@@ -103,13 +106,21 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     const listen = await recallPorts(directory, config.cluster.listen)
     const addressBook = await openAddressBook(directory, logger)
     owned.push(() => addressBook.close())
+    const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
+    // The operator may have corrected the prepared secret since the last start.
+    if (listed !== null) await writeClusterKey(directory, listed.secret)
+    const announce =
+      config.cluster.announce.length > 0
+        ? config.cluster.announce
+        : ownListedAddress(bootstrap?.peers ?? [], config.name)
+    const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
     const transport = await createTransport(
       { logger },
       {
         privateKey: identity.privateKey,
         secrets: [await readClusterKey(directory)],
         listen,
-        announce: config.cluster.announce,
+        announce,
         mdns: config.cluster.mdns,
         addressBook,
         limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
@@ -135,7 +146,10 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
         electionTimeoutMs,
         heartbeatMs: parseDuration(config.cluster.heartbeat),
         random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
-        join: invitation,
+        join:
+          listed === null
+            ? invitation
+            : joinByList({ transport, storage, logger }, listed, () => ended.resolve('founds')),
         limits: config.log,
       },
     )
@@ -143,15 +157,13 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       { consensus, rpc: transport, clock, logger },
       { repinAfterMs: parseDuration(config.cluster.repinAfter) },
     )
-    const ended = Promise.withResolvers<'damaged' | 'has-free-space'>()
     consensus.events.on('database:abandon', () => ended.resolve('damaged'))
     counters.follow(consensus)
     if (invitation !== null) deleteWhenJoined(consensus, directory, logger)
     const endJournal = journalChanges(consensus, peerId, logger)
     await transport.start(consensus.admission)
     // An announced address may have the port of a router.
-    if (config.cluster.announce.length === 0)
-      await rememberPorts(directory, config.cluster.listen, transport.listenAddresses())
+    if (announce.length === 0) await rememberPorts(directory, config.cluster.listen, transport.listenAddresses())
     owned.push(() => consensus.stop())
     await consensus.start()
     await consensus.leadAlone()
@@ -202,7 +214,7 @@ async function openDatabase(
 }
 
 async function startAboveConsensus(
-  { directory, config, identity, logger }: CreatePeerOptions,
+  { directory, config, identity, logger, bootstrap }: CreatePeerOptions,
   {
     transport,
     consensus,
@@ -248,7 +260,7 @@ async function startAboveConsensus(
   )
   const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
   const users = new ClusterUsers(consensus, await localToken(directory))
-  const clusterSecret = new ClusterSecret({ consensus, directory, logger })
+  const clusterSecret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
   const { every, keep } = config.backups
   const backups = startBackups(
     { consensus, logger },

@@ -4,6 +4,7 @@
  * @module @pinset/peer
  */
 export { storedPins } from './backups/stored-pins.ts'
+export type { BootstrapOptions } from './bootstrap/bootstrap.ts'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
 export { createInvitation } from './auth/invitation-text.ts'
 export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './offline/recover-cluster.ts'

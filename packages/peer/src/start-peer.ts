@@ -5,7 +5,9 @@ import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 
+import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
+import { foundPrepared, initPeer } from './offline/init-peer.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, isErrno, unwritable, writeFileAtomic } from './repo/data-directory.ts'
 import { readIdentity } from './repo/keys.ts'
@@ -14,8 +16,13 @@ import { stopAll } from './stop-all.ts'
 
 /** The options of `startPeer`. */
 export interface StartPeerOptions {
-  /** A data directory that `initPeer` or `pinset init` has created. */
+  /** A data directory that `initPeer` or `pinset init` has created. With `bootstrap`, it may be missing or empty. */
   readonly directory: string
+  /**
+   * Creates the peer if it is missing. A peer without data then joins the cluster of the listed peers, or forms a new cluster with them if all of them
+   * are empty. A peer with data starts as usual.
+   */
+  readonly bootstrap?: BootstrapOptions | undefined
   readonly logger: Logger
   /** Environment variables such as `PINSET_API_LISTEN`. They count more than `config.json`. @default none */
   readonly env?: Environment
@@ -74,6 +81,11 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
   const { logger, env = {} } = options
   const owned: (() => Promise<unknown>)[] = []
   try {
+    const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
+    if (bootstrap !== undefined) {
+      const secret = Buffer.from(bootstrap.secret).toString('hex')
+      await initPeer({ directory: directory.path, env, ifMissing: true, mode: { kind: 'wait', secret } })
+    }
     const { file, config } = await readConfig(directory, env)
     for (const problem of unknownVariables(env)) logger.warn(problem)
     const lock = await lockDirectory(directory.path)
@@ -85,7 +97,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       await writeConfigFile(file)
       logger.info(migrated)
     }
-    const init = { directory, config, identity, logger, environment: settingVariables(env) }
+    const init = { directory, config, identity, logger, bootstrap, environment: settingVariables(env) }
     let parts = await startParts(init, options.signal)
     const leaderTasks: LeaderTask[] = []
     const stopping = new AbortController()
@@ -97,12 +109,17 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         if (stopping.signal.aborted) return
         if (reason === 'has-free-space') {
           logger.info('The disk has free space again, so this peer takes part again')
-        } else if (hasNewDatabase) {
+        } else if (reason === 'damaged' && hasNewDatabase) {
           // The disk may damage every new database, so this peer creates only one.
           logger.error('The new database of this peer is damaged, too. Check the disk, and start the peer again')
           return
-        } else hasNewDatabase = true
+        }
+        hasNewDatabase ||= reason === 'damaged'
         await stopAll(parts.owned, logger)
+        if (reason === 'founds' && bootstrap !== undefined) {
+          const isFounded = await foundPrepared(directory, { peerId: identity.peerId, config, bootstrap })
+          if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
+        }
         parts = await startParts(init, stopping.signal)
         for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
       }

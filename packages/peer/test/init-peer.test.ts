@@ -158,3 +158,23 @@ describe('init-peer.ts', () => {
     await running.stop()
   })
 })
+
+describe('initPeer() with ifMissing', () => {
+  it('creates the peer once, and then changes nothing', async () => {
+    const first = await initPeer({ directory: root, ifMissing: true })
+    const config = await readFile(join(root, 'config.json'), 'utf8')
+    const second = await initPeer({ directory: root, name: 'other', ifMissing: true })
+    expect([first.isNew, second.isNew, second.peerId]).toEqual([true, false, first.peerId])
+    expect(await readFile(join(root, 'config.json'), 'utf8')).toBe(config)
+  })
+
+  it('begins again after it was killed while it moved its files, and keeps the files of a peer that has lost config.json', async () => {
+    await initPeer({ directory: root })
+    const config = await readFile(join(root, 'config.json'))
+    await rm(join(root, 'config.json'))
+    await expect(initPeer({ directory: root, ifMissing: true })).rejects.toThrow('is not empty')
+    await mkdir(join(root, '.initialising'))
+    await writeFile(join(root, '.initialising', 'config.json'), config)
+    expect(await initPeer({ directory: root, ifMissing: true })).toMatchObject({ isNew: true, movedAside: null })
+  })
+})

@@ -100,6 +100,12 @@ export class PeerStorage implements Storage {
     })
   }
 
+  async found({ clusterId, epoch, entry }: Parameters<Storage['found']>[0]): Promise<void> {
+    const { head, identity } = this.log.state
+    invariant(identity.clusterId === null && head.lastIndex === 0, 'only an empty database founds a cluster')
+    await this.#continueLog(entry, { term: entry.term, vote: null }, { ...identity, clusterId, epoch })
+  }
+
   async beginEpoch({ epoch: next, membership: data, voter }: Parameters<Storage['beginEpoch']>[0]): Promise<void> {
     const { head, identity: before } = this.log.state
     const { clusterId } = before

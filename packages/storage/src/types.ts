@@ -12,6 +12,8 @@ export interface Storage extends PeerDatabase {
   readonly isDiskFull: boolean
   /** Slowly compare the data on disk with its checksums. Damage is reported to `onFailure`, not thrown. */
   check(options: CheckOptions): Promise<void>
+  /** Make this empty database the first one of a new cluster. After a crash, this has happened completely or not at all. Then close and open the storage. */
+  found(cluster: NonNullable<StorageInit['cluster']>): Promise<void>
   /**
    * Go on without the other members: the log ends with this membership, in a new term and a new epoch, and all entries are committed. After a crash,
    * this has happened completely or not at all. If the log is damaged, a new one begins after the state. Then close and open the storage.

@@ -31,6 +31,8 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** Null: the request has no valid credentials and needs none. */
     user: User | null
+    /** See `Call.isAnonymous`. */
+    isAnonymous: boolean
   }
 }
 
@@ -53,9 +55,13 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     hostNames: given.hostNames.map((name) => name.toLowerCase()),
   }
   app.decorateRequest('user', null)
+  app.decorateRequest('isAnonymous', false)
   app.addHook('onRequest', async (request, reply) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
-    if (scope === 'open') return
+    if (scope === 'open') {
+      request.isAnonymous = mustLogIn(request, options) && findUser(credentialsOf(request.headers), options) === null
+      return
+    }
     const recheck = await (scope === 'link' ? admitLink(request, options) : admitToken(request, scope, options))
     if (deadline === 'default') return
     const timer = setInterval(() => abortIfRefused(request, recheck), options.heartbeatMs)
@@ -63,9 +69,13 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
   })
 })
 
+function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options): boolean {
+  return requireLogin || !isFromThisMachine(raw, hostNames)
+}
+
 async function admitToken(request: FastifyRequest, scope: Scope, options: Options): Promise<Recheck> {
   const given = credentialsOf(request.headers)
-  const needsToken = options.requireLogin || !isFromThisMachine(request.raw, options.hostNames)
+  const needsToken = mustLogIn(request, options)
   const check = (user: User | null): void => {
     if (user !== null) checkScope(user, scope)
     else if (needsToken) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)

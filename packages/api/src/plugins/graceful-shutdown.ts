@@ -22,7 +22,7 @@ export const gracefulShutdown = fastifyPlugin<ApiSettings>(async (app, { stopGra
   }
 
   app.addHook('preHandler', ({ route, abortController }, reply, done) => {
-    if (isStopping && route?.scope !== 'open') throw new StoppedError(STOPPING)
+    if (isStopping && (route?.scope !== 'open' || route.path === '/ready')) throw new StoppedError(STOPPING)
     const controllers = route?.stream === 'event-stream' ? eventStreams : running
     controllers.add(abortController)
     reply.onClose(() => controllers.delete(abortController))

@@ -4,10 +4,7 @@ import { InvalidRequestError } from '@pinset/interface'
 
 import { type Handlers, revisionHeader } from '../endpoint.ts'
 import { NotReadyError } from '../failure.ts'
-import { whyNotReady } from './readiness.ts'
-
-/** How long `/ready` waits for the peer to catch up. */
-const READY_WAIT_MS = 1000
+import { probeReadiness } from './readiness.ts'
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
@@ -70,16 +67,10 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   health: () => ({ kind: 'empty' }),
 
-  async ready({ signal }, { cluster }) {
-    const reason = whyNotReady(cluster.clusterStatus())
-    if (reason !== null) throw new NotReadyError(reason)
-    try {
-      await cluster.ready({ signal: AbortSignal.any([signal, AbortSignal.timeout(READY_WAIT_MS)]) })
-    } catch (error) {
-      const status = cluster.clusterStatus()
-      const behind = `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
-      throw new NotReadyError(whyNotReady(status) ?? behind, { cause: error })
-    }
+  async ready({ isAnonymous }, { cluster }) {
+    const reason = await probeReadiness(cluster)
+    if (reason !== null)
+      throw new NotReadyError(isAnonymous ? 'this peer is not ready; send a token to see why' : reason)
     return { kind: 'json', value: { ready: true } }
   },
 

@@ -4,6 +4,12 @@ import { absenceText } from '@pinset/model'
 
 import { NotReadyError } from '../failure.ts'
 
+/** How long `/ready` waits for the peer to catch up. */
+const READY_WAIT_MS = 1000
+
+/** Probes need no token. So they share one check, and cannot flood the leader. */
+const pendingChecks = new WeakMap<Cluster, Promise<string | null>>()
+
 /**
  * An upload may take hours. So a peer that cannot pin the files refuses them at the beginning.
  *
@@ -14,12 +20,33 @@ export function checkCanPinFiles(cluster: Pick<Cluster, 'clusterStatus'>): void 
   if (reason !== null) throw new NotReadyError(`nothing was added: ${reason}`)
 }
 
+/** @returns null when the peer has a leader and has applied what was committed. Otherwise the reason. */
+export function probeReadiness(cluster: Cluster): Promise<string | null> {
+  const pending = pendingChecks.get(cluster) ?? checkReadiness(cluster).finally(() => pendingChecks.delete(cluster))
+  pendingChecks.set(cluster, pending)
+  return pending
+}
+
+async function checkReadiness(cluster: Cluster): Promise<string | null> {
+  const reason = whyNotReady(cluster.clusterStatus())
+  if (reason !== null) return reason
+  try {
+    await cluster.ready({ signal: AbortSignal.timeout(READY_WAIT_MS) })
+    return null
+  } catch {
+    const status = cluster.clusterStatus()
+    return (
+      whyNotReady(status) ?? `this peer has applied ${status.appliedIndex} of ${status.commitIndex} committed entries`
+    )
+  }
+}
+
 /** @returns null when the peer is ready. */
-export function whyNotReady(status: ClusterStatus): string | null {
+function whyNotReady(status: ClusterStatus): string | null {
   const reason = absenceText(status)
   if (reason !== null) return reason
   if (status.relation === 'joining')
-    return 'this peer is not a member yet; if it does not join by itself, run `pinset peers add` with its address on a member'
+    return 'this peer is not a member yet. Its log says what it waits for. After `pinset init --wait`, run `pinset peers add` with its address on a member'
   if (status.leader !== null) return null
   return whyNoLeader(status)
 }

@@ -37,10 +37,20 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
     config: { route: endpoint.route },
     schema: schemaOf(endpoint.route, definition),
     async handler(request, reply) {
-      const { params, query, body = null, headers, raw, user, abortController } = request
+      const { params, query, body = null, headers, raw, user, isAnonymous, abortController } = request
       const actor = user === null || user.name === LOCAL_USER ? '' : user.name
       const scope = user?.scope ?? 'admin'
-      const call = { params, query, body, headers, raw, actor, scope, signal: abortController.signal } as Call
+      const call = {
+        params,
+        query,
+        body,
+        headers,
+        raw,
+        actor,
+        scope,
+        isAnonymous,
+        signal: abortController.signal,
+      } as Call
       return await sendResponse(reply, await endpoint.handle(call, context), sending)
     },
   })

@@ -49,7 +49,7 @@ export function clusterCommand(context: Context): Command {
     .action((factors: ReplicationFactors) => setReplication(context, factors))
   const secret = new Command('new-secret')
     .description(
-      'Give the cluster a new secret while it runs, for example because a machine or an invitation was stolen. Old invitations do not work any more.',
+      'Give the cluster a new secret while it runs, for example because a machine or an invitation was stolen. Old invitations do not work any more. If this peer was started with a prepared secret, the cluster gets that secret.',
     )
     .summary('Replace the secret, for example after a theft')
     .action(() => newSecret(context))

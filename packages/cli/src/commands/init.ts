@@ -1,15 +1,15 @@
 /** `pinset init`. */
 import { Command } from 'commander'
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import type { Io, PeerModule } from '../io.ts'
 import { collected, example, keysAndValues, listenAddresses } from '../options/arguments.ts'
+import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
-import { aborted, errorWithDataOption, withDataOption } from './start.ts'
+import { aborted, errorWithDataOption, hasPeer, withDataOption } from './start.ts'
 
 interface InitFlags {
   readonly join?: string
@@ -20,13 +20,11 @@ interface InitFlags {
   readonly name?: string
   readonly tag?: readonly string[]
   readonly force?: boolean
+  readonly ifMissing?: boolean
   readonly ipfs?: string
 }
 
 type InitMode = NonNullable<Parameters<PeerModule['initPeer']>[0]['mode']>
-
-/** A swarm key file has about 100 bytes, an invitation at most a few thousand. */
-const MAX_SECRET_BYTES = 65_536
 
 export function initCommand(context: Context): Command {
   const command = new Command('init')
@@ -52,6 +50,7 @@ export function initCommand(context: Context): Command {
     .option('--name <name>', 'name of the peer (default: the name of this machine)')
     .option('--tag <key=value>', 'property of the peer, such as site=berlin; may be repeated', collected)
     .option('--force', 'replace the old peer in the data directory; its files are moved aside, not deleted')
+    .option('--if-missing', 'succeed and change nothing if the data directory already contains a peer')
     .action((flags: InitFlags) => untilInterrupted(init(context, flags), context.io.interrupt))
   return example(
     command,
@@ -62,13 +61,16 @@ export function initCommand(context: Context): Command {
 }
 
 async function init(context: Context, flags: InitFlags): Promise<void> {
-  const mode = await initMode(flags, context.io)
+  // The invitation of an existing peer may be deleted.
+  const exists = flags.ifMissing === true && hasPeer(context.directory)
+  const mode = exists ? ({ kind: 'found' } as const) : await initMode(flags, context.io)
   const { initPeer } = await context.io.loadPeer()
   const { api } = context.options
   const made = await initPeer({
     directory: context.directory,
     env: context.io.env,
     mode,
+    ifMissing: flags.ifMissing,
     ...(flags.name === undefined ? {} : { name: flags.name }),
     ...(flags.tag === undefined ? {} : { tags: keysAndValues(flags.tag, 'a tag') }),
     ...(flags.listen === undefined ? {} : { listen: flags.listen }),
@@ -105,7 +107,10 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
   await context.print(
     made,
     ({ peerId, directory, movedAside, replacedPeerId }) => ({ peerId, directory, movedAside, replacedPeerId }),
-    ({ directory }) => `Created a peer in ${directory}.\n${next}${votes}${aside}${leftover}`,
+    ({ directory, isNew }) =>
+      !isNew
+        ? `${directory} already contains a peer. Start it with ${start}.`
+        : `Created a peer in ${directory}.\n${next}${votes}${aside}${leftover}`,
   )
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, context.options.data))
 }
@@ -130,30 +135,11 @@ async function initMode({ join, wait = false, secret, mayBeAway = false }: InitF
   const invitation = join ?? io.env['PINSET_JOIN']
   if (invitation) return { kind: 'join', token: await invitationFrom(invitation.trim(), io), mayBeAway }
   if (mayBeAway) throw new CommandError('--may-be-away needs --join; the first peer of a cluster always has a vote')
+  if (io.env['PINSET_PEERS'])
+    throw new CommandError(
+      'PINSET_PEERS is set, so this peer must not create a cluster of its own; run only `pinset start`',
+    )
   return { kind: 'found' }
-}
-
-/** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
-async function invitationFrom(text: string, io: Io): Promise<string> {
-  return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
-}
-
-async function textFrom(file: string, io: Io, what: string): Promise<string> {
-  const chunks: Uint8Array[] = []
-  let bytes = 0
-  try {
-    for await (const chunk of file === '-' ? (io.stdin as AsyncIterable<Uint8Array>) : [await readFile(file)]) {
-      bytes += chunk.length
-      if (bytes > MAX_SECRET_BYTES) throw new CommandError(`${file} is too large for the ${what}; name another file`)
-      chunks.push(chunk)
-    }
-  } catch (error) {
-    if (error instanceof CommandError) throw error
-    const { code, message } = error as NodeJS.ErrnoException
-    const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
-    throw new CommandError(`cannot read the ${what} from ${file}: ${reason}`, { cause: error })
-  }
-  return Buffer.concat(chunks).toString('utf8').trim()
 }
 
 /** Ends at once when the user presses Ctrl-C, even if a system call hangs. The next `init` removes incomplete files. */

@@ -2,14 +2,25 @@
 import type { Logger } from '@pinset/interface'
 import { Command } from 'commander'
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import process from 'node:process'
 import { promisify } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import type { PeerModule } from '../io.ts'
+import type { Io, PeerModule } from '../io.ts'
 import { example } from '../options/arguments.ts'
+import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
+
+interface StartFlags {
+  readonly init?: boolean
+  readonly peers?: string
+  readonly secret?: string
+}
+
+type Bootstrap = Parameters<PeerModule['startPeer']>[0]['bootstrap']
 
 export function startCommand(context: Context): Command {
   const command = new Command('start')
@@ -17,21 +28,46 @@ export function startCommand(context: Context): Command {
       'Run the peer of the data directory until Ctrl-C or SIGTERM. Set PINSET_LOG to debug, info, warn, error or silent to see more or less of its log.',
     )
     .summary('Run a peer until you press Ctrl-C')
-    .action(() => start(context))
-  return example(command, 'pinset start', 'PINSET_LOG=debug pinset start --data /srv/bob')
+    .option(
+      '--init',
+      'create the peer if it is missing. It joins with the invitation in PINSET_JOIN, or else creates a new cluster',
+    )
+    .option(
+      '--peers <addresses>',
+      'create the peer if it is missing, and form or join the cluster of these machines: host names or multiaddrs, with commas between them. Use the same list everywhere (env PINSET_PEERS)',
+    )
+    .option(
+      '--secret <file>',
+      'with --peers: a file with the output of `openssl rand -hex 32`, the same on all machines (env PINSET_SECRET_FILE, or the text in PINSET_SECRET)',
+    )
+    .action((flags: StartFlags) => start(context, flags))
+  return example(
+    command,
+    'pinset start',
+    'PINSET_LOG=debug pinset start --data /srv/bob',
+    'pinset start --peers nas,office,attic --secret /etc/pinset/secret',
+  )
 }
 
-async function start(context: Context): Promise<void> {
+async function start(context: Context, flags: StartFlags): Promise<void> {
   const { interrupt } = context.io
   if (context.options.api !== undefined) {
     throw new CommandError(`\`pinset start\` takes no --api; run \`pinset config api.listen HOST:PORT\` first`)
   }
   const { createLogger } = await import('../output/logger.ts') // only this command needs the libraries for logs
   const logger = createLogger(context.io)
+  const bootstrap = await bootstrapFrom(flags, context.io)
   const { startPeer } = await context.io.loadPeer()
   let running: Awaited<ReturnType<PeerModule['startPeer']>>
   try {
-    running = await startPeer({ directory: context.directory, env: context.io.env, logger, signal: interrupt })
+    if (flags.init === true && bootstrap === undefined) await createIfMissing(context)
+    running = await startPeer({
+      directory: context.directory,
+      env: context.io.env,
+      bootstrap,
+      logger,
+      signal: interrupt,
+    })
   } catch (error) {
     if (interrupt.aborted) return
     throw errorWithDataOption(error, context.options.data)
@@ -51,6 +87,34 @@ async function start(context: Context): Promise<void> {
   } finally {
     await running.stop()
   }
+}
+
+async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
+  const { PINSET_PEERS, PINSET_SECRET, PINSET_SECRET_FILE } = io.env
+  const peers = flags.peers ?? (PINSET_PEERS || undefined)
+  const file = flags.secret ?? (PINSET_SECRET_FILE || undefined)
+  const secret = file === undefined ? PINSET_SECRET || undefined : await textFrom(file, io, 'secret')
+  if (peers === undefined && secret === undefined) return undefined
+  // With --init, a forgotten list would create a second cluster.
+  if (peers === undefined)
+    throw new CommandError('a prepared secret needs the list of machines; add --peers, or set PINSET_PEERS')
+  if (secret === undefined)
+    throw new CommandError(
+      '--peers needs a secret. Run `openssl rand -hex 32 > secret` once, copy the file to all machines, and add --secret secret',
+    )
+  return { peers: peers.split(/[\s,]+/u).filter((entry) => entry !== ''), secret }
+}
+
+async function createIfMissing({ directory, io }: Context): Promise<void> {
+  if (hasPeer(directory)) return
+  const invitation = io.env['PINSET_JOIN']?.trim()
+  const mode = invitation ? ({ kind: 'join', token: await invitationFrom(invitation, io) } as const) : undefined
+  const { initPeer } = await io.loadPeer()
+  await initPeer({ directory, env: io.env, mode, ifMissing: true })
+}
+
+export function hasPeer(directory: string): boolean {
+  return existsSync(join(directory, 'config.json'))
 }
 
 /** Messages of a peer name commands for the default directory. */

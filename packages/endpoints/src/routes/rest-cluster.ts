@@ -170,8 +170,9 @@ export const CLUSTER = {
   health: get({ path: '/health', summary: 'The process responds', scope: 'open', response: EMPTY }),
   ready: get({
     path: '/ready',
-    summary: 'The peer is a member, has a leader and has applied what was committed',
-    scope: 'read',
+    summary:
+      'The peer is a member, has a leader and has applied what was committed. The reason for a 503 needs a token',
+    scope: 'open',
     response: json(format(z.object({ ready: z.boolean() }))),
   }),
   description: get({

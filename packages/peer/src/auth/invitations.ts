@@ -9,6 +9,7 @@ import {
   type Invitations,
   InvalidRequestError,
   type OpenInvitation,
+  PREPARED_INVITATION,
   type StoredInvitation,
   TICKET_BYTES,
 } from '@pinset/interface'
@@ -35,6 +36,7 @@ export class ClusterInvitations implements Invitations {
     const { name, expireAtMs, mayBeAway } = asked
     const createdMs = Date.now()
     checkName(name)
+    if (name === PREPARED_INVITATION) throw new InvalidRequestError(`the name ${name} is reserved; choose another one`)
     checkExpiry('the invitation', expireAtMs, createdMs)
     const ticket = randomBytes(TICKET_BYTES)
     const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))

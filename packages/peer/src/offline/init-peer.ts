@@ -6,8 +6,8 @@
  */
 import { type Config, effectiveConfig, type Environment, newConfigFile, writeConfigFile } from '@pinset/config'
 import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
-import { InvalidRequestError, type PeerId } from '@pinset/interface'
-import { createStorage, LevelEnvironment, lockDirectory, readClusterFile } from '@pinset/storage'
+import { InvalidRequestError, type PeerId, type StoredInvitation } from '@pinset/interface'
+import { createStorage, LevelEnvironment, lockDirectory, openStorage, readClusterFile } from '@pinset/storage'
 import { generateSecret, parseMultiaddr } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
@@ -15,6 +15,8 @@ import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
+import { type Bootstrap, isEmpty } from '../bootstrap/bootstrap.ts'
+import { preparedInvitation } from '../bootstrap/prepared-secret.ts'
 import { newSettings } from '../repo/config.ts'
 import {
   dataDirectory,
@@ -40,7 +42,7 @@ export type InitMode =
 
 /** The options of `initPeer`. They are those of `pinset init`. */
 export interface InitPeerOptions {
-  /** The data directory. It must be missing or empty, unless `force` is true. */
+  /** The data directory. It must be missing or empty, unless `force` or `ifMissing` is true. */
   readonly directory: string
   /** @default the name of this machine */
   readonly name?: string | undefined
@@ -54,6 +56,8 @@ export interface InitPeerOptions {
   readonly ipfs?: string | undefined
   /** If the directory already contains a peer, move its files to another directory. @default false */
   readonly force?: boolean | undefined
+  /** If the directory already contains a peer, change nothing and return that peer. @default false */
+  readonly ifMissing?: boolean | undefined
   /** @default { kind: 'found' } */
   readonly mode?: InitMode | undefined
   /** Environment variables such as `PINSET_NAME`. They are not written to `config.json`. @default none */
@@ -64,6 +68,8 @@ export interface InitPeerOptions {
 export interface InitializedPeer {
   readonly peerId: PeerId
   readonly directory: string
+  /** False: with `ifMissing`, the directory already contained this peer. */
+  readonly isNew: boolean
   /** The directory with the old files, if `force` has moved any. */
   readonly movedAside: string | null
   /** The content of the old peer is still in place, because the new peer joins the same cluster. */
@@ -84,8 +90,8 @@ const VOLUME_ENTRY =
   /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
 
 /**
- * Creates the data directory of a new peer: its key, its settings and its database. Call this once; `startPeer` then
- * runs the peer.
+ * Creates the data directory of a new peer: its key, its settings and its database. Call this once, or with `ifMissing`
+ * before every start. `startPeer` then runs the peer.
  *
  * @throws {InvalidRequestError} when an option is wrong, or the directory is not writable or already contains a peer.
  * @throws {LockedError} with `force`, when the old peer still runs.
@@ -96,10 +102,17 @@ const VOLUME_ENTRY =
  * ```
  */
 export async function initPeer(options: InitPeerOptions): Promise<InitializedPeer> {
+  const directory = dataDirectory(options.directory)
+  if (options.ifMissing === true && options.force === true)
+    throw new InvalidRequestError('use --force or --if-missing, not both')
+  if (options.ifMissing === true && (await tryReadFile(directory.config)) !== undefined) {
+    const { peerId } = await readIdentity(directory)
+    const nothing = { movedAside: null, keepsContent: false, isSecond: false, replacedPeerId: null, ipfsHint: null }
+    return { peerId, directory: directory.path, isNew: false, ...nothing }
+  }
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }
   const made = prepare(options, mode)
-  const directory = dataDirectory(options.directory)
   await makeDirectory(directory.path)
   try {
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
@@ -107,6 +120,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
       throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
     try {
+      await undoInterrupted(directory)
       const replacedPeerId = await tryReadPeerId(directory)
       const { invitation } = made
       const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
@@ -114,13 +128,38 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
       const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
       const peerId = await build(directory, made, mode)
       const hint = await ipfsHint(made.config)
-      return { peerId, directory: directory.path, movedAside, keepsContent, isSecond, replacedPeerId, ipfsHint: hint }
+      return {
+        peerId,
+        directory: directory.path,
+        isNew: true,
+        movedAside,
+        keepsContent,
+        isSecond,
+        replacedPeerId,
+        ipfsHint: hint,
+      }
     } finally {
       await lock.release()
     }
   } catch (error) {
     if (isErrno(error, 'EACCES', 'EPERM', 'EROFS', 'ENOSPC')) throw unwritable(directory.path, error)
     throw error
+  }
+}
+
+/** Lets a stopped peer create the cluster of a prepared secret, unless the peer has joined a cluster meanwhile. @returns whether it was created. */
+export async function foundPrepared(
+  { path }: DataDirectory,
+  { peerId, config, bootstrap }: { readonly peerId: PeerId; readonly config: Config; readonly bootstrap: Bootstrap },
+): Promise<boolean> {
+  const storage = await openStorage(new LevelEnvironment(path))
+  try {
+    if (!isEmpty(storage)) return false
+    const { storageId } = storage.identity
+    await storage.found(found(peerId, storageId, bootstrap.secret, config, [preparedInvitation(bootstrap)]))
+    return true
+  } finally {
+    await storage.close()
   }
 }
 
@@ -164,12 +203,20 @@ async function formerCluster({ path }: DataDirectory): Promise<string | null> {
   return (await readClusterFile(new LevelEnvironment(path)))?.clusterId ?? null
 }
 
+/** An earlier call was killed. If it was already moving its files, it has left its `config.json` behind, and the moved files were never used. */
+async function undoInterrupted(directory: DataDirectory): Promise<void> {
+  const building = dataDirectory(join(directory.path, BUILDING))
+  const wasMoving =
+    (await tryReadFile(building.config)) !== undefined && (await tryReadFile(directory.config)) === undefined
+  if (wasMoving) for (const piece of PIECES) await rm(join(directory.path, piece), { recursive: true, force: true })
+  await rm(building.path, { recursive: true, force: true })
+}
+
 /** Moves the old files to another directory. @returns that directory, or null if there were no files. */
 async function clear(
   directory: DataDirectory,
   { force, keepsContent }: { readonly force: boolean; readonly keepsContent: boolean },
 ): Promise<string | null> {
-  await rm(join(directory.path, BUILDING), { recursive: true, force: true })
   // `ipfs` may be a second volume that is still empty.
   const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
   const there = (await namesIn(directory.path)).filter((name) => name !== 'lock' && !(name === 'ipfs' && isIpfsEmpty))
@@ -235,7 +282,7 @@ async function build(
     await syncDirectory(directory.path)
     return peerId
   } finally {
-    await rm(building.path, { recursive: true, force: true })
+    await undoInterrupted(directory)
   }
 }
 
@@ -244,6 +291,7 @@ function found(
   storageId: string,
   secret: Uint8Array,
   config: Config,
+  invitations: readonly StoredInvitation[] = [],
 ): ReturnType<typeof foundCluster> & { epoch: number } {
   const founding = foundCluster({
     member: {
@@ -255,6 +303,7 @@ function found(
       supportedVersion: OPERATION_VERSION,
     },
     secret,
+    invitations,
     timeMs: Date.now(),
   })
   return { ...founding, epoch: 1 }

@@ -1,11 +1,20 @@
 /**
  * The secret of the cluster is in the membership. `cluster.key` is a copy for new peers, and for this peer if it loses its database.
  *
- * `pinset init` writes the first copy, because a new peer has no membership yet. Later, only this module writes the file.
+ * A new peer has no membership yet, so its copy comes from `pinset init` or from the prepared secret. Later, only this module writes the file.
  */
-import { type AbortOptions, type Consensus, type Logger, messageOf, type Startable } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Consensus,
+  type Logger,
+  messageOf,
+  PREPARED_INVITATION,
+  RefusedError,
+  type Startable,
+} from '@pinset/interface'
 import { generateSecret } from '@pinset/transport'
 
+import { preparedInvitation, type PreparedSecret } from '../bootstrap/prepared-secret.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { readClusterKey, writeClusterKey } from './keys.ts'
 
@@ -17,16 +26,26 @@ export interface ClusterSecretComponents {
 
 export class ClusterSecret implements Startable {
   readonly #components: ClusterSecretComponents
+  readonly #prepared: PreparedSecret | undefined
   #saved: Promise<void> = Promise.resolve()
   #unsubscribe: () => void = () => {}
 
-  constructor(components: ClusterSecretComponents) {
+  /** @param prepared - the secret with which this peer was started, if any. */
+  constructor(components: ClusterSecretComponents, prepared?: PreparedSecret) {
+    this.#prepared = prepared
     this.#components = components
   }
 
   async start(): Promise<void> {
     this.#unsubscribe = this.#components.consensus.events.on('settings:change', () => void this.save())
     await this.save()
+    const { consensus, logger } = this.#components
+    if (this.#prepared !== undefined && consensus.settings().secrets.length > 0 && !this.#accepts(this.#prepared)) {
+      logger.warn(
+        'The cluster does not accept the prepared secret of this peer, so it could not come back with an empty volume. ' +
+          'If this secret is the new one, run `pinset cluster new-secret` here. Otherwise correct it',
+      )
+    }
   }
 
   async stop(): Promise<void> {
@@ -34,11 +53,28 @@ export class ClusterSecret implements Startable {
     await this.#saved
   }
 
+  /** Gives the cluster the prepared secret of this peer, or a random secret if this peer has none. @throws {RefusedError} */
   async renew(options?: AbortOptions): Promise<{ readonly revision: number }> {
-    const change = { kind: 'new-secret', secret: generateSecret() } as const
-    const changed = await this.#components.consensus.changeSettings(change, options)
+    const { consensus } = this.#components
+    const prepared = this.#prepared
+    if (prepared !== undefined && this.#accepts(prepared)) {
+      throw new RefusedError(
+        'nothing was changed: the cluster already has the prepared secret of this peer. Start all peers with a new one, and then run this command again',
+      )
+    }
+    const secret = prepared?.secret ?? generateSecret()
+    const changed = await consensus.changeSettings({ kind: 'new-secret', secret }, options)
     await this.save()
-    return changed
+    if (prepared === undefined) return changed
+    return await consensus.changeSettings({ kind: 'add-invitation', invitation: preparedInvitation(prepared) }, options)
+  }
+
+  #accepts(prepared: PreparedSecret): boolean {
+    const { ticketHash } = preparedInvitation(prepared)
+    const { invitations } = this.#components.consensus.settings()
+    return invitations.some(
+      (each) => each.name === PREPARED_INVITATION && Buffer.compare(each.ticketHash, ticketHash) === 0,
+    )
   }
 
   /** Resolves when `cluster.key` has the newest secret. If it cannot be written, the log says why. */

@@ -1,0 +1,141 @@
+# Three peers on Kubernetes. docs/guide/unattended.md explains how to use this file, and how far it was checked.
+#
+#   kubectl create secret generic pinset --from-literal=secret="$(openssl rand -hex 32)"
+#   kubectl apply --filename containers/kubernetes.yaml
+
+# Gives each pod a DNS name, such as pinset-0.pinset.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pinset
+spec:
+  clusterIP: None
+  # A peer becomes ready only after it has found the others. So the names must exist before that.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: pinset
+  ports:
+    - name: cluster
+      port: 9096
+---
+# The HTTP API and the web page, on the peers that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: pinset-api
+spec:
+  selector:
+    app.kubernetes.io/name: pinset
+  ports:
+    - name: api
+      port: 9094
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: pinset
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pinset
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: pinset
+spec:
+  serviceName: pinset
+  replicas: 3
+  # By default, Kubernetes starts the second pod when the first one is ready. But one peer alone never becomes ready.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: pinset
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: pinset
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: pinset
+      containers:
+        - name: pinset
+          # Build the image from containers/Containerfile, push it to your registry, and write its name here.
+          image: pinset
+          command: [pinset, start]
+          env:
+            # Further replicas join through these peers. List them too, so that their data also prevents a second cluster.
+            - name: PINSET_PEERS
+              value: pinset-0.pinset,pinset-1.pinset,pinset-2.pinset
+            - name: PINSET_SECRET
+              valueFrom:
+                secretKeyRef:
+                  name: pinset
+                  key: secret
+            - name: PINSET_NAME
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: PINSET_CLUSTER_ANNOUNCE
+              value: /dns/$(PINSET_NAME).pinset/tcp/9096
+            - name: PINSET_API_LISTEN
+              value: 0.0.0.0:9094
+          ports:
+            - name: api
+              containerPort: 9094
+            - name: cluster
+              containerPort: 9096
+          startupProbe:
+            httpGet:
+              path: /health
+              port: api
+            periodSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet:
+              path: /health
+              port: api
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /ready
+              port: api
+            periodSeconds: 5
+            timeoutSeconds: 3
+          resources:
+            requests:
+              cpu: 250m
+              memory: 512Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: data
+              mountPath: /data
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests:
+            storage: 20Gi

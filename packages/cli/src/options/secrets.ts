@@ -1,0 +1,31 @@
+/** Reads invitations and secrets. */
+import { readFile } from 'node:fs/promises'
+
+import { CommandError } from '../command-error.ts'
+import type { Io } from '../io.ts'
+
+/** A swarm key file has about 100 bytes, an invitation at most a few thousand. */
+const MAX_SECRET_BYTES = 65_536
+
+/** Other users of this machine can read a command line. So the invitation may also come from a file or standard input. */
+export async function invitationFrom(text: string, io: Io): Promise<string> {
+  return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
+}
+
+export async function textFrom(file: string, io: Io, what: string): Promise<string> {
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  try {
+    for await (const chunk of file === '-' ? (io.stdin as AsyncIterable<Uint8Array>) : [await readFile(file)]) {
+      bytes += chunk.length
+      if (bytes > MAX_SECRET_BYTES) throw new CommandError(`${file} is too large for the ${what}; name another file`)
+      chunks.push(chunk)
+    }
+  } catch (error) {
+    if (error instanceof CommandError) throw error
+    const { code, message } = error as NodeJS.ErrnoException
+    const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
+    throw new CommandError(`cannot read the ${what} from ${file}: ${reason}`, { cause: error })
+  }
+  return Buffer.concat(chunks).toString('utf8').trim()
+}

@@ -1,0 +1,107 @@
+/** The unattended start: a peer without data asks the listed addresses until it can join their cluster, or may create it. */
+import { CONSENSUS_METHODS, type JoinInit } from '@pinset/consensus'
+import { type Logger, messageOf, type MultiaddrText, RefusedError, type RpcMethod } from '@pinset/interface'
+import { createCodec, field, pb } from '@pinset/protocol'
+import type { Storage } from '@pinset/storage'
+import { peerAt, type Transport } from '@pinset/transport'
+
+import { type Finding, nextStep } from './founding-rule.ts'
+import { MAX_LISTED_PEERS, parsePeerList } from './peer-list.ts'
+import { parsePreparedSecret, type PreparedSecret } from './prepared-secret.ts'
+
+/** The same on all machines and at every start. */
+export interface BootstrapOptions {
+  /** One address for each machine: a multiaddr, `HOST` or `HOST:PORT`. The default port is 9096. At most 64. */
+  readonly peers: readonly string[]
+  /** The prepared secret: 64 random hex digits, or a swarm key file. Whoever has it can join the cluster. */
+  readonly secret: string
+}
+
+export interface Bootstrap extends PreparedSecret {
+  readonly peers: readonly MultiaddrText[]
+}
+
+interface Components {
+  readonly transport: Pick<Transport, 'callAddress' | 'handle' | 'peerId'>
+  readonly storage: Pick<Storage, 'identity' | 'rejoin'>
+  readonly logger: Logger
+}
+
+/** The log repeats this often why the peer waits. */
+const REMINDER_MS = 60_000
+
+const list = createCodec(
+  'bootstrap',
+  pb.BootstrapList,
+  field.single('peers', field.list(field.text({ min: 1, max: 1024 }), MAX_LISTED_PEERS)),
+)
+
+/** Both sides send their list. Fails if the other peer has ever belonged to a cluster. */
+const CONFIRM_EMPTY: RpcMethod<readonly string[], readonly string[]> = {
+  name: 'bootstrap.confirm-empty',
+  policy: 'open',
+  request: list,
+  response: list,
+  timeoutMs: 10_000,
+}
+
+/** @throws {InvalidRequestError} */
+export function parseBootstrap({ peers, secret }: BootstrapOptions): Bootstrap {
+  return { peers: parsePeerList(peers), ...parsePreparedSecret(secret) }
+}
+
+/** A peer that has only lost its database is not empty: it knows that a cluster exists. */
+export function isEmpty({ identity, rejoin }: Components['storage']): boolean {
+  return identity.clusterId === null && rejoin === null
+}
+
+/** How an empty peer joins. @param onFound - is called when this peer may create the cluster. */
+export function joinByList(components: Components, bootstrap: Bootstrap, onFound: () => void): JoinInit {
+  const { transport, storage, logger } = components
+  transport.handle(CONFIRM_EMPTY, async () => {
+    if (!isEmpty(storage)) throw new RefusedError('it has just joined a cluster')
+    return bootstrap.peers
+  })
+  let before: readonly Finding[] = []
+  let logged = { text: '', atMs: 0 }
+  const discover = async (signal: AbortSignal): Promise<readonly MultiaddrText[]> => {
+    const round = await Promise.all(bootstrap.peers.map((address) => ask(address, transport, bootstrap, signal)))
+    signal.throwIfAborted()
+    const step = nextStep(transport.peerId, round, before)
+    before = round
+    if (step.kind === 'found') onFound()
+    if (step.kind !== 'wait') return step.kind === 'join' ? step.addresses : []
+    const text = JSON.stringify(step)
+    const isReminder = text === logged.text
+    if (!isReminder || performance.now() - logged.atMs >= REMINDER_MS) {
+      // Peers that start together always wait for a moment.
+      logger[isReminder ? 'warn' : 'info'](step.message, { waitsFor: step.waitsFor })
+      logged = { text, atMs: performance.now() }
+    }
+    return []
+  }
+  return { addresses: [], discover, ticket: bootstrap.ticket }
+}
+
+async function ask(
+  address: MultiaddrText,
+  transport: Components['transport'],
+  { peers, secret }: Bootstrap,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const unknown = (problem: string): Finding => ({ kind: 'unknown', address, problem })
+  try {
+    const peerId = await peerAt(address, secret, { signal })
+    const target = `${address}/p2p/${peerId}`
+    const { clusterId } = await transport.callAddress(target, CONSENSUS_METHODS.identify, null, { signal })
+    if (clusterId !== null) return { kind: 'in-cluster', address, peerId }
+    const theirs = await transport.callAddress(target, CONFIRM_EMPTY, peers, { signal }).catch(() => null)
+    if (theirs === null)
+      return unknown('it does not confirm that it is empty: it runs without --peers, or looks for its former cluster')
+    if (theirs.join() !== peers.join())
+      return unknown(`it has another list, ${theirs.join()}; use the same list on all machines`)
+    return { kind: 'empty', address, peerId }
+  } catch (error) {
+    return unknown(messageOf(error))
+  }
+}

@@ -1,0 +1,37 @@
+/** The secret that an operator gives to all machines in advance. The cluster stores only what is derived from it. */
+import { PREPARED_INVITATION, type StoredInvitation, TICKET_BYTES } from '@pinset/interface'
+import { hash, hkdfSync } from 'node:crypto'
+
+import { parseSecret } from '../repo/keys.ts'
+
+/** Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain the ticket. */
+export interface PreparedSecret {
+  /** The secret of the cluster, which lets a peer connect. */
+  readonly secret: Uint8Array
+  /** Lets a peer join. */
+  readonly ticket: Uint8Array
+}
+
+const SECRET_BYTES = 32
+const NO_END_MS = Date.UTC(9999, 0)
+
+/** @param text - 64 hex digits, or a swarm key file. @throws {InvalidRequestError} */
+export function parsePreparedSecret(text: string): PreparedSecret {
+  const prepared = parseSecret(text)
+  const derive = (purpose: string, bytes: number): Uint8Array =>
+    new Uint8Array(hkdfSync('sha256', prepared, '', `pinset ${purpose}`, bytes))
+  return { secret: derive('secret', SECRET_BYTES), ticket: derive('ticket', TICKET_BYTES) }
+}
+
+/** The invitation with which the cluster admits peers that have this secret. */
+export function preparedInvitation({ ticket }: PreparedSecret): StoredInvitation {
+  const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
+  return {
+    name: PREPARED_INVITATION,
+    ticketHash,
+    createdMs: Date.now(),
+    expireAtMs: NO_END_MS,
+    mayBeAway: false,
+    used: null,
+  }
+}
