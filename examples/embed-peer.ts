@@ -1,11 +1,9 @@
 /** Runs a whole peer in this process, with its IPFS node and its HTTP API. Its data stays in `./my-peer`. */
-import { existsSync } from 'node:fs'
 import { createClient, DEFAULT_PIN_OPTIONS, initPeer, silentLogger, startPeer } from 'pinset'
 
 // The first run creates the data directory, and a new cluster of one peer. Port 0 means any free port.
 const directory = './my-peer'
-if (!existsSync(`${directory}/config.json`))
-  await initPeer({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0' })
+await initPeer({ directory, ifMissing: true, listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0' })
 
 // Pass `console` as the logger to see what the peer does.
 const peer = await startPeer({ directory, logger: silentLogger })

@@ -70,14 +70,15 @@ describe.runIf(canMakeMachines())('containers/', () => {
       Promise.all(
         [container.livenessProbe, container.readinessProbe].map(async ({ httpGet }) => {
           const url = `http://${cluster.addressOf(pod)}:9094${httpGet.path}`
-          return (await (pod === second ? third : second).host.fetch(url, {})).status
+          return (await (pod === second ? third : second).host.fetch(url, { signal: AbortSignal.timeout(30_000) }))
+            .status
         }),
       )
 
     // Two of three create no cluster. The first peer is killed while it waits.
     publish()
     await Promise.all([start(first), start(third)])
-    await logs(first, /waits for the listed peers.*pinset-1\.pinset/su)
+    await logs(first, /^(?=.*waits for the listed peers).*pinset-1\.pinset/mu)
     expect(await probe(first)).toEqual([204, 503])
     await first.kill()
     await Promise.all([start(first), start(second)])

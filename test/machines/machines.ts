@@ -109,7 +109,7 @@ class Machine implements Host {
     const { promise, resolve, reject } = Promise.withResolvers<Response>()
     const receive = (response: { id: number; status: number; text: string; error?: string }): void => {
       if (response.id !== id) return
-      if (response.error === undefined) resolve(new Response(response.text, { status: response.status }))
+      if (response.error === undefined) resolve(new Response(response.text || null, { status: response.status }))
       else reject(new Error(`${url} on ${this.#name}: ${response.error}`))
     }
     const abort = (): void => reject(init.signal?.reason)

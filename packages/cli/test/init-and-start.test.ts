@@ -31,6 +31,7 @@ function recordingInit(): { readonly seen: InitOptions[]; readonly peer: Partial
         return {
           peerId: PEERS[0],
           directory: options.directory,
+          isNew: true,
           movedAside: null,
           keepsContent: false,
           isSecond: false,
@@ -141,6 +142,34 @@ describe('commands/init.ts and commands/start.ts', () => {
       { kind: 'join', token: 'pinset1stdin', mayBeAway: false },
       { kind: 'join', token: 'pinset1file', mayBeAway: false },
     ])
+  })
+
+  it('init and start --init create no cluster if the machine is meant to use a list', async () => {
+    const { seen, peer } = recordingInit()
+    const stderrOf = async (argv: string[], env: Record<string, string>): Promise<string> =>
+      (await runCommand([...argv, '--data', directory], { peer, env })).stderr
+
+    expect(await stderrOf(['init', '--if-missing'], { PINSET_PEERS: 'a,b' })).toContain('run only `pinset start`')
+    expect(await stderrOf(['start', '--init'], { PINSET_PEERS: 'a,b' })).toContain('--peers needs a secret')
+    expect(await stderrOf(['start', '--init'], { PINSET_SECRET: 'ab'.repeat(32) })).toContain('add --peers')
+    expect(seen).toEqual([])
+  })
+
+  it('start takes the list and the file of the secret, and start --init takes an invitation', async () => {
+    const { seen, peer: creating } = recordingInit()
+    const bootstraps: unknown[] = []
+    const startPeer: PeerModule['startPeer'] = async ({ bootstrap }) => {
+      bootstraps.push(bootstrap)
+      throw new Error('far enough')
+    }
+    const peer = { ...creating, startPeer }
+    const file = join(directory, 'secret')
+    await writeFile(file, 'the secret\n')
+    await runCommand(['start', '--init', '--peers', 'a, b', '--secret', file, '--data', directory], { peer })
+    await runCommand(['start', '--init', '--data', directory], { peer, env: { PINSET_JOIN: 'pinset1token' } })
+
+    expect(bootstraps).toEqual([{ peers: ['a', 'b'], secret: 'the secret' }, undefined])
+    expect(seen).toMatchObject([{ ifMissing: true, mode: { kind: 'join', token: 'pinset1token' } }])
   })
 
   it('init --wait reads the secret from a file or from standard input', async () => {

@@ -19,7 +19,8 @@ export function errorHandler(
     const failure = toFailure(fromFastify(error, url, maxBodyBytes), effectOf(request.route))
     const { code, message, modifiedIndex, retryAfterSeconds } = failure
     if (failure.status === 500) logger.error('A request failed', { method, url, err: error })
-    else if (failure.status > 500 && !reply.raw.destroyed)
+    // Probes ask every few seconds.
+    else if (failure.status > 500 && !reply.raw.destroyed && request.route?.path !== '/ready')
       logger.warn('A request could not be served', { method, url, status: failure.status, reason: message })
     if (!request.raw.complete) discardRest(reply, lingerMs)
 
