@@ -91,7 +91,7 @@ describe('credentials', () => {
       const response = await send(`${url}/ready`, { headers })
       expect(response.status).toBe(503)
       expect(json(response)['message']).toBe('this peer is not ready; send a token to see why')
-      expect(Object.keys(response.headers).join()).not.toContain('x-pinset')
+      expect(Object.keys(response.headers).join()).not.toContain('revision')
     }
     expect(json(await send(`${url}/ready`, { headers: bearer('token-of-read') }))['message']).toContain('fsync failed')
   })

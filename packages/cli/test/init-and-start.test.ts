@@ -60,6 +60,7 @@ describe('commands/init.ts and commands/start.ts', () => {
       peerId: PEERS[0],
       directory,
       movedAside: join(directory, 'replaced-1'),
+      isNew: true,
       keepsContent: true,
       isSecond: true,
       replacedPeerId: PEERS[1],
