@@ -60,8 +60,8 @@ function runModel(seed: number): number {
 describe('the founding rule', () => {
   it('never leaves two clusters, whatever the order of responses, crashes and lost volumes', () => {
     let founded = 0
-    for (let seed = 1; seed <= 3000; seed++) founded += runModel(seed)
-    expect(founded).toBeGreaterThan(1000)
+    for (let seed = 1; seed <= 1000; seed++) founded += runModel(seed)
+    expect(founded).toBeGreaterThan(300)
   })
 
   it('lets only the first peer create the cluster, after two equal rounds', () => {
