@@ -17,7 +17,8 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   /** @param rest - replaces the parameter in the path, and may have a query. */
   const ask = async (name: keyof typeof REST, rest = '', body?: string | FormData): Promise<string> => {
     const { method, path } = REST[name]
-    const address = /[:*]/u.test(path) ? path.replace(/:[a-z]+|\*/u, rest) : `${path}${rest}`
+    const [, value = '', query = ''] = /^([^?]*)(.*)$/u.exec(rest) ?? []
+    const address = `${path.replace(/:[a-z]+|\*/u, value)}${query}`
     const response = await peer.fetch(address, { method, ...(body === undefined ? {} : { body }) })
     const text = await response.text()
     check(name, response, text)
@@ -40,6 +41,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('addUser', '', JSON.stringify({ name: 'alice', scope: 'read' }))
   await ask('identify', `?address=${other.runFile.addresses[0]}`)
   await ask('setReplication', '?min=1&max=2')
+  await ask('setVisibility', `${cid}?visibility=public`)
   for (const metric of ['ping', 'freespace']) await ask('monitorMetric', metric)
   for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST))
     if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name))

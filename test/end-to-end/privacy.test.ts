@@ -121,8 +121,14 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   })
   afterAll(() => stack.disposeAsync())
   afterEach(() => {
-    expect([...secrets.intersection(routed)], 'private CIDs at the routing server').toEqual([])
-    expect([...secrets.intersection(wanted)], 'private CIDs in wantlists').toEqual([])
+    expect(
+      [...secrets].filter((hash) => routed.has(hash)),
+      'private CIDs at the routing server',
+    ).toEqual([])
+    expect(
+      [...secrets].filter((hash) => wanted.has(hash)),
+      'private CIDs in wantlists',
+    ).toEqual([])
   })
 
   it('stays private whatever users do with its CID, and is served only after `pin set --public`', async () => {

@@ -42,7 +42,7 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
 /** What `:name` means in some paths. Elsewhere it is the name of a user. */
 const NAMES: Readonly<Record<string, string>> = { '/monitor/metrics/:name': 'ping' }
 /** Options without which an endpoint does nothing. */
-const NEEDED = new Set(['min', 'max', 'address'])
+const NEEDED = new Set(['min', 'max', 'address', 'visibility'])
 /** Options whose declaration does not say enough. */
 const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024' }
 

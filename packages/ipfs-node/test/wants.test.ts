@@ -61,7 +61,7 @@ describe('Wants', () => {
   it('tells an outsider nothing about a private block, even if the outsider offers it', async () => {
     const outsider = new RecordingPeer()
     const cancel = vi.spyOn(outsider, 'cancel')
-    const search = vi.fn(async () => '')
+    const search = vi.fn<() => Promise<string>>(async () => '')
     const access = { isMember: () => false, mayAskOutsiders: () => false, addUndecided() {} }
     const own = new Wants({ peers: new Map([['outsider', outsider]]), access }, { search, onDead() {} })
     const reading = new AbortController()

@@ -152,8 +152,7 @@ export class RemotePeer {
 
   /** Serves the waiting requests that are allowed now. */
   offerAll(): void {
-    for (const { cid } of [...this.#missing.values()])
-      if (this.#components.store.size(cid) !== undefined) this.offer(cid)
+    for (const { cid } of this.#missing.values()) if (this.#components.store.size(cid) !== undefined) this.offer(cid)
   }
 
   close(): void {
