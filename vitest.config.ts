@@ -10,7 +10,7 @@ const ssr = { resolve: { conditions } }
 
 /** The files that `npm test` leaves to `npm run test:all`: the longest simulations, and most tests with real processes. */
 const LONG = [
-  'test/simulator/*/{seeds-to-*,crash-points}.test.ts',
+  'test/simulator/*/{seeds-to-*,crash-points,fleet}.test.ts',
   'test/end-to-end/**/!(clients|dates|local-cluster|nginx|open-api).test.ts',
   'test/machines/*.test.ts',
   'packages/cli/test/add-again.test.ts',

@@ -93,7 +93,7 @@ export function serveRuns<Request>(
 }
 
 /** User and system time, see proc_pid_stat(5). NaN without /proc. */
-function cpuSeconds(pids: readonly number[]): number {
+export function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0
   for (const pid of pids) {
     try {

@@ -19,8 +19,8 @@ export function replicate(core: Core, leader: LeaderState): void {
 export function forgetRemoved(core: Core, leader: LeaderState): void {
   const { current } = core.log.memberships
   if (current === null || current.index > core.commitIndex) return
-  const members = nodesOf(current.membership)
-  for (const id of leader.progress.keys()) if (!members.includes(id)) leader.progress.delete(id)
+  const members = new Set(nodesOf(current.membership))
+  for (const id of leader.progress.keys()) if (!members.has(id)) leader.progress.delete(id)
 }
 
 export function broadcastHeartbeat(core: Core, leader: LeaderState): void {

@@ -21,6 +21,7 @@ export class CallCommands {
     'add',
     'remove',
     'vote',
+    'away',
     'invite',
     'transfer',
     'on-pin',
@@ -69,13 +70,15 @@ export class CallCommands {
           at().ask(async (consensus) => `removed by revision ${(await consensus.rmPeer(peerId, { force })).revision}`),
         )
       }
-      case 'vote': {
+      case 'vote':
+      case 'away': {
         const peerId = command.argument('peer') as PeerId
-        const vote = command.argument('on, off or auto') as VoteSetting
+        const value = command.argument('on, off or auto') as VoteSetting
+        const settings = command.verb === 'vote' ? { vote: value } : { mayBeAway: value === 'on' }
         return await this.#call(
           command,
           at().ask(
-            async (consensus) => `changed by revision ${(await consensus.changeMember(peerId, { vote })).revision}`,
+            async (consensus) => `changed by revision ${(await consensus.changeMember(peerId, settings)).revision}`,
           ),
         )
       }

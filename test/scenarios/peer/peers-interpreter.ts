@@ -3,8 +3,8 @@
  * prints the events that happen while it runs. A call that still runs prints its result when it ends.
  *
  * Peers and time
- * - `cluster a b c [compact=N] [trailing=N]`: a creates a cluster, and the others join and up to five vote. `new d [storage=s]`: adds a stopped peer.
- * - `start a [join=b] [turns-at-once]`, `stop a`. `crash a [keep=N] [log=N] [state=N]`: power cut; N unsynced batches survive.
+ * - `cluster a b c [compact=N] [trailing=N] [move=60s]`: a creates a cluster, and the others join and up to five vote. `new d [storage=s]`: adds a stopped peer.
+ * - `start a [join=b] [site=x] [turns-at-once]`, `stop a`. `crash a [keep=N] [log=N] [state=N]`: power cut; N unsynced batches survive.
  * - `recover a`: makes the stopped peer a the only member, in a new epoch.
  * - `run 500ms`: lets time pass. `settle`: waits until all running members agree. `elect`: waits until another peer becomes leader.
  * - `pause a 5s`: stops the process for a while. `clock a 1h`: changes the clock of a peer.
@@ -14,7 +14,8 @@
  * - `pin x at=b [name=] [if=] [key=] [as=r1]`, `unpin …`: sends a write to b. With `as=r1` the scenario continues, and `wait r1` waits for the
  *   result.
  * - `fill 10 at=a [prefix=g]`: pins 10 CIDs one after the other. `on-pin y at=a`: pins y from within a listener, as soon as there is an event.
- * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off|auto at=a`.
+ * - `read x at=b [linearizable]`, `pins at=b`, `add d at=a`, `remove c at=a [force]`, `transfer b at=a`, `vote c on|off|auto at=a`,
+ *   `away c on|off at=a`.
  *
  * Links
  * - `cut a>b`: loses all messages from a to b. `hold a>b`: lets them wait. `up a>b`: restores the link. `a-b` means both directions, `a` all links of
@@ -119,6 +120,7 @@ class PeersInterpreter implements Interpreter {
     const compact = command.integer('compact')
     const trailing = command.integer('trailing')
     this.#limits = {
+      moveVoteAfterMs: parseDuration(command.option('move') ?? '60s'),
       ...(compact === undefined ? {} : { compactAfterEntries: compact }),
       ...(trailing === undefined ? {} : { trailingEntries: trailing }),
     }
@@ -150,6 +152,7 @@ class PeersInterpreter implements Interpreter {
     switch (command.verb) {
       case 'start': {
         const join = command.list('join')?.map((name) => this.#peer(command, name).address)
+        peer.site = command.option('site') ?? peer.site
         const turnsAtOnce = command.flag('turns-at-once')
         await peer.start({ join: join ?? null, ticket: command.option('ticket'), turnsAtOnce })
         return ''

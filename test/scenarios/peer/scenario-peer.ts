@@ -56,6 +56,8 @@ export class ScenarioPeer implements Owner {
   readonly #world: World
   readonly #find: (peerId: string) => ScenarioPeer | undefined
   readonly #limits: Partial<ConsensusLimits>
+  /** Counts from the next start. */
+  site = ''
   #disk: MemoryDisk
   running: Running | null = null
   pausedUntilMs = 0
@@ -184,6 +186,7 @@ export class ScenarioPeer implements Owner {
           options.join === undefined || options.join === null
             ? null
             : { addresses: options.join, ticket: ticketOf(options.ticket ?? 'everybody') },
+        site: this.site,
         limits: { leaderWaitMs: 6_000, gatherMs: 0, ...this.#limits },
       },
     )
