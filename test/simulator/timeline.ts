@@ -14,6 +14,8 @@ import { Trace } from './trace.ts'
 export abstract class Timeline implements RhythmHost {
   readonly coverage = new Coverage()
   readonly trace: Trace
+  /** Inputs and faults between two sweeps. */
+  protected sweepInterval = sweepEvery
   readonly #heap = new EventHeap()
   #ticks = 0
   #others = 0
@@ -51,7 +53,7 @@ export abstract class Timeline implements RhythmHost {
   advance(): void {
     this.#heap.runNext()
     if (this.happenings >= this.#sweepAt) {
-      this.#sweepAt = this.happenings + sweepEvery
+      this.#sweepAt = this.happenings + this.sweepInterval
       this.sweep()
     }
   }

@@ -109,6 +109,8 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
     noise.of(this.swarm).forEach((kind) => this.count(`noise: ${kind}`))
     const { voters, spares } = this.swarm
     this.peers = Array.from({ length: voters + spares }, (_, ordinal) => new SimulatedPeer(this, ordinal))
+    // A sweep checks the memberships in all logs, so its cost grows quickly with the number of peers.
+    this.sweepInterval *= Math.ceil(this.peers.length / 10) ** 3
     this.#byId = new Map(this.peers.map((peer) => [peer.id, peer]))
     const ids = this.peers.map(({ id }) => id)
     this.network = new Network<Parcel>(this, this.random.fork(), ids, this.swarm.network)
