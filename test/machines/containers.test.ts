@@ -121,7 +121,7 @@ describe.runIf(canMakeMachines())('containers/', () => {
     const [alice, bob, carol] = peers as [TestPeer, TestPeer, TestPeer]
     cluster.setNames(Object.fromEntries(peers.map((peer) => [peer.name, cluster.addressOf(peer)])))
     const start = (peer: TestPeer, secret: string): Promise<void> => {
-      const { command, environment } = services[peer.name] as Service
+      const { command, environment } = Object.values(services).find(({ hostname }) => hostname === peer.name) as Service
       const values = JSON.stringify(environment).replace(/\$\{PINSET_SECRET[^}]*\}/u, secret)
       return peer.start(JSON.parse(values) as Variables, command.slice(1))
     }

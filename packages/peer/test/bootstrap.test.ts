@@ -33,13 +33,13 @@ function runModel(seed: number): number {
   })
   const machines = [fresh(), fresh(), fresh()]
   const find = (at: number): Finding => {
-    const { id, isUp, cluster } = machines[at] as Machine
+    const { id, isUp, cluster } = machines.at(at) as Machine
     if (!isUp) return { kind: 'unknown', address: `${at}`, problem: 'down' }
     return { kind: cluster === null ? 'empty' : 'in-cluster', address: `${at}`, peerId: id as PeerId }
   }
   for (let turn = 0; turn < 300; turn++) {
     const [at, event] = [below(3), below(16)]
-    const self = machines[at] as Machine
+    const self = machines.at(at) as Machine
     if (event === 0) machines[at] = fresh()
     else if (event === 1 || !self.isUp) Object.assign(self, { isUp: !self.isUp, round: [], before: [], founds: false })
     else if (self.cluster !== null) continue
