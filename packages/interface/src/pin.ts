@@ -2,12 +2,10 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
+import type { Visibility } from './visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'
-
-/** `private`: only members get the content and learn its CIDs. `public`: every IPFS node may. */
-export type Visibility = 'private' | 'public'
 
 /** The options that a user can choose. */
 export interface PinOptions {

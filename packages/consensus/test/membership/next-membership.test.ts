@@ -161,7 +161,7 @@ describe('nextMembership', () => {
   })
 
   it('ignores a promotion or demotion that the present voters do not allow any more', () => {
-    const voters = [...'abcdef'].map((name) => member(name))
+    const voters = 'abcdef'.split('').map((name) => member(name))
     const promotion = { kind: 'promote-peer', peerId: peer('g'), storageId: 's1' } as const
     expect(decide(membership(...voters, member('g', learner)), promotion)).toEqual({ kind: 'unchanged' })
     const demotion = { kind: 'demote-peer', peerId: peer('a') } as const
@@ -170,7 +170,7 @@ describe('nextMembership', () => {
   })
 
   it('ends a forced vote above five voters together with the force', () => {
-    const forced = [...'abcdefg'].map((name) => member(name, { vote: 'on' }))
+    const forced = 'abcdefg'.split('').map((name) => member(name, { vote: 'on' }))
     expect(changed(membership(...forced), set('a', { vote: 'auto' }))[0]).toEqual(member('a', learner))
     expect(changed(membership(...forced.slice(0, 5)), set('a', { vote: 'auto' }))[0]).toEqual(member('a'))
   })

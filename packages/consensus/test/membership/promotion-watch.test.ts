@@ -65,7 +65,7 @@ describe('PromotionWatch', () => {
 
   it('replaces a voter only after it was silent without a break', () => {
     const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
-    const six = [...'abcdef'].map((name) => member(name, name === 'b' ? learner : {}))
+    const six = 'abcdef'.split('').map((name) => member(name, name === 'b' ? learner : {}))
     const silent = { members: six, isReachable: (id: string) => id !== 'c' }
     watch.observe(view(0, silent))
     watch.observe(view(30_000, { members: six }))

@@ -27,9 +27,9 @@ function cluster(sites: string, changes: Readonly<Record<string, Partial<Observe
 }
 
 /** All changes until none is due: `+f` promotes f, and `-a` demotes a. The leader is a. */
-function changesOf(start: readonly Observed[], check = (_: readonly Observed[]): void => {}): string {
+function changesOf(start: readonly Observed[], check?: (members: readonly Observed[]) => void): string {
   const changes: string[] = []
-  for (let members = start; changes.length < 30; check(members)) {
+  for (let members = start; changes.length < 30; check?.(members)) {
     const healthOf = (each: Member): Health => (each as Observed).health
     const change = nextVoterChange({
       members,

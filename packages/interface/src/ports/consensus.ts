@@ -5,9 +5,10 @@ import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, WriteOptions } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
-import type { Pin, PinRecord, PinRequest, Visibility } from '../pin.ts'
+import type { Pin, PinRecord, PinRequest } from '../pin.ts'
 import type { IndexedRequest, RequestsOptions } from '../service-requests.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
+import type { Visibility } from '../visibility.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
 export interface ConflictOutcome {

@@ -1,18 +1,10 @@
 /** QUIC, WebSockets and TLS, only for connections that this node opens. Their code is loaded by the first dial that needs it. */
 import { type ConnectionEncrypter, type Transport, transportSymbol } from '@libp2p/interface'
-import type { Libp2pOptions } from 'libp2p'
 
 import { limitHandshake, type MuxerInit } from '../encrypter-and-muxer.ts'
 import { offerOnlyOutbound } from '../patches/outbound-encrypter.ts'
+import type { Components, Dialer, TransportFactory } from './dialer.ts'
 import { type Endpoint, multiaddrToEndpoint } from './endpoint.ts'
-
-type TransportFactory = NonNullable<Libp2pOptions['transports']>[number]
-export type Components = Parameters<TransportFactory>[0]
-
-/** The part of a transport that opens connections. */
-export interface Dialer extends Pick<Transport, 'dial'> {
-  stop?(): Promise<void>
-}
 
 /** The native code of QUIC is missing, or cannot run on this machine. */
 export class QuicUnavailableError extends Error {

@@ -8,8 +8,8 @@ import { raceSignal } from 'race-signal'
 
 import type { MuxerInit } from '../encrypter-and-muxer.ts'
 import { limitNegotiation } from '../patches/read-limits.ts'
+import type { Components, Dialer } from './dialer.ts'
 import { multiaddrToEndpoint } from './endpoint.ts'
-import type { Components, Dialer } from './outbound.ts'
 
 /** As in Kubo. Keep-alive packets hold a healthy connection open. */
 const IDLE_TIMEOUT_MS = 30_000

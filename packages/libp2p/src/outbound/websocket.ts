@@ -3,8 +3,8 @@ import { AbstractMultiaddrConnection, type AbstractMultiaddrConnectionInit, type
 import { once } from 'node:events'
 import { WebSocket } from 'ws'
 
+import type { Components, Dialer } from './dialer.ts'
 import { endpointToRequestOptions, multiaddrToEndpoint } from './endpoint.ts'
-import type { Components, Dialer } from './outbound.ts'
 
 /** Noise and TLS send at most 64 KiB at once. Some nodes put several such parts into one message. */
 const MAX_MESSAGE_BYTES = 4 << 20
