@@ -17,17 +17,10 @@ import {
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
-import {
-  type Cluster,
-  type Consensus,
-  type LeaderTask,
-  type IpfsRpc,
-  type Logger,
-  type PeerId,
-} from '@pinset/interface'
+import { type Cluster, type LeaderTask, type IpfsRpc, type Logger, type PeerId } from '@pinset/interface'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { KuboConnector } from '@pinset/kubo-rpc'
-import { absenceText, isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
+import { isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
@@ -42,6 +35,7 @@ import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
 import { type Bootstrap, isEmpty, joinByList } from './bootstrap/bootstrap.ts'
 import { ownListedAddress } from './bootstrap/peer-list.ts'
+import { journalChanges } from './journal.ts'
 import { Counters } from './metrics/counters.ts'
 import { metricsText } from './metrics/metrics-text.ts'
 import { openAddressBook } from './repo/address-book.ts'
@@ -77,9 +71,6 @@ export interface Peer {
 
 /** macOS allows 103 bytes, Linux 107. */
 const MAX_SOCKET_PATH_BYTES = 103
-
-/** Another peer usually leads after one or two seconds. */
-const LEADERLESS_MS = 10_000
 
 const clock: Clock = {
   nowMs: () => performance.now(),
@@ -348,7 +339,7 @@ async function startIpfsNode(
     {
       directory: directory.ipfs,
       api,
-      // Tunnels need one address.
+      // Tunnels end at the node, so it must listen at least on loopback.
       listen: listen.length > 0 ? listen : ['/ip4/127.0.0.1/tcp/0'],
       routing,
       dht,
@@ -370,60 +361,4 @@ function hostOf(api: string): string {
 
 function maxBytesOf({ ipfs: { storageMax } }: Config): number | undefined {
   return storageMax === undefined ? undefined : parseBytes(storageMax)
-}
-
-/** Logs changes of leader and membership, so that an operator can later see what happened. @returns a function that ends the lines about leaders. */
-function journalChanges(consensus: Pick<Consensus, 'events' | 'status'>, self: PeerId, logger: Logger): () => void {
-  const { events } = consensus
-  const endLeaders = journalLeaders(consensus, self, logger)
-  let known = ''
-  events.on('membership:change', ({ index, membership }) => {
-    const members = membership.members.map(({ name, peerId, suffrage }) => `${name} ${suffrage} ${peerId}`)
-    if (members.join() !== known) logger.info('The members have changed', { index, members })
-    known = members.join()
-  })
-  journalRemoval(consensus, logger)
-  events.on('snapshot:install', ({ revision }) => logger.info('The state was replaced by a snapshot', { revision }))
-  return endLeaders
-}
-
-/** Warns only if no peer leads for a while, because leaders also change when a peer is restarted. */
-export function journalLeaders(
-  consensus: Pick<Consensus, 'events' | 'status'>,
-  self: PeerId,
-  logger: Logger,
-): () => void {
-  let timer: NodeJS.Timeout | undefined
-  const warn = (): void => {
-    if (consensus.status().relation === 'member')
-      logger.warn('There is no leader, so nothing can be pinned or removed; `pinset cluster status` shows why')
-  }
-  const end = consensus.events.on('leader:change', ({ leader, term }) => {
-    if (leader === null) {
-      timer ??= setTimeout(warn, LEADERLESS_MS).unref()
-      return
-    }
-    clearTimeout(timer)
-    timer = undefined
-    const name = consensus.status().members.find(({ peerId }) => peerId === leader)?.name
-    logger.info(leader === self ? 'This peer leads' : 'Another peer leads', {
-      leader: name || leader,
-      peer: leader,
-      term,
-    })
-  })
-  return () => {
-    end()
-    clearTimeout(timer)
-  }
-}
-
-/** Warns once when this peer was removed or left behind, even if that was before its start. Other warnings do not matter then. */
-export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
-  let told = ''
-  events.on('status:change', (status) => {
-    const text = status.relation === 'removed' || status.isLeftBehind ? (absenceText(status) ?? '') : ''
-    if (text !== '' && text !== told) logger.warn(text)
-    told = text
-  })
 }

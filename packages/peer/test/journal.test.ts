@@ -2,9 +2,9 @@ import { type ClusterStatus, type PeerId, silentLogger } from '@pinset/interface
 import { describe, expect, it, vi } from 'vitest'
 
 import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
-import { journalLeaders, journalRemoval } from '../src/create-peer.ts'
+import { journalLeaders, journalRemoval } from '../src/journal.ts'
 
-describe('create-peer.ts', () => {
+describe('journal.ts', () => {
   it('journalRemoval() warns once per removal and says what to do', () => {
     const consensus = new FakeConsensus()
     const warnings: string[] = []

@@ -1,0 +1,66 @@
+/** Logs changes of leader and membership, so that an operator can later see what happened. */
+import type { Consensus, Logger, PeerId } from '@pinset/interface'
+import { absenceText } from '@pinset/model'
+
+/** Another peer usually leads after one or two seconds. */
+const LEADERLESS_MS = 10_000
+
+/** @returns a function that stops the messages about leaders. */
+export function journalChanges(
+  consensus: Pick<Consensus, 'events' | 'status'>,
+  self: PeerId,
+  logger: Logger,
+): () => void {
+  const { events } = consensus
+  const endLeaders = journalLeaders(consensus, self, logger)
+  let known = ''
+  events.on('membership:change', ({ index, membership }) => {
+    const members = membership.members.map(({ name, peerId, suffrage }) => `${name} ${suffrage} ${peerId}`)
+    if (members.join() !== known) logger.info('The members have changed', { index, members })
+    known = members.join()
+  })
+  journalRemoval(consensus, logger)
+  events.on('snapshot:install', ({ revision }) => logger.info('The state was replaced by a snapshot', { revision }))
+  return endLeaders
+}
+
+/** Warns only if no peer leads for a while, because leaders also change when a peer is restarted. */
+export function journalLeaders(
+  consensus: Pick<Consensus, 'events' | 'status'>,
+  self: PeerId,
+  logger: Logger,
+): () => void {
+  let timer: NodeJS.Timeout | undefined
+  const warn = (): void => {
+    if (consensus.status().relation === 'member')
+      logger.warn('There is no leader, so nothing can be pinned or removed; `pinset cluster status` shows why')
+  }
+  const end = consensus.events.on('leader:change', ({ leader, term }) => {
+    if (leader === null) {
+      timer ??= setTimeout(warn, LEADERLESS_MS).unref()
+      return
+    }
+    clearTimeout(timer)
+    timer = undefined
+    const name = consensus.status().members.find(({ peerId }) => peerId === leader)?.name
+    logger.info(leader === self ? 'This peer leads' : 'Another peer leads', {
+      leader: name || leader,
+      peer: leader,
+      term,
+    })
+  })
+  return () => {
+    end()
+    clearTimeout(timer)
+  }
+}
+
+/** Warns once when this peer was removed or left behind, even if that was before its start. Other warnings do not matter then. */
+export function journalRemoval({ events }: Pick<Consensus, 'events'>, logger: Logger): void {
+  let told = ''
+  events.on('status:change', (status) => {
+    const text = status.relation === 'removed' || status.isLeftBehind ? (absenceText(status) ?? '') : ''
+    if (text !== '' && text !== told) logger.warn(text)
+    told = text
+  })
+}
