@@ -210,20 +210,22 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
   })
 
   it('does not reach a removed member, whose node stays connected and asks for it', async () => {
-    await a.must('peers', 'rm', c.name, '--force')
-    await cluster.allVoters(2, [a, b])
+    const removed = await cluster.add()
+    await cluster.allVoters(4)
+    await pinned((await post('/add', formOf('before'))).cid, 4)
+    await a.must('peers', 'rm', removed.name, '--force')
+    await cluster.allVoters(3, [a, b, c])
     const [root, inner] = await secret((await post('/add', formOf('after'))).cid)
     const [open] = await blocksOf((await post('/add?visibility=public', formOf('open'))).cid)
-    // The thief tells its node that it may ask everybody.
+    // The removed member tells its node that it may ask everybody.
     const body = JSON.stringify([root, inner, open].map((Cid) => ({ Cid, State: 'public', Recursive: true })))
-    const socketPath = join(c.directory, 'ipfs', 'api')
+    const socketPath = join(removed.directory, 'ipfs', 'api')
     await once(request({ socketPath, path: '/api/v0/pinset/roots?first=true', method: 'POST' }).end(body), 'response')
-    for (const cid of [root, inner]) secrets.delete(hashOf(cid))
-    await callIpfsNode(c, `swarm/peering/add?arg=${(await nodeOf(a)).Addresses[0]}`)
-    await callIpfsNode(c, `pin/add?arg=${open}&timeout=60s`)
+    await callIpfsNode(removed, `swarm/peering/add?arg=${(await nodeOf(a)).Addresses[0]}`)
+    await callIpfsNode(removed, `pin/add?arg=${open}&timeout=60s`)
     await Promise.all(
       [`pin/add?arg=${root}`, `block/get?arg=${inner}`].map((call) =>
-        expect(callIpfsNode(c, `${call}&${TRY}`)).rejects.toThrow('deadline exceeded'),
+        expect(callIpfsNode(removed, `${call}&${TRY}`)).rejects.toThrow('deadline exceeded'),
       ),
     )
   })
