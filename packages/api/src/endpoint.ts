@@ -55,7 +55,7 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly actor: string
   /** What the user may do. `admin` if the request has no credentials and needs none. */
   readonly scope: Scope
-  /** The endpoint is open, and the caller would not get into any other endpoint. */
+  /** The caller has reached an open endpoint, and is not authenticated. */
   readonly isAnonymous: boolean
   /** Aborted when the client disconnects, the deadline passes or the API stops. */
   readonly signal: AbortSignal

@@ -35,7 +35,7 @@ import { peerIdFromText, timeToText } from './values.ts'
 
 const metadata = nullIfEmpty(textRecord, {})
 
-/** Addition. Missing: public. */
+/** IPFS Cluster lacks this field. A pin without it is public. */
 const visibility = z.optional(z.enum(['private', 'public']))
 
 const REQUEST_FIELDS = {

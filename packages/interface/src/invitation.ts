@@ -50,5 +50,5 @@ export const TICKET_BYTES = 16
 /** The state is written with all invitations in each batch, about 80 bytes for each one. */
 export const INVITATION_LIMITS = Object.freeze({ maxInvitations: 64, maxNameBytes: 64 })
 
-/** The name of the invitation whose ticket comes from the prepared secret of `pinset start --peers`. It works again and again, and has no end. */
+/** The name of the invitation whose ticket comes from the prepared secret of `pinset start --peers`. It admits any number of peers, and never expires. */
 export const PREPARED_INVITATION = 'prepared-secret'

@@ -102,7 +102,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
   }
 }
 
-/** Makes the requests private that name no visibility and are for private content. Other requests do not change an existing pin's visibility. */
+/** Sets `private` in requests without a visibility, if they are for private content or for a new upload that is private by default. */
 async function withVisibility(
   { consensus, privateContent }: ClusterComponents,
   requests: readonly PinRequest[],

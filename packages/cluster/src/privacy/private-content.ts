@@ -2,7 +2,7 @@
  * Finds out whether a CID belongs to private content: an inner block of a private pin, a removed private pin, or
  * content that was added without a pin. Only the IPFS nodes know inner blocks, so the members are asked.
  *
- * In doubt, a CID is private. There is doubt if a member does not respond that may have the only copy of a private pin.
+ * In doubt, a CID is private. There is doubt if a silent member may have the only copy of a private pin.
  */
 import {
   type AbortOptions,

@@ -25,7 +25,7 @@ import { encodeChange, type MembershipDecision, nextMembership } from './next-me
 import { agreedVersion, whyNeeded } from './quorum.ts'
 
 /** A member must be silent for so many election timeouts before a new peer takes its place. */
-const SILENCE = 5
+const SILENT_ELECTION_TIMEOUTS = 5
 
 const NOT_LEADER: LeaderResponse = { kind: 'not-now', detail: 'this peer does not lead' }
 
@@ -131,7 +131,7 @@ export class MembershipChanges {
   /** A new leader has not heard all members yet, so it listens for a while. @throws {RefusedError} the member runs. */
   async #checkSilent(member: PeerId, name: string, signal: AbortSignal | undefined): Promise<void> {
     const { clock, limits, timing } = this.#replica
-    const endMs = clock.nowMs() + Math.min(SILENCE * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
+    const endMs = clock.nowMs() + Math.min(SILENT_ELECTION_TIMEOUTS * timing.electionTimeoutMs, limits.leaderWaitMs / 3)
     while (!this.#replica.isReachable(member)) {
       if (clock.nowMs() >= endMs) return
       await delay(clock, timing.heartbeatMs, signal)

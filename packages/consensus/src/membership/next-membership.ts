@@ -187,7 +187,7 @@ function demotePeer(current: Membership, peerId: PeerId): MembershipDecision {
   return changed('demote-peer', current, { ...member, suffrage: 'learner' })
 }
 
-/** A vote ends in the same entry as its reason, so that the operator gets the refusal if the cluster needs the vote. */
+/** One entry changes the setting and takes the vote. So the operator gets a refusal if the cluster needs this vote. */
 function changeMember(current: Membership, { peerId, vote, mayBeAway }: ChangeMember): MembershipDecision {
   const known = memberOf(current, peerId)
   if (known === undefined) return unknownPeer(peerId)

@@ -1,7 +1,7 @@
 /**
  * Limits the bytes that are requested from one member and have not arrived, for all pins together.
  *
- * The window is about what the member has answered in the last second. So it fills a fast line, and on a slow line a
+ * The window is about what the member has sent in the last second. So it fills a fast line, and on a slow line a
  * new request waits only for about one second and one block.
  */
 import { RateMeter } from './rate-meter.ts'

@@ -27,7 +27,7 @@ interface Components {
   readonly logger: Logger
 }
 
-/** The log repeats this often why the peer waits. */
+/** Interval between log messages that say why the peer waits. */
 const REMINDER_MS = 60_000
 
 const list = createCodec(

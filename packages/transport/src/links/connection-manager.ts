@@ -1,5 +1,5 @@
 /**
- * Has the connections to the other peers, and chooses one of them for each peer.
+ * Keeps the connections to the other peers, and chooses one of them for each peer.
  *
  * A direct connection is better than a relayed one. Two peers can dial each other at the same time. Both then use the connection that the peer with the
  * smaller id has opened. The other connection is closed when it is not in use any more.
@@ -241,7 +241,7 @@ export class ConnectionManager {
       const best = this.#best(state)
       const kept = state.links.find(({ link }) => link === state.raftLink) ?? best
       if (best === undefined || kept === undefined || state.links.length === 1) return
-      // The other side may not have moved to a new connection yet. If both sides gave way, both connections would be closed.
+      // The other side may not have moved to a new connection yet. If each side followed the choice of the other, both connections would be closed.
       const isMoving =
         kept !== best && kept.openedMs < best.openedMs + spareLinkMs && performance.now() - best.openedMs < handshakeMs
       if (!isMoving) {

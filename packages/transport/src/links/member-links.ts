@@ -1,5 +1,5 @@
 /**
- * Looks after the members that have no direct connection to this peer: dials them through relays, and searches for them in the local network.
+ * Dials members through relays, and searches for them in the local network, while they have no direct connection to this peer.
  *
  * Each member reports on its Raft streams which of its links are not direct. So every peer knows who can relay, and a complete mesh costs nothing.
  * Keep-alive frames and reports on circuits all pass the relay, so a peer with many circuits sends them less often.

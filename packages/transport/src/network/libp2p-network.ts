@@ -28,7 +28,7 @@ export interface Libp2pNetworkInit {
   readonly announce: readonly string[]
   /** Connections from other machines that are not encrypted yet. */
   readonly maxPending: number
-  /** Time limit for the first bytes of such a connection. */
+  /** Time limit for the first bytes of an inbound connection. */
   readonly handshakeMs: number
   /** Whether to search for members in the local network. @default false */
   readonly mdns?: boolean

@@ -14,7 +14,7 @@ import type { Uplink } from './uplink.ts'
 
 const HEADER_BYTES = 4
 const TARGET_DELAY_MS = 200
-/** A longer round trip is a queue, and no distance. */
+/** A longer round trip comes from a queue, not from the distance. */
 const MAX_BASE_DELAY_MS = 600
 /** Allows 80 MB/s at a round trip of 100 ms. */
 const MAX_WINDOW_BYTES = 8 << 20
