@@ -12,6 +12,8 @@ export interface Firewall {
   dials: number
   /** The present connections stay open and lose all data, as after a change of address. */
   dropPresent(): void
+  /** @returns a function that closes the present connections, and leaves later ones open. */
+  selectPresent(): () => void
 }
 
 export async function createFirewall(address: string, mode: Firewall['mode']): Promise<Firewall> {
@@ -37,6 +39,10 @@ export async function createFirewall(address: string, mode: Firewall['mode']): P
     address: address.replace(`/tcp/${port}`, `/tcp/${(server.address() as AddressInfo).port}`),
     mode,
     dials: 0,
+    selectPresent: () => {
+      const present = [...sockets]
+      return () => present.forEach((socket) => socket.destroy())
+    },
     dropPresent: () =>
       sockets.forEach((socket) =>
         socket

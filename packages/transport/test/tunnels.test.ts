@@ -13,6 +13,7 @@ import { createTicket, TUNNEL_PREFIX } from '../src/tunnel/tickets.ts'
 import { OPEN_TUNNEL } from '../src/tunnel/tunnels.ts'
 import { Uplink } from '../src/tunnel/uplink.ts'
 import { addressOf, Lab, type LabPeer, type PeerInit } from './conformance/lab.ts'
+import { createFirewall } from './firewall.ts'
 import { createLibp2pAdapter } from './libp2p-adapter.ts'
 
 const WAIT = { timeout: 15_000, interval: 10 }
@@ -134,6 +135,21 @@ describe('tunnels', () => {
 
     expect(sender.writableLength).toBeGreaterThan(0)
     expect((await buffer(receiver)).equals(bytes)).toBe(true)
+  })
+
+  it('close with their link, although their own connection is still open', async () => {
+    const home = await lab.peer('home', { electionTimeoutMs: 5_000 })
+    const server = await lab.peer('server', { electionTimeoutMs: 5_000 })
+    const firewall = await createFirewall(addressOf(server), 'open')
+    home.transport.setPeers([{ peerId: server.id, addresses: [firewall.address] }])
+    await vi.waitUntil(() => home.transport.route(server.id) && server.transport.route(home.id), WAIT)
+    const closeLink = firewall.selectPresent()
+    await startNode(server)
+    const socket = await enter(home, server)
+    expect(await echoes(socket)).toBe(true)
+
+    closeLink()
+    await expectClosed(socket)
   })
 
   it('pass a relay, which closes them when a member is removed', async () => {

@@ -2,7 +2,7 @@
  * Announces the public pins of this node in the DHT, so that any IPFS node can find them. The DHT forgets announcements after two days, so they are
  * repeated.
  */
-import type { Libp2p } from '@libp2p/interface'
+import type { ContentRouting } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -17,24 +17,20 @@ const REPEAT_MS = 12 * 3_600_000
 const FIRST_MS = 60_000
 const TIMEOUT_MS = 120_000
 
+export interface ReproviderComponents {
+  readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide'> }
+  readonly table: Pick<PinTable, 'get' | 'list'>
+  readonly access: Pick<Access, 'isPublic'>
+  readonly logger: Logger
+}
+
 export class Reprovider {
-  readonly #libp2p: Libp2p
-  readonly #logger: Logger
-  readonly #table: PinTable
-  readonly #access: Pick<Access, 'isPublic'>
+  readonly #components: ReproviderComponents
   readonly #limit = pLimit(MAX_ANNOUNCED)
   readonly #stopped = new AbortController()
 
-  constructor(components: {
-    readonly libp2p: Libp2p
-    readonly table: PinTable
-    readonly access: Pick<Access, 'isPublic'>
-    readonly logger: Logger
-  }) {
-    this.#libp2p = components.libp2p
-    this.#table = components.table
-    this.#access = components.access
-    this.#logger = components.logger
+  constructor(components: ReproviderComponents) {
+    this.#components = components
     void this.#repeat().catch(() => {}) // rejects only when the node stops
   }
 
@@ -51,18 +47,19 @@ export class Reprovider {
     for (let delayMs = FIRST_MS; ; delayMs = REPEAT_MS) {
       await delay(delayMs, undefined, { signal: this.#stopped.signal, ref: false })
       // Announce one old pin at a time, so that a new pin does not wait for all of them.
-      for (const { cid } of this.#table.list()) await this.#provide(cid)
+      for (const { cid } of this.#components.table.list()) await this.#provide(cid)
     }
   }
 
   async #provide(cid: CID): Promise<void> {
     if (this.#stopped.signal.aborted) return
+    const { libp2p, table, access, logger } = this.#components
     try {
-      if (!this.#access.isPublic(cid) || this.#table.get(cid) === undefined) return
+      if (!access.isPublic(cid) || table.get(cid) === undefined) return
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
-      await this.#libp2p.contentRouting.provide(cid, { signal })
+      await libp2p.contentRouting.provide(cid, { signal })
     } catch (err) {
-      this.#logger.debug('A pin cannot be announced; trying again later.', { cid: cid.toString(), err })
+      logger.debug('A pin cannot be announced; trying again later.', { cid: cid.toString(), err })
     }
   }
 }
