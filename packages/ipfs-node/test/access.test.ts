@@ -51,6 +51,18 @@ describe('a private node', () => {
     expect(await served(node, [cid])).toEqual([false])
   })
 
+  it.each(['before', 'after'])('asks a member that has not identified itself, named %s it connects', async (order) => {
+    const [node, other] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    // A node that is frozen for five seconds has the same effect.
+    await other.running?.libp2p.unhandle('/ipfs/id/1.0.0')
+    const cid = await other.add('from a busy member')
+    const { ID } = await other.one<{ ID: string }>('id')
+    if (order === 'before') await node.json('pinset/members', [ID])
+    await node.connect(other)
+    await node.json('pinset/members', [ID])
+    expect(String(await node.bytes(`cat?arg=${cid}&timeout=10s`))).toBe('from a busy member')
+  })
+
   it('serves a waiting request when its node becomes a member, and disconnects a former member', async () => {
     const [node, other] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
     const cid = await node.add('for members')

@@ -74,10 +74,7 @@ export class Bitswap {
       maxOutboundStreams: MAX_STREAMS,
     })
     for (const event of CONNECTION_EVENTS) libp2p.addEventListener(event, this.#onConnectionChange)
-    this.#topology = await libp2p.register(PROTOCOL, {
-      onConnect: (id) => this.#connected(id),
-      onDisconnect: (id) => this.#disconnected(id),
-    })
+    this.#topology = await libp2p.register(PROTOCOL, { onConnect: (id) => this.#connected(id) })
   }
 
   async stop(reason: Error): Promise<void> {
@@ -121,6 +118,7 @@ export class Bitswap {
 
   /** Call this when nodes have got more rights. Requests that were held back are sent and served now. */
   reconsider(): void {
+    for (const id of this.#components.libp2p.getPeers()) this.#addIfMember(id)
     this.#wants.askAgain()
     for (const peer of this.#peers.values()) peer.offerAll()
   }
@@ -131,15 +129,24 @@ export class Bitswap {
   }
 
   readonly #onConnectionChange = ({ detail }: CustomEvent<Connection>): void => {
-    const name = detail.remotePeer.toString()
-    if (this.#peers.get(name)?.useNewestConnection() === true) this.#wants.connected(name)
+    const id = detail.remotePeer
+    const name = id.toString()
+    // The topology would report only the nodes that the peer store of libp2p knows.
+    if (!this.#components.libp2p.getConnections(id).some(({ status }) => status === 'open')) this.#disconnected(id)
+    else if (this.#peers.get(name)?.useNewestConnection() === true) this.#wants.connected(name)
+    else this.#addIfMember(id)
+  }
+
+  /** Does not wait for the protocol `identify`. libp2p tries it only once, and gives a busy node only five seconds. */
+  #addIfMember(id: PeerId): void {
+    if (this.#components.access.isMember(id.toString())) this.#connected(id)
   }
 
   #connected(id: PeerId): void {
     const name = id.toString()
     if (this.#peers.has(name)) return
     const peer = new RemotePeer(this.#components, id)
-    peer.useNewestConnection()
+    if (!peer.useNewestConnection()) return
     this.#peers.set(name, peer)
     this.#sources.set(name, peer)
     this.#wants.connected(name)
