@@ -35,7 +35,8 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
     const { remoteAddress, remotePort } = socket
     socket.on('error', () => {}) // 'close' follows
     if (remoteAddress === undefined || remotePort === undefined) return void socket.destroy()
-    const remoteAddr = ipPortToMultiaddr(remoteAddress, remotePort)
+    // A link-local IPv6 address ends with its zone, which is no part of `/ip6`.
+    const remoteAddr = ipPortToMultiaddr(remoteAddress.replace(/%.*/u, ''), remotePort)
     const timer = setTimeout(() => socket.destroy(), timeoutMs)
     const forget = (): void => {
       clearTimeout(timer)
