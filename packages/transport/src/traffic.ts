@@ -1,7 +1,11 @@
 /** Counts the bytes of each protocol. */
 import type { Traffic } from '@pinset/interface'
 
-import { PROTOCOLS, type Protocol } from './network/network.ts'
+import { PROTOCOLS } from './network/network.ts'
+
+/** For tunnels, only the bytes of the IPFS nodes count, including relayed bytes. */
+const NAMES = { ...PROTOCOLS, tunnel: '/pinset/tunnel/1' }
+type Protocol = keyof typeof NAMES
 
 /** The rates are moving averages over about this time. */
 const AVERAGE_MS = 10_000
@@ -39,11 +43,16 @@ export class ProtocolTraffic {
 export type TrafficMeters = Readonly<Record<Protocol, ProtocolTraffic>>
 
 export function createTrafficMeters(): TrafficMeters {
-  return { raft: new ProtocolTraffic(), snapshot: new ProtocolTraffic(), rpc: new ProtocolTraffic() }
+  return {
+    raft: new ProtocolTraffic(),
+    snapshot: new ProtocolTraffic(),
+    rpc: new ProtocolTraffic(),
+    tunnel: new ProtocolTraffic(),
+  }
 }
 
 export function readTraffic(meters: TrafficMeters): Readonly<Record<string, Traffic>> {
-  const protocols = Object.entries(PROTOCOLS) as [Protocol, string][]
+  const protocols = Object.entries(NAMES) as [Protocol, string][]
   return Object.fromEntries(
     protocols.map(([protocol, name]) => {
       const { received, sent } = meters[protocol]

@@ -45,7 +45,7 @@ import { MemberTunnels, type Tunnels } from './tunnel/tunnels.ts'
 export interface Transport extends RaftTransport, Rpc, Dialer {
   readonly peerId: PeerId
   readonly tunnels: Tunnels
-  /** By the names of the libp2p protocols. */
+  /** By the names of the protocols. */
   traffic(): Readonly<Record<string, Traffic>>
   /** The route of the connection in use. Null if there is no connection. */
   route(peer: PeerId): Route | null
@@ -130,7 +130,13 @@ export class NetworkTransport implements Transport {
     }
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
-    this.tunnels = new MemberTunnels({ transport: this, isMember, limits, logger })
+    this.tunnels = new MemberTunnels({
+      transport: this,
+      isMember,
+      limits,
+      logger,
+      traffic: this.#context.traffic.tunnel,
+    })
     this.#links.onChange((peer, link) => {
       this.#raft?.linkChanged(peer, link)
       this.#calls.linkChanged(peer, link)

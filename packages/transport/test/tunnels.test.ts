@@ -1,12 +1,13 @@
 /** Tunnels between real transports. Plain TCP servers and clients stand for the IPFS nodes. */
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { generateSecret } from '../src/index.ts'
+import { ProtocolTraffic } from '../src/traffic.ts'
 import { nodeEndpoints } from '../src/tunnel/endpoints.ts'
 import { Leg } from '../src/tunnel/leg.ts'
 import { createTicket, TUNNEL_PREFIX } from '../src/tunnel/tickets.ts'
@@ -152,6 +153,28 @@ describe('tunnels', () => {
     await expectClosed(socket)
   })
 
+  it('count their bytes as traffic', async () => {
+    const [home, server] = await pair()
+    const arrived = Promise.withResolvers<Buffer>()
+    await startNode(server, (socket) => arrived.resolve(buffer(socket)))
+    ;(await enter(home, server)).end(randomBytes(100_000))
+    await arrived.promise
+    expect(home.transport.traffic()['/pinset/tunnel/1']).toMatchObject({ sentBytes: 100_000, receivedBytes: 0 })
+    expect(server.transport.traffic()['/pinset/tunnel/1']).toMatchObject({ sentBytes: 0, receivedBytes: 100_000 })
+  })
+
+  it('share the port with strangers whose IPv6 address has a zone', async () => {
+    const [home, server] = await pair()
+    await startNode(server)
+    // The loopback interface has no link-local address.
+    const prototype = Socket.prototype as unknown as { _getpeername(): AddressInfo }
+    const spy = vi
+      .spyOn(prototype, '_getpeername')
+      .mockReturnValue({ address: 'fe80::1%eth0', family: 'IPv6', port: 1 })
+    await expectClosed(present(server, Buffer.concat([TUNNEL_PREFIX, createTicket()]))).finally(() => spy.mockRestore())
+    expect(await echoes(await enter(home, server))).toBe(true)
+  })
+
   it('pass a relay, which closes them when a member is removed', async () => {
     const [home, server] = await pair()
     const office = await lab.peer('office', { electionTimeoutMs: 5_000 })
@@ -172,7 +195,7 @@ describe('tunnels', () => {
     await link(office, server)
     await startNode(office)
     const socket = present(server, await ticketFor(home, server, office))
-    const leg = new Leg(socket, new Uplink(Infinity))
+    const leg = new Leg(socket, new Uplink(Infinity, new ProtocolTraffic()))
     const bytes = randomBytes(16 << 20)
     const received = new PassThrough()
     let count = 0

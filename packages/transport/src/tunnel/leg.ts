@@ -90,6 +90,7 @@ export class Leg {
       const data = bytes.subarray(at, at + this.#dataBytes)
       at += data.length
       this.#dataBytes -= data.length
+      this.#uplink.traffic.received.add(data.length)
       const onSent = (): void => {
         this.#heldBytes -= data.length
         this.#acknowledge(data.length)
@@ -162,6 +163,7 @@ export class Leg {
     if (this.#bytesInFlight === 0) this.#probeAtMs = performance.now()
     this.#bytesInFlight += length
     this.#uplink.sending.add(this)
+    this.#uplink.traffic.sent.add(length)
     const data = chunk.bytes.subarray(0, length)
     chunk.bytes = chunk.bytes.subarray(length)
     const isLast = chunk.bytes.length === 0

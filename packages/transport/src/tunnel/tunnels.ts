@@ -23,6 +23,7 @@ import * as z from 'zod'
 
 import type { TransportLimits } from '../limits.ts'
 import type { Route } from '../network/network.ts'
+import type { ProtocolTraffic } from '../traffic.ts'
 import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
 import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel } from './tunnel.ts'
@@ -60,6 +61,7 @@ interface TunnelsComponents {
   readonly isMember: (peer: PeerId) => boolean
   readonly limits: TransportLimits
   readonly logger: Logger
+  readonly traffic: ProtocolTraffic
 }
 
 const openRequest = z.object({
@@ -97,7 +99,7 @@ export class MemberTunnels implements Tunnels {
     const { transport } = components
     this.#components = components
     this.#self = transport.peerId
-    this.#uplink = new Uplink(components.limits.tunnelBytesPerSecond)
+    this.#uplink = new Uplink(components.limits.tunnelBytesPerSecond, components.traffic)
     transport.handle(OPEN_TUNNEL, (request, { from }) => this.#serve(request, from))
     // The old link may be dead without a sign, and then so are its tunnels.
     transport.onRouteChange((peer) => this.#abort((member) => member === peer, 'the link to a member has changed'))
