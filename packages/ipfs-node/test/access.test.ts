@@ -1,8 +1,11 @@
+import { CID } from 'multiformats/cid'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { type TestNode, TestNodes, until } from './test-nodes.ts'
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { must } from '../../kubo-rpc/test/samples.ts'
+import { TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
@@ -61,6 +64,26 @@ describe('a private node', () => {
     await node.connect(other)
     await node.json('pinset/members', [ID])
     expect(String(await node.bytes(`cat?arg=${cid}&timeout=10s`))).toBe('from a busy member')
+  })
+
+  it.skipIf(!hasKubo)('announces only public pins in the DHT, and leaves no repetition to libp2p', async () => {
+    await using daemon = await TestKubo.start({ dht: '' })
+    const kubo = new TestNode(await daemon.url(), '')
+    const node = await nodes.start({ isPrivate: true, dht: [await daemon.address()], announcePins: true })
+    const { libp2p, id } = must(node.running)
+    const isAnnounced = async (cid: string): Promise<boolean> =>
+      (await (await kubo.request(`routing/findprovs?arg=${cid}&num-providers=1&timeout=1s`)).text()).includes(id)
+    const [secret, open] = [await node.add('secret'), await node.add('open')]
+    await setRoots(node, 'private', secret, 'first=true')
+    await until(async () => {
+      await setRoots(node, 'public', open)
+      return await isAnnounced(open)
+    })
+    expect(await isAnnounced(secret)).toBe(false)
+
+    // libp2p announces its provider records again each day, even if the pin is private by then.
+    const { providers } = libp2p.services['dht'] as { providers: { getProviders(cid: CID): Promise<unknown[]> } }
+    await expect.poll(() => providers.getProviders(CID.parse(open)), { timeout: 20_000 }).toEqual([])
   })
 
   it('serves a waiting request when its node becomes a member, and disconnects a former member', async () => {

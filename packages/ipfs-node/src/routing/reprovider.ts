@@ -57,7 +57,12 @@ export class Reprovider {
     try {
       if (!access.isPublic(cid) || table.get(cid) === undefined) return
       const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(TIMEOUT_MS)])
-      await libp2p.contentRouting.provide(cid, { signal })
+      try {
+        await libp2p.contentRouting.provide(cid, { signal })
+      } finally {
+        // Otherwise libp2p repeats the announcement itself, even after the pin has become private or was removed.
+        await libp2p.contentRouting.cancelReprovide(cid)
+      }
     } catch (err) {
       logger.debug('A pin cannot be announced; trying again later.', { cid: cid.toString(), err })
     }
