@@ -5,6 +5,7 @@ import {
   type Consensus,
   InvalidRequestError,
   type Member,
+  NoLeaderError,
   type PeerId,
   type PinRequest,
   RefusedError,
@@ -44,17 +45,21 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
     async pin(given, options) {
-      const [request = given] = await withVisibility(components, [validatePinRequest(given)], options)
+      const valid = validatePinRequest(given)
       await reserve.check(options)
-      const date = (await joinsVersions(consensus, request, options)) ? { timestampMs: Date.now() } : {}
-      return await counters.write(consensus.logPin({ ...request, ...date }, options))
+      const date = (await joinsVersions(consensus, valid, options)) ? { timestampMs: Date.now() } : {}
+      const decided = withVisibility(components, [valid], options)
+      return await counters.write(
+        decided.then(([request = valid]) => consensus.logPin({ ...request, ...date }, options)),
+      )
     },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
         find: (...query) => consensus.find(...query),
         logPins: async (pins, writing) => {
           await reserve.check(options)
-          return await counters.write(consensus.logPins(await withVisibility(components, pins, writing), writing))
+          const decided = withVisibility(components, pins, writing)
+          return await counters.write(decided.then((all) => consensus.logPins(all, writing)))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
@@ -112,8 +117,14 @@ async function withVisibility(
   if (open.length === 0) return requests
   const cids = open.map(({ cid }) => cid)
   let arePrivate: readonly boolean[]
-  if (!isUpload) arePrivate = (await privateContent.check(cids, { signal })).map((verdict) => verdict === 'private')
-  else if (consensus.status().visibility === 'public') return requests
+  if (!isUpload) {
+    const verdicts = await privateContent.check(cids, { signal }).catch((cause: unknown) => {
+      if (!(cause instanceof NoLeaderError)) throw cause
+      const why = cause.message.replace('no leader confirmed the read', 'the write found no leader')
+      throw new NoLeaderError(`${why}; nothing has changed, so you can repeat it`, { cause })
+    })
+    arePrivate = verdicts.map((verdict) => verdict === 'private')
+  } else if (consensus.status().visibility === 'public') return requests
   else arePrivate = (await consensus.find(cids, { signal })).records.map((record) => record === undefined)
   const chosen = new Set(open.filter((_, at) => arePrivate[at]))
   return requests.map((request) => (chosen.has(request) ? { ...request, visibility: 'private' } : request))

@@ -14,7 +14,7 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { isAllocatedTo, visibilityOf } from '@pinset/model'
+import { absenceText, isAllocatedTo, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
@@ -54,6 +54,8 @@ export class PrivateContent implements Startable {
   #scan: { readonly done: Promise<void>; readonly found: Map<string, Pick<Pin, 'allocations'>> } | null = null
   /** False until a scan has read the present pinset. */
   #isScanned = false
+  /** Replaced when the leader changes, because this peer may have missed private pins meanwhile. */
+  #leadership = { hasCaughtUp: false }
 
   constructor(components: PrivateContentComponents, self: PeerId) {
     this.#components = components
@@ -64,10 +66,12 @@ export class PrivateContent implements Startable {
     const { consensus, rpc } = this.#components
     this.#ends.push(
       rpc.handle(PROVENANCE, (cids, { signal }) => this.#askOwnNode(cids, signal)),
-      consensus.events.on('pin:apply', ({ pinned, unpinned }) => {
-        this.#mayBeStale ||= this.#allocations.size > 0 && pinned.length + unpinned.length > 0
+      consensus.events.on('pin:apply', ({ pinned, moved, changes }) => {
+        this.#mayBeStale ||=
+          this.#allocations.size > 0 && (moved.length > 0 || changes.some((each) => each.kind !== 'pin' || !each.isNew))
         for (const found of [this.#allocations, this.#scan?.found]) if (found) addAllocations(found, pinned)
       }),
+      consensus.events.on('leader:change', () => void (this.#leadership = { hasCaughtUp: false })),
       consensus.events.on('snapshot:install', () => {
         this.#isScanned = false
         this.#scan = null
@@ -81,8 +85,19 @@ export class PrivateContent implements Startable {
     await this.#scan?.done
   }
 
-  /** One verdict for each CID, in order. Calls that wait at the same time share their requests. */
+  /**
+   * One verdict for each CID, in order. Calls that wait at the same time share their requests.
+   *
+   * @throws {NoLeaderError} {RevisionTimeoutError} this peer cannot catch up, so it may not know all private pins.
+   */
   async check(cids: readonly CID[], { signal }: AbortOptions = {}): Promise<readonly Verdict[]> {
+    const { consensus } = this.#components
+    const leadership = this.#leadership
+    if (!leadership.hasCaughtUp && cids.length > 0) {
+      if (absenceText(consensus.status()) !== null) return cids.map(() => 'private')
+      await consensus.find([], { consistency: 'linearizable', signal })
+      leadership.hasCaughtUp = true
+    }
     const waiting = cids.map((cid) => ({ cid, ...Promise.withResolvers<Verdict>() }))
     this.#queue.push(...waiting)
     if (!this.#isAsking) void this.#drain()

@@ -240,6 +240,7 @@ export class FakeConsensus implements Consensus {
       members,
       leader: this.leader(),
       term: 1,
+      haltedReason: null,
       replication: { min: -1, max: -1 },
     }
     return { ...status, appliedIndex: this.#revision, relation: 'member' } as ClusterStatus
