@@ -8,6 +8,7 @@ import {
   type ClusterStatus,
   DataLossError,
   type Dialer,
+  type LinkReport,
   type Logger,
   type PeerId,
   RefusedError,
@@ -211,6 +212,10 @@ export class Replica {
     if (peer === this.peerId) return this.driver.haltCause === null
     const sinceMs = this.#dialer.sinceHeardMs(peer)
     return sinceMs !== null && sinceMs <= this.timing.electionTimeoutMs
+  }
+
+  linkReports(): ReadonlyMap<PeerId, LinkReport> {
+    return this.#dialer.linkReports?.() ?? new Map()
   }
 
   clusterStatus(): ClusterStatus {

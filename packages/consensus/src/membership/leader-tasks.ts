@@ -1,5 +1,5 @@
 /** Membership changes that peers make by themselves: the leader promotes and demotes peers, and each peer updates its own record. */
-import type { LeaderTask, Member, MembershipAt, PeerId } from '@pinset/interface'
+import type { LeaderTask, LinkReport, Member, MembershipAt, PeerId } from '@pinset/interface'
 
 import { OPERATION_VERSION } from '../codec/limits.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
@@ -29,6 +29,7 @@ export function promotions(replica: Replica, changes: MembershipChanges, request
         lastIndex: status.lastId.index,
         matchIndex: (peer) => matchIndexes.get(peer) ?? null,
         isReachable: (peer) => replica.isReachable(peer),
+        linkReports: () => replica.linkReports(),
       })
       if (change === null || !changes.isIdle) continue
       logger.info('Changing the members of the cluster', { ...change })
@@ -51,6 +52,8 @@ export interface LeaderView {
    * Whether the leader has heard the peer within one election timeout. This must be shorter than the time that a learner needs for its promotion.
    */
   readonly isReachable: (peer: PeerId) => boolean
+  /** See `Dialer.linkReports`. */
+  readonly linkReports: () => ReadonlyMap<PeerId, LinkReport>
 }
 
 /**
@@ -81,7 +84,7 @@ export class PromotionWatch {
     return view.membershipCommitted ? this.#due(view) : null
   }
 
-  #due({ nowMs, newest, matchIndex }: LeaderView): MembershipChange | null {
+  #due({ nowMs, newest, matchIndex, linkReports }: LeaderView): MembershipChange | null {
     const { members, secrets } = newest.membership
     // This also waits for peers that are off for weeks. Otherwise they could never come back. The operator can remove them.
     const isNewSecretKnown = members.every(({ peerId }) => (matchIndex(peerId) ?? 0) >= newest.index)
@@ -90,7 +93,15 @@ export class PromotionWatch {
       const { kind = 'silent', sinceMs = nowMs } = this.#observed.get(peerId) ?? {}
       return { kind, forMs: nowMs - sinceMs }
     }
-    return nextVoterChange({ ...this.#settings, members, healthOf })
+    // Most calls need no links, and a large cluster has thousands.
+    let indirect: ReadonlyMap<PeerId, ReadonlySet<PeerId>> | undefined
+    const isDirect = ({ peerId: a }: Member, { peerId: b }: Member): boolean => {
+      indirect ??= new Map(
+        [...linkReports()].map(([from, report]) => [from, new Set(report.map(({ peerId }) => peerId))]),
+      )
+      return indirect.get(a)?.has(b) !== true && indirect.get(b)?.has(a) !== true
+    }
+    return nextVoterChange({ ...this.#settings, members, healthOf, isDirect })
   }
 }
 

@@ -20,6 +20,8 @@ export interface VoterView {
   readonly members: readonly Member[]
   readonly leader: PeerId
   readonly healthOf: (member: Member) => Health
+  /** Whether two members have a link without a relay. */
+  readonly isDirect: (a: Member, b: Member) => boolean
   /** A learner gets a vote only if it has been caught up for this time. */
   readonly promoteAfterMs: number
   /** A vote moves only if its voter has been silent for this time, or if a better learner has been caught up for this time. */
@@ -30,7 +32,7 @@ export type VoterChange = MembershipChange & { readonly kind: 'promote-peer' | '
 
 /** The next change of the voters. Null: none is due. */
 export function nextVoterChange(view: VoterView): VoterChange | null {
-  const { members, leader, healthOf, promoteAfterMs, moveAfterMs } = view
+  const { members, leader, healthOf, isDirect, promoteAfterMs, moveAfterMs } = view
   const isSilent = (member: Member): boolean => healthOf(member).kind === 'silent'
   const isDead = (member: Member): boolean => isSilent(member) && healthOf(member).forMs >= moveAfterMs
   const voters = votersOf(members)
@@ -46,14 +48,31 @@ export function nextVoterChange(view: VoterView): VoterChange | null {
   const isNeeded = voters.length < MAX_VOTERS || automatic.some(isDead)
   // While a voter is silent, the second step would demote that voter, which may only be restarting.
   const mostVotes = automatic.some(isSilent) ? 0 : Math.max(0, ...automatic.map(votesAt))
+  const live = members.filter((member) => !isSilent(member))
+  /** Whether the failure of one other member can separate this learner from a voter. */
+  const isFragile = (learner: Member): boolean =>
+    votersOf(live).some(
+      (voter) =>
+        !isDirect(learner, voter) &&
+        live.filter((relay) => isDirect(learner, relay) && isDirect(relay, voter)).length < 2,
+    )
   const isDue = (learner: Member): boolean => {
     const { kind, forMs } = healthOf(learner)
     if (kind !== 'caught-up' || forMs < promoteAfterMs) return false
-    return learner.vote === 'on' || isNeeded || (forMs >= moveAfterMs && votesAt(learner) + 1 < mostVotes)
+    return (
+      learner.vote === 'on' ||
+      isNeeded ||
+      (forMs >= moveAfterMs && votesAt(learner) + 1 < mostVotes && !isFragile(learner))
+    )
   }
   const best = minBy(
     members.filter((member) => member.suffrage === 'learner' && isDue(member) && canPromote(members, member)),
-    (learner) => [learner.vote === 'on' ? 0 : 1, votesAt(learner), -healthOf(learner).forMs],
+    (learner) => [
+      learner.vote === 'on' ? 0 : 1,
+      isFragile(learner) ? 1 : 0,
+      votesAt(learner),
+      -healthOf(learner).forMs,
+    ],
   )
   return best === undefined ? null : { kind: 'promote-peer', peerId: best.peerId, storageId: best.storageId }
 }

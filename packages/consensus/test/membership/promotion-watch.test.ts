@@ -19,6 +19,7 @@ function view(
     lastIndex: 1000,
     matchIndex: () => match,
     isReachable: () => true,
+    linkReports: () => new Map(),
     ...rest,
   }
 }
@@ -48,6 +49,16 @@ describe('PromotionWatch', () => {
       expect(watch.observe(view(2_500))).toBeNull()
       expect(watch.observe(view(4_500))).toEqual(promote)
     }
+  })
+
+  it('prefers a learner with direct links to one that a voter reaches only through the leader', () => {
+    const watch = new PromotionWatch(peer('a'), 1_000, 60_000)
+    const changes = {
+      members: [...members, member('c', learner), member('d')],
+      linkReports: () => new Map([[peer('b'), ['c', 'd'].map((name) => ({ peerId: peer(name), relay: peer('a') }))]]),
+    }
+    watch.observe(view(0, changes))
+    expect(watch.observe(view(2_000, changes))).toEqual({ ...promote, peerId: peer('c') })
   })
 
   it('counts one that is 64 entries behind as caught up', () => {

@@ -5,7 +5,8 @@ import { describe, expect, it } from 'vitest'
 import { type Health, nextVoterChange } from '../../src/membership/voters.ts'
 import { member, peer } from '../fakes/samples.ts'
 
-type Observed = Member & { readonly health: Health }
+/** @property hasOpenPort - two members of different sites need a relay if this is false for both. */
+type Observed = Member & { readonly health: Health; readonly hasOpenPort?: boolean }
 
 const MINUTE_MS = 60_000
 const HEALTHY: Health = { kind: 'caught-up', forMs: MINUTE_MS }
@@ -26,6 +27,11 @@ function cluster(sites: string, changes: Readonly<Record<string, Partial<Observe
   })
 }
 
+/** Only the members with these names have an open port. */
+function behindRouters(members: readonly Observed[], open: string): readonly Observed[] {
+  return members.map((each) => ({ ...each, hasOpenPort: open.includes(each.peerId) }))
+}
+
 /** All changes until none is due: `+f` promotes f, and `-a` demotes a. The leader is a. */
 function changesOf(start: readonly Observed[], check?: (members: readonly Observed[]) => void): string {
   const changes: string[] = []
@@ -35,6 +41,8 @@ function changesOf(start: readonly Observed[], check?: (members: readonly Observ
       members,
       leader: peer('a'),
       healthOf,
+      isDirect: (one, other) =>
+        one.site === other.site || [one, other].some((each) => (each as Observed).hasOpenPort !== false),
       promoteAfterMs: 2_000,
       moveAfterMs: MINUTE_MS,
     })
@@ -61,6 +69,11 @@ describe('nextVoterChange', () => {
     ['moves no vote to a member that has just come back', cluster('XXXXXy', { f: { health: NEW } }), ''],
     ['moves no vote that would not improve the spread', cluster('XXXYYxy'), ''],
     ['gives no vote to a member that may be away', cluster('Xxx', { b: { mayBeAway: true }, c: { vote: 'off' } }), ''],
+    ['moves no vote behind a single relay', behindRouters(cluster('XXXXXyzw'), 'a'), ''],
+    ['moves votes behind two relays', behindRouters(cluster('XXXXXy'), 'ab'), '+f -b'],
+    ['counts no dead relay', behindRouters(cluster('XXXXXyz', { g: { health: DEAD } }), 'ag'), ''],
+    ['prefers a learner that needs no single relay', behindRouters(cluster('XXXXyx'), 'a'), '+f'],
+    ['gives a missing vote to a learner behind a single relay', behindRouters(cluster('XXy'), 'a'), '+c'],
     ['makes room for a forced vote', cluster('XXXXXx', { f: { vote: 'on', mayBeAway: true, health: NEW } }), '+f -b'],
     ['never replaces a forced voter', cluster('XXXXXx', { b: { vote: 'on', health: DEAD } }), ''],
     [

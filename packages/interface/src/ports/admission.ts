@@ -46,6 +46,8 @@ export interface Dialer {
    * because a halted peer still serves them. A peer with many relayed connections sends less often; this extra time does not count.
    */
   sinceHeardMs(peer: PeerId): number | null
+  /** By peer, the newest reports of this peer and of the connected members. Missing in a network without relays. */
+  linkReports?(): ReadonlyMap<PeerId, LinkReport>
   /** Addresses where other peers reach this peer, each with `/p2p/<peerId>`. Loopback addresses only if there are no others. */
   listenAddresses(): readonly MultiaddrText[]
 }
