@@ -1,5 +1,5 @@
 /** A machine has lost everything, even its key, and asks to join under its old name. */
-import { PREPARED_INVITATION, silentLogger } from '@pinset/interface'
+import { PREPARED_INVITATION } from '@pinset/interface'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { invitationOf, ticketOf } from './fakes/samples.ts'
@@ -9,10 +9,8 @@ describe('a new peer with the prepared secret and the name of a member', () => {
   let cluster: TestCluster
   afterEach(() => cluster.stop())
 
-  it('waits while the member runs, and takes its place as a learner when the member is lost', async () => {
-    const warnings: string[] = []
-    const warn = (_: string, fields?: object): void => void warnings.push(String(Object.values(fields ?? {})))
-    cluster = await TestCluster.start(3, { logger: { ...silentLogger, warn } })
+  it('takes its place as a learner when the member is lost', async () => {
+    cluster = await TestCluster.start(3)
     const [leader, old] = [await cluster.leader(), await cluster.follower()]
     const ticket = ticketOf('prepared')
     const invitation = invitationOf(ticket, { name: PREPARED_INVITATION })
@@ -25,11 +23,9 @@ describe('a new peer with the prepared secret and the name of a member', () => {
     const isMember = ({ peerId }: TestPeer): boolean => leader.status.members.some((each) => each.peerId === peerId)
 
     const next = await cluster.add({ name: `name of ${old.peerId}`, join: { addresses: [leader.address], ticket } })
-    await next.start()
-    await until(() => isMember(next) || warnings.some((text) => text.includes('has the same name')))
-    expect(seen).toEqual([])
-
     await old.stop()
+    await until(() => leader.status.members.some(({ peerId, reachable }) => peerId === old.peerId && !reachable))
+    await next.start()
     await until(
       () => !isMember(old) && votersOf(next.status) === 3 && next.status.relation === 'member' && seen.length === 3,
       () => cluster.describe(),
@@ -43,5 +39,20 @@ describe('a new peer with the prepared secret and the name of a member', () => {
     await old.start()
     await until(() => old.status.relation === 'removed')
     expect([isMember(old), isMember(next)]).toEqual([false, true])
+  })
+
+  it('joins as another member while the member runs, so it cannot replace the member at its next restart', async () => {
+    cluster = await TestCluster.start(1)
+    const leader = await cluster.leader()
+    const ticket = ticketOf('prepared')
+    const invitation = invitationOf(ticket, { name: PREPARED_INVITATION })
+    await leader.consensus.changeSettings({ kind: 'add-invitation', invitation })
+    const name = `name of ${leader.peerId}`
+    await (await cluster.add({ name, join: { addresses: [leader.address], ticket } })).start()
+    await until(
+      () => votersOf(leader.status) === 2,
+      () => cluster.describe(),
+    )
+    expect(leader.status.members.map((member) => member.name)).toEqual([name, name])
   })
 })

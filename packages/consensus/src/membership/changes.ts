@@ -100,10 +100,8 @@ export class MembershipChanges {
       return { kind: 'not-now', detail: `the membership at ${newest.index} is not committed` }
     }
     if (peerset.newest.index !== newest.index) return 'again'
-    const decision = nextMembership(newest.membership, change, {
-      nowMs: this.#clocks.nowMs(),
-      passedMs: this.#clocks.passedMs(),
-    })
+    const times = { nowMs: this.#clocks.nowMs(), passedMs: this.#clocks.passedMs() }
+    const decision = nextMembership(newest.membership, change, times, (peer) => this.#replica.isReachable(peer))
     if (decision.kind === 'unchanged') return { kind: 'unchanged', revision: newest.index }
     if (decision.kind === 'refused') throw refusalError(decision)
     if (decision.goesOn && this.#databaseOf(change) !== replaces) {

@@ -64,6 +64,8 @@ export type MembershipDecision =
   | { readonly kind: 'unchanged' }
   | Refused
 
+type IsRunning = (peer: PeerId) => boolean
+
 /** In Unix milliseconds. */
 export interface Times {
   /** The best estimate of the present time. */
@@ -72,9 +74,14 @@ export interface Times {
   readonly passedMs: number
 }
 
-/** Decide a change of the newest membership. */
-export function nextMembership(current: Membership, change: MembershipChange, times: Times): MembershipDecision {
-  const decision = decide(current, change, times)
+/** Decide a change of the newest membership. @param isRunning - whether the leader hears this member now. */
+export function nextMembership(
+  current: Membership,
+  change: MembershipChange,
+  times: Times,
+  isRunning: IsRunning = () => false,
+): MembershipDecision {
+  const decision = decide(current, change, times, isRunning)
   if (decision.kind === 'changed') checkStep(current, decision.next)
   return decision
 }
@@ -101,10 +108,15 @@ export function encodeChange(
   return data
 }
 
-function decide(current: Membership, change: MembershipChange, { nowMs, passedMs }: Times): MembershipDecision {
+function decide(
+  current: Membership,
+  change: MembershipChange,
+  { nowMs, passedMs }: Times,
+  isRunning: IsRunning,
+): MembershipDecision {
   switch (change.kind) {
     case 'add-peer':
-      return addPeer(current, change, nowMs)
+      return addPeer(current, change, nowMs, isRunning)
     case 'rm-peer':
       return removePeer(current, change.peerId)
     case 'promote-peer':
@@ -129,7 +141,7 @@ function decide(current: Membership, change: MembershipChange, { nowMs, passedMs
   }
 }
 
-function addPeer(current: Membership, change: AddPeer, nowMs: number): MembershipDecision {
+function addPeer(current: Membership, change: AddPeer, nowMs: number, isRunning: IsRunning): MembershipDecision {
   const { newcomer } = change
   const { peerId, storageId } = newcomer
   const known = memberOf(current, peerId)
@@ -138,7 +150,7 @@ function addPeer(current: Membership, change: AddPeer, nowMs: number): Membershi
   const invalid = checkNewcomer(isAnother ? without(current, known) : current, newcomer)
   if (invalid !== null) return invalid
   if (known === undefined) {
-    const former = predecessorOf(current, change)
+    const former = predecessorOf(current, change, isRunning)
     if (former === undefined && current.members.length >= LOG_LIMITS.maxMembers) {
       return refused(
         'full',

@@ -1,5 +1,5 @@
 /** Lets a new peer take the place of a member that has lost its whole data directory, and so its peer id. */
-import type { Member, Membership } from '@pinset/interface'
+import type { Member, Membership, PeerId } from '@pinset/interface'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { isPrepared } from './invitations.ts'
@@ -8,11 +8,18 @@ import type { AddPeer, Newcomer } from './membership-change.ts'
 /**
  * The member whose place this new peer asks for. With the prepared secret, a name identifies a machine. Otherwise the addresses must be the same too,
  * because many machines have the same host name.
+ *
+ * A member that runs at other addresses is another machine. If the new peer waited for its place, it would get it at the next restart of that member.
  */
-export function predecessorOf(current: Membership, { newcomer, ticket }: AddPeer): Member | undefined {
+export function predecessorOf(
+  current: Membership,
+  { newcomer, ticket }: AddPeer,
+  isRunning: (peer: PeerId) => boolean,
+): Member | undefined {
   if (newcomer.name === '' || current.returning.some(({ peerId }) => peerId === newcomer.peerId)) return undefined
   const namesakes = current.members.filter(({ name }) => name === newcomer.name)
-  if (namesakes.length === 1 && isPrepared(current, ticket)) return namesakes[0]
+  const [only] = namesakes.length === 1 ? namesakes : []
+  if (only !== undefined && !isRunning(only.peerId) && isPrepared(current, ticket)) return only
   return namesakes.find((member) => member.addresses.length > 0 && placeOf(member) === placeOf(newcomer))
 }
 
