@@ -12,7 +12,12 @@ describe('Reprovider', () => {
   it('announces a public pin, and no private pin', async () => {
     const announced: string[] = []
     const reprovider = new Reprovider({
-      libp2p: { contentRouting: { provide: async (cid) => void announced.push(cid.toString()) } },
+      libp2p: {
+        contentRouting: {
+          provide: async (cid) => void announced.push(cid.toString()),
+          cancelReprovide: async () => {},
+        },
+      },
       table: { get: (cid) => ({ cid, isRecursive: true, name: '' }), *list() {} },
       access: { isPublic: (cid) => cid.equals(PUBLIC) },
       logger: silentLogger,

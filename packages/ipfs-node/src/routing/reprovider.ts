@@ -18,7 +18,7 @@ const FIRST_MS = 60_000
 const TIMEOUT_MS = 120_000
 
 export interface ReproviderComponents {
-  readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide'> }
+  readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide' | 'cancelReprovide'> }
   readonly table: Pick<PinTable, 'get' | 'list'>
   readonly access: Pick<Access, 'isPublic'>
   readonly logger: Logger
