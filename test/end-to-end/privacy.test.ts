@@ -215,6 +215,8 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await pinned((await post('/add', formOf('before'))).cid, 4)
     await a.must('peers', 'rm', removed.name, '--force')
     await cluster.allVoters(3, [a, b, c])
+    // Otherwise the removed peer gives its node the address of the closed tunnel again. Its node goes on running.
+    process.kill(removed.runFile.pid, 'SIGSTOP')
     const [root, inner] = await secret((await post('/add', formOf('after'))).cid)
     const [open] = await blocksOf((await post('/add?visibility=public', formOf('open'))).cid)
     // The removed member tells its node that it may ask everybody.
