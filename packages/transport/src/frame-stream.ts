@@ -18,6 +18,8 @@ export interface FrameStreamInit {
   readonly maxQueuedBytes: number
   readonly maxQueuedFrames: number
   readonly traffic: ProtocolTraffic
+  /** Called whenever bytes are sent or received, even if they are only a part of a frame. */
+  readonly onProgress?: () => void
   /** Aborts the stream. */
   readonly stopping: AbortSignal
   /** Called once, when the stream is closed. The reason is null if both sides had finished. */
@@ -180,6 +182,7 @@ export class FrameStream {
       try {
         if (!this.#stream.send(bytes)) this.#blocked = true // until `onDrain`
         this.#init.traffic.sent.add(bytes.byteLength)
+        this.#init.onProgress?.()
       } catch (err) {
         this.abort(err as Error)
         return
@@ -211,6 +214,7 @@ export class FrameStream {
     this.#chunks.push(bytes)
     this.#chunkBytes += bytes.byteLength
     this.#init.traffic.received.add(bytes.byteLength)
+    this.#init.onProgress?.()
     this.#deliver()
   }
 

@@ -89,6 +89,8 @@ export class RpcServer {
       maxQueuedBytes: isMember ? limits.rpcOutboxBytes : limits.maxSendBytes,
       maxQueuedFrames: limits.outboxFrames,
       traffic: traffic.rpc,
+      // A spare connection must stay open while a long request or response is on its way.
+      onProgress: () => this.#context.links.hold(link)(),
       stopping,
       onClose: (reason) => {
         for (const call of calls.values()) call.abort(reason ?? new Error('the caller has gone'))
