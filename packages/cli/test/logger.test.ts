@@ -40,3 +40,13 @@ it('says on a terminal why something failed', async () => {
     'ERROR: this peer has halted: No space left on device\n',
   )
 })
+
+it('says on a terminal for which machines a new peer waits', async () => {
+  const stderr = Object.assign(new PassThrough(), { isTTY: true, columns: 100 })
+  const logger = createLogger({ env: { NO_COLOR: '1' }, stderr } as unknown as Io)
+  logger.info('This peer waits', { waitsFor: ['nobody listens at nas', 'office has another secret'] })
+  stderr.end()
+  expect((await text(stderr)).slice('[00:00:00] '.length)).toBe(
+    'INFO: This peer waits\n           - nobody listens at nas\n           - office has another secret\n',
+  )
+})

@@ -81,6 +81,11 @@ const clock: Clock = {
   },
 }
 
+const ASKS_TO_JOIN = 'This peer is not in a cluster yet. It asks the peers in its invitation'
+const WAITS_TO_BE_ADDED =
+  'This peer is not in a cluster yet. Run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here. ' +
+  'If you have started this peer with --peers before, give this option at every start'
+
 /** Opens the storage, listens, takes part in consensus, and follows the pinset. Does not wait for a leader. */
 export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
   const { directory, config, identity, logger, bootstrap } = options
@@ -100,6 +105,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
     // The operator may have corrected the prepared secret since the last start.
     if (listed !== null) await writeClusterKey(directory, listed.secret)
+    else if (isEmpty(storage)) logger.info(invitation === null ? WAITS_TO_BE_ADDED : ASKS_TO_JOIN)
     const announce =
       config.cluster.announce.length > 0
         ? config.cluster.announce

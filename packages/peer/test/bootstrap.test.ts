@@ -107,3 +107,7 @@ it('a copy of cluster.key does not work as the prepared secret', () => {
   const { secret, ticket } = parsePreparedSecret('ab'.repeat(32))
   expect(parsePreparedSecret(Buffer.from(secret).toString('hex')).ticket).not.toEqual(ticket)
 })
+
+it('says how to make a prepared secret if it has the wrong form', () => {
+  expect(() => parsePreparedSecret('password')).toThrow('`openssl rand -hex 32 > secret`')
+})

@@ -34,6 +34,16 @@ describe('startPeer()', () => {
     await peer.stop()
   })
 
+  it('says what a peer waits for if it has no cluster, no invitation and no list', async () => {
+    const directory = join(parent, 'peer')
+    const mode = { kind: 'wait', secret: 'ab'.repeat(32) } as const
+    await initPeer({ directory, mode, listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0' })
+    const told: string[] = []
+    const peer = await startPeer({ directory, logger: { ...silentLogger, info: (message) => void told.push(message) } })
+    await peer.stop()
+    expect(told).toContainEqual(expect.stringMatching(/not in a cluster yet.*`pinset peers add.*--peers/u))
+  })
+
   it('asks the routing servers in config.json for content that no peer has', async () => {
     const asked = Promise.withResolvers<string | undefined>()
     const server = createServer((request, response) => {

@@ -100,5 +100,11 @@ function shortEntry(entry: Entry, messageKey: string): string {
     .filter((detail) => typeof detail === 'string')
     .map((detail) => detail.replace(PEER_ID, ''))
   const message = String(entry[messageKey])
-  return visible(details.length === 0 ? message : `${message}: ${details.join(', ')}`)
+  const { waitsFor } = entry
+  return [
+    details.length === 0 ? message : `${message}: ${details.join(', ')}`,
+    ...(Array.isArray(waitsFor) ? waitsFor.map((each) => `- ${String(each)}`) : []),
+  ]
+    .map(visible)
+    .join('\n')
 }

@@ -22,10 +22,13 @@ export type Step =
 export function nextStep(self: PeerId, round: readonly Finding[], before: readonly Finding[]): Step {
   const addresses = round.flatMap((each) => (each.kind === 'in-cluster' ? `${each.address}/p2p/${each.peerId}` : []))
   if (addresses.length > 0) return { kind: 'join', addresses }
-  const problems = round.flatMap((each) => (each.kind === 'unknown' ? `${each.address}: ${each.problem}` : []))
+  const problems = round.flatMap((each) => {
+    if (each.kind !== 'unknown') return []
+    return each.problem.includes(each.address) ? each.problem : `${each.address}: ${each.problem}`
+  })
   if (problems.length > 0) {
     return wait(
-      'This peer has no data, and waits for the listed peers, because one of them may have the data of the cluster. Start them. ' +
+      'This peer has no data, and waits for the listed peers, because one of them may have the data of the cluster. Start them, or correct the list. ' +
         'If a machine is gone for good, replace it, or take it off the list on all machines',
       problems,
     )
@@ -33,7 +36,10 @@ export function nextStep(self: PeerId, round: readonly Finding[], before: readon
   const all = round.map(({ address }) => address)
   const peers = emptyPeers(round)
   if (peers.length < 2)
-    return wait('A list with one address never creates a cluster. List all machines, or use `pinset start --init`', all)
+    return wait(
+      'A list with one address never creates a cluster. List all machines. Or create the cluster on the listed machine: stop its peer, and run `pinset init --force` there',
+      all,
+    )
   if (new Set(peers).size < peers.length)
     return wait('Two listed addresses lead to the same peer. List each machine once', all)
   if (peers[0] !== self)

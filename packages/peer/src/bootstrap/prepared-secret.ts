@@ -1,5 +1,5 @@
 /** The secret that an operator gives to all machines in advance. The cluster stores only what is derived from it. */
-import { PREPARED_INVITATION, type StoredInvitation, TICKET_BYTES } from '@pinset/interface'
+import { InvalidRequestError, PREPARED_INVITATION, type StoredInvitation, TICKET_BYTES } from '@pinset/interface'
 import { hash, hkdfSync } from 'node:crypto'
 
 import { parseSecret } from '../repo/keys.ts'
@@ -17,7 +17,7 @@ const NO_END_MS = Date.UTC(9999, 0)
 
 /** @param text - 64 hex digits, or a swarm key file. @throws {InvalidRequestError} */
 export function parsePreparedSecret(text: string): PreparedSecret {
-  const prepared = parseSecret(text)
+  const prepared = bytesOf(text)
   const derive = (purpose: string, bytes: number): Uint8Array =>
     new Uint8Array(hkdfSync('sha256', prepared, '', `pinset ${purpose}`, bytes))
   return { secret: derive('secret', SECRET_BYTES), ticket: derive('ticket', TICKET_BYTES) }
@@ -33,5 +33,16 @@ export function preparedInvitation({ ticket }: PreparedSecret): StoredInvitation
     expireAtMs: NO_END_MS,
     mayBeAway: false,
     used: null,
+  }
+}
+
+function bytesOf(text: string): Uint8Array {
+  try {
+    return parseSecret(text)
+  } catch (cause) {
+    throw new InvalidRequestError(
+      'the prepared secret must be 64 hex digits; run `openssl rand -hex 32 > secret` once, and copy the file to all machines',
+      { cause },
+    )
   }
 }

@@ -32,7 +32,7 @@ function resultOf(peer: PeerId, { address, error, responded }: FailedAddress): s
   if (another !== undefined) return `the peer at % is ${another}, not ${peer}: check the address`
   const isSilent = /EHOSTUNREACH|ETIMEDOUT|abort|timeout|timed out/i.test(text)
   if (/protocol selection failed/i.test(text))
-    return 'the peer at % has another secret: it belongs to another cluster, or the secret was replaced and you need a new invitation'
+    return 'the peer at % has another secret: it belongs to another cluster, or the secret was replaced and you need a new invitation. With --peers, give all machines the same secret'
   if (responded && isSilent) return '% accepts connections but does not answer: is the peer there too busy?'
   if (responded) return '% closed the connection at once: does another program use this port?'
   if (/ECONNREFUSED/.test(text)) return 'nobody listens at %: is Pinset running there?'

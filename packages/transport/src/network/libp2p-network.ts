@@ -70,7 +70,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
       notices.warn(
         'inbound',
         `broken ${host}`,
-        'A connection was broken off before encryption: the other side has another secret, or waited too long for this busy peer',
+        'A connection was broken off before encryption: the other side has another secret, expected an earlier peer at this address, or waited too long for this busy peer',
         { remoteAddress },
       ),
   })
