@@ -1,7 +1,10 @@
-import { afterAll, describe, expect, it } from 'vitest'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'
-import { against, jsonLines } from './cli-fixture.ts'
+import { against, jsonLines, runCommand } from './cli-fixture.ts'
 
 const fixture = await startApi()
 afterAll(() => fixture.api.stop())
@@ -23,6 +26,18 @@ describe('pinset invitations', () => {
     })
     expect((await pinset(['invitations', 'rm', 'bob'])).stdout).toBe('the invitation bob does not work any more\n')
     expect(await pinset(['invitations', 'rm', 'bob'])).toMatchObject({ code: 2 })
+  })
+})
+
+describe('pinset invite', () => {
+  it('warns about local addresses also if the invitation goes into a file', async () => {
+    const data = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
+    onTestFinished(() => rm(data, { recursive: true }))
+    await writeFile(join(data, 'run.json'), JSON.stringify({ pid: process.pid, api: fixture.url }))
+    const peer = { createInvitation: async () => 'pinset1abc' }
+    const { stdout, stderr } = await runCommand(['invite', '--data', data], { peer, terminal: true })
+    expect(stderr).toContain('This invitation works only in the local network')
+    expect(stdout).toBe('pinset1abc\n')
   })
 })
 
