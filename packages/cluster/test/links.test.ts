@@ -84,6 +84,14 @@ describe('withLinks()', () => {
     expect(linkSentences(status)).toHaveLength(3)
   })
 
+  it('has no sentence for a member that may be away and is off', () => {
+    const status = statusOf({ names: ['a', 'b', 'c', 'laptop'], voters: 3, off: ['laptop'], isDirect: () => true })
+    const members = status.members.map((member) =>
+      Object.assign({ ...member }, { mayBeAway: member.name === 'laptop', allocatedPins: 0 }),
+    )
+    expect(linkSentences({ ...status, members })).toEqual(['all links are direct'])
+  })
+
   it('tolerates as many failures as a model that tries all of them', () => {
     const edges = fc.array(fc.integer({ min: 0, max: 9 }), { minLength: 64, maxLength: 64 })
     const sizes = fc.record({

@@ -1,13 +1,17 @@
 /** Texts about the links between members. */
 import type { ClusterStatus, MemberLink, MultiaddrText, PeerId } from '@pinset/interface'
 
+import { isSpare } from './absence.ts'
 import { nameOf } from './members.ts'
 
 const MAX_SENTENCES = 10
 const DEFAULT_PORT = '9096'
 
 /** One sentence for each link that is relayed or down, with the port to open, and one for all direct links. The links of this peer come first. */
-export function linkSentences({ links = [], members, peerId: self }: ClusterStatus): string[] {
+export function linkSentences({ links: all = [], members, peerId: self }: ClusterStatus): string[] {
+  // Nobody is warned about a member that may be away.
+  const absent = new Set(members.filter((member) => !member.reachable && isSpare(member)).map(({ peerId }) => peerId))
+  const links = all.filter(({ peerIds }) => !peerIds.some((peerId) => absent.has(peerId)))
   const byId = new Map(members.map((member) => [member.peerId, member]))
   const name = (peerId: PeerId): string => nameOf(byId.get(peerId) ?? { peerId, name: '' })
   const portOn = (peerId: PeerId): string => {

@@ -9,7 +9,16 @@ import { NOT_JOINED } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { example, replicationFactors } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
-import { byName, clusterText, dateText, quorumText, replicationText, visible, voteText } from '../output/format.ts'
+import {
+  byName,
+  clusterText,
+  dateText,
+  PUBLIC_BY_DEFAULT,
+  quorumText,
+  replicationText,
+  visible,
+  voteText,
+} from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { recoverClusterCommand } from './cluster-recover.ts'
 import { defaultVisibilityCommand } from './visibility.ts'
@@ -146,9 +155,13 @@ function sentencesOf(status: ClusterStatus): string[] {
       ? ['if a peer has a new address, run `pinset id` there, and `pinset peers add ADDRESS` here']
       : []),
     ...(quorum.reachable < quorum.size && absence === null
-      ? ['if most peers are lost for good, see `pinset cluster recover --help`']
+      ? [
+          'a peer that does not answer may still run and be cut off, for example without its relay; look at its machine',
+          'if most peers are lost for good, see `pinset cluster recover --help`',
+        ]
       : []),
     ...(replication.max === -1 ? [] : [`new pins are kept on ${replicationText(replication)}`]),
+    ...(status.visibility === 'public' ? [PUBLIC_BY_DEFAULT] : []),
     ...(status.secretIsChanging ? [secretText(status)] : []),
     ...(status.ipfsDisconnections ?? []).map(({ message }) => visible(message)),
     ...(status.ipfsProblems ?? []).map(({ message }) => visible(message)),

@@ -103,6 +103,8 @@ export function addedText(entry: AddedEntry): string {
   return visible(`added ${entry.cid.toString()} ${entry.path}`)
 }
 
+export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
+
 export function clusterText(status: ClusterStatus): string {
   const { quorum } = status
   const voters = status.members.filter((member) => member.suffrage === 'voter').length
@@ -116,6 +118,7 @@ export function clusterText(status: ClusterStatus): string {
     `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
     ...linkSentences(status).map((sentence) => `links   ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
+    ...(status.visibility === 'public' ? [`pins    ${PUBLIC_BY_DEFAULT}`] : []),
     ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(
       ({ message }) => `ipfs    ${message}`,
     ),
@@ -143,8 +146,10 @@ export function quorumText({ members, quorum }: ClusterStatus): string {
     .filter(({ reachable }) => !reachable)
     .map(nameOf)
     .sort()
-  return quorum.reachable < quorum.size
-    ? `${ready}: nothing can be written until ${missing.join(' or ')} answers`
+  const needed = quorum.size - quorum.reachable
+  const who = needed === 1 ? `${missing.join(' or ')} answers` : `${needed} of ${missing.join(', ')} answer`
+  return needed > 0
+    ? `${ready}: nothing can be written until ${who}`
     : `${ready}: ${quorum.tolerates === 0 ? 'no more may fail' : `${quorum.tolerates} more may fail`}`
 }
 
