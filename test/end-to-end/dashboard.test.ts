@@ -66,6 +66,16 @@ describe.skipIf(EXECUTABLE === null)(
         .waitFor()
     })
 
+    it('marks public pins, and says if new files are public', async () => {
+      const marks = [row('cat.txt').getByText('Public'), page.getByText('New files are public')]
+      for (const visibility of ['public', 'private']) {
+        await peer.must('pin', 'set', 'cat.txt', `--${visibility}`)
+        await peer.must('cluster', 'set', 'visibility', visibility)
+        for (const mark of marks)
+          await expect.poll(() => mark.count(), { timeout: 20_000 }).toBe(visibility === 'public' ? 1 : 0)
+      }
+    })
+
     it('adds a folder that is dropped on it', async () => {
       const album = cluster.directoryOf('album')
       mkdirSync(join(album, 'summer'), { recursive: true })

@@ -82,6 +82,15 @@ describe('the sentence at the top', () => {
     const more = { links, quorum: { size: 2, reachable: 3, tolerates: 0 } } as unknown as ClusterStatus
     const [, , detail] = said({ nas: {}, attic: {}, office: {} }, {}, more)
     expect(detail).toContain('some machines reach each other only through nas, and adding can stop without it')
+    const empty = { pins: {} }
+    expect(said({ nas: empty, attic: empty, office: empty }, {}, more)[2]).toContain('only through nas')
+    const spread = { pins: { pinned: 1, remote: 1 } }
+    expect(said({ nas: spread, attic: spread, office: spread }, {}, more)[2]).toContain('only through nas')
+  })
+
+  it('says how many machines must come back', () => {
+    const off = { off: true }
+    expect(said({ a: {}, b: off, c: off, d: off, e: off })[2]).toContain('Start 2 of b, c, d, and e again.')
   })
 
   it('does not wait for a machine that may be away and is off', () => {
@@ -158,6 +167,7 @@ describe('the sentence at the top', () => {
       'problem',
       'Nothing can be added or removed now',
       'Only 1 of 3 machines answers, and 2 are needed. Start attic or office again. You can still open what this machine has. ' +
+        'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
         'If the others are lost for good, see `pinset cluster recover --help`.',
     ])
   })

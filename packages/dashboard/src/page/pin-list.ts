@@ -16,7 +16,7 @@ import { together } from './together.ts'
 export type Cid = Pin['cid']
 
 /** What the list shows of a pin. */
-export type ListedPin = Pick<Pin, 'cid' | 'name' | 'allocations' | 'timestampMs'>
+export type ListedPin = Pick<Pin, 'cid' | 'name' | 'allocations' | 'timestampMs' | 'visibility'>
 
 export type Filter =
   | { readonly kind: 'everything' }

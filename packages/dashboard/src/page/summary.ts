@@ -74,10 +74,13 @@ export function blocked(status: ClusterStatus): Summary | null {
     .filter(({ reachable }) => !reachable)
     .map(nameOf)
     .sort()
+  const needed = quorum.size - quorum.reachable
   return problem(
     'Nothing can be added or removed now',
     `Only ${quorum.reachable} of ${voters.length} machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
-      `Start ${oneOf(missing)} again. You can still open what this machine has. If the others are lost for good, see \`pinset cluster recover --help\`.`,
+      `Start ${needed === 1 ? oneOf(missing) : `${needed} of ${allOf(missing)}`} again. You can still open what this machine has. ` +
+      'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
+      'If the others are lost for good, see `pinset cluster recover --help`.',
   )
 }
 
@@ -280,7 +283,8 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
 const INVITE = 'To survive a broken disk, add two more machines: `pinset invite`'
 
 function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary {
-  const { members, quorum, links = [] } = status
+  const { members, quorum } = status
+  const relayed = relayWarning(status)
   const good = (title: string, detail: string): Summary => ({ tone: 'good', title, detail })
   const machines = members.length
   if (count === 0) {
@@ -290,7 +294,7 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
         : machines === 2
           ? 'Both machines are ready'
           : `All ${machines} machines are ready`
-    return good(title, machines === 1 ? INVITE : `New files and folders are kept on ${homeText(status)}.`)
+    return good(title, machines === 1 ? INVITE : `New files and folders are kept on ${homeText(status)}.${relayed}`)
   }
   const pins = countText(count, 'pin')
   if (machines === 1) return good('Everything is on this machine', `${pins}. ${INVITE}`)
@@ -298,19 +302,26 @@ function complete(status: ClusterStatus, { count, isSpread }: HeldPins): Summary
   if (isSpread)
     return good(
       'Everything has all of its copies',
-      `${pins}. Some are not on all machines. Open a pin to see where it is.`,
+      `${pins}. Some are not on all machines. Open a pin to see where it is.${relayed}`,
     )
-  const relays = members.filter(({ peerId }) => links.some(({ relay }) => relay === peerId)).map(nameOf)
   const remedy =
-    relays.length > 0 && quorum.reachable > quorum.size
-      ? `But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. ` +
-        '`pinset cluster status` names the port to open.'
-      : machines === 2
-        ? 'With a third machine, you could also go on adding then.'
-        : 'But adding can stop then. `pinset cluster status` says why.'
+    relayed ||
+    (machines === 2
+      ? ' With a third machine, you could also go on adding then.'
+      : ' But adding can stop then. `pinset cluster status` says why.')
   const advice =
     quorum.tolerates === 0
-      ? `You can lose any machine without losing a file. ${remedy}`
+      ? `You can lose any machine without losing a file.${remedy}`
       : `You can lose any ${quorum.tolerates === 1 ? 'machine' : `${quorum.tolerates} machines`} and go on working.`
   return good(`Everything is on ${machines} of ${machines} machines`, `${pins}. ${advice}`)
+}
+
+/** Begins with a space. Empty unless adding depends on a relay. */
+function relayWarning({ members, quorum, links = [] }: ClusterStatus): string {
+  const relays = members.filter(({ peerId }) => links.some(({ relay }) => relay === peerId)).map(nameOf)
+  if (relays.length === 0 || quorum.tolerates > 0 || quorum.reachable <= quorum.size) return ''
+  return (
+    ` But some machines reach each other only through ${oneOf(relays)}, and adding can stop without it. ` +
+    '`pinset cluster status` names the port to open.'
+  )
 }

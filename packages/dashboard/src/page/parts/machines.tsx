@@ -1,12 +1,12 @@
 /** The machines as cards: who leads, who responds, the disk and the pins. */
-import { type ClusterStatus, type MemberStatus, type PeerInfo } from '@pinset/interface'
+import { type ClusterStatus, type MemberLink, type MemberStatus, type PeerInfo } from '@pinset/interface'
 import { bytesText, countText, damageText, numberText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
 import type { Mark } from '../copies.ts'
 import { isAlmostFull, progressOf } from '../summary.ts'
-import { byName, timeText } from '../text.ts'
+import { allOf, byName, timeText } from '../text.ts'
 import { Crown, StateMark } from './icons.tsx'
 
 export function Machines(): JSX.Element | null {
@@ -54,6 +54,7 @@ function Machine({ member, status, info }: MachineProps): JSX.Element {
         <StateMark mark={mark} size={18} /> {text}
       </p>
       {member.reachable ? <Disk info={info} /> : canWrite && !member.mayBeAway && <GoneForGood member={member} />}
+      {member.reachable && <Links member={member} status={status} />}
       {member.mayBeAway && <p class="disk">May be away for weeks</p>}
       {member.wanted === 'learner' && <p class="disk">No vote: changes do not wait for this machine</p>}
     </li>
@@ -81,6 +82,26 @@ function conditionOf({ member, status, info }: MachineProps): { readonly mark: M
   if (wanted === 0) return { mark: 'done', text: 'Ready' }
   if (remote > 0) return { mark: 'done', text: `Has its ${countText(wanted, 'pin')}` }
   return { mark: 'done', text: wanted === 1 ? 'Has the pin' : `All ${countText(wanted, 'pin')}` }
+}
+
+/** The links to other running machines that are not direct. */
+function Links({ member, status: { links = [], members } }: Omit<MachineProps, 'info'>): JSX.Element {
+  const running = new Map(members.filter(({ reachable }) => reachable).map((each) => [each.peerId, nameOf(each)]))
+  const othersWith = (wanted: MemberLink['state']): string[] =>
+    links
+      .filter(({ peerIds, state }) => state === wanted && peerIds.includes(member.peerId))
+      .flatMap(({ peerIds }) =>
+        peerIds.flatMap((peerId) => (peerId === member.peerId ? [] : (running.get(peerId) ?? []))),
+      )
+  const text = (names: readonly string[]): string =>
+    names.length > 3 ? countText(names.length, 'machine') : allOf(names.toSorted())
+  const [relayed, down] = [othersWith('relayed'), othersWith('down')]
+  return (
+    <>
+      {relayed.length > 0 && <p class="disk">Relayed link to {text(relayed)}</p>}
+      {down.length > 0 && <p class="disk">No link to {text(down)}</p>}
+    </>
+  )
 }
 
 function GoneForGood({ member }: { readonly member: MemberStatus }): JSX.Element {

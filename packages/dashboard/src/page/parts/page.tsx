@@ -75,6 +75,14 @@ function Connection(): JSX.Element {
   return (
     <p class="connection">
       {here !== undefined && <span>Connected to {nameOf(here)}</span>}
+      {status?.visibility === 'public' && session.mayPin.value && (
+        <span
+          class="badge"
+          title="Every IPFS node that knows the CID can get them. To change that: pinset cluster set visibility private"
+        >
+          New files are public
+        </span>
+      )}
       {!session.mayPin.value && (
         <span
           class="badge"

@@ -1,6 +1,6 @@
 /** The pins as rows and the machines as columns. Only the visible rows are in the page. */
 import type { MemberStatus } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { nameOf, visibilityOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
@@ -91,13 +91,19 @@ function Row({ pin, position, top, members, isWide, onOpen }: RowProps): JSX.Ele
   const { pins, session } = useApp()
   const info = pins.statuses.value.get(pin.cid.toString())
   const copies = members.map((member) => ({ member, copy: copyOn(member, pin, info) }))
+  // A removed pin has no visibility.
+  const isPublic =
+    visibilityOf(pin) === 'public' && info?.peers.some(({ status }) => status.startsWith('unpin')) !== true
   return (
     <div role="row" class="pin-row" aria-rowindex={position + 2} style={{ transform: `translateY(${top}px)` }}>
       <span role="cell" class="pin-name">
         <button type="button" class="pin-title" dir="auto" onClick={() => onOpen(pin)} onKeyDown={moveBetweenRows}>
           {titleOf(pin)}
         </button>
-        <span class="pin-more">{pin.timestampMs > 0 && `Added ${timeText(pin.timestampMs)}`}</span>
+        <span class="pin-more">
+          {isPublic && <strong>Public </strong>}
+          {pin.timestampMs > 0 && `Added ${timeText(pin.timestampMs)}`}
+        </span>
       </span>
       {isWide ? (
         copies.map(({ member, copy }) => (
