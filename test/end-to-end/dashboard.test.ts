@@ -156,13 +156,13 @@ describe.skipIf(EXECUTABLE === null)(
       await machine(leader.name).getByText('Leader').waitFor({ state: 'detached' })
       const next = await cluster.leader(cluster.peers.filter((each) => each !== leader))
       await machine(next.name).getByText('Leader').waitFor()
-      await page.getByText(`${next.name} leads now`).waitFor()
+      await page.getByText(`${next.name} leads now`).first().waitFor()
       await page.emulateMedia({ colorScheme: 'dark' })
       await expectAccessible(page)
 
       await leader.start()
       await heading('Everything is on 3 of 3 machines').waitFor()
-      await page.getByText(`${leader.name} is back`).waitFor()
+      await page.getByText(`${leader.name} is back`).first().waitFor()
     })
 
     it('is red while a pin is only on a machine that may be away and is off', async () => {
