@@ -135,7 +135,8 @@ async function storeQuickly({ nas }: UplinkLayout, size: number): Promise<string
 /** The Kubos are connected to each other directly. They end with their machines. */
 async function startKubos({ nas, server, office }: UplinkLayout): Promise<System> {
   const call = async (peer: TestPeer, command: string): Promise<string> => {
-    const response = await peer.host.fetch(`http://127.0.0.1:5101/api/v0/${command}`, { method: 'POST' })
+    const init = { method: 'POST', timeoutMs: 600_000 }
+    const response = await peer.host.fetch(`http://127.0.0.1:5101/api/v0/${command}`, init)
     if (!response.ok) throw new Error(`${command}: ${await response.text()}`)
     return await response.text()
   }

@@ -104,7 +104,10 @@ class Machine implements Host {
   }
 
   /** Supports only text bodies. */
-  fetch(url: string, init: RequestInit): Promise<Response> {
+  fetch(
+    url: string,
+    { timeoutMs = 60_000, ...init }: RequestInit & { readonly timeoutMs?: number },
+  ): Promise<Response> {
     const id = (this.#requests += 1)
     const { promise, resolve, reject } = Promise.withResolvers<Response>()
     const receive = (response: { id: number; status: number; text: string; error?: string }): void => {
@@ -116,7 +119,7 @@ class Machine implements Host {
     this.#agent.on('message', receive)
     init.signal?.addEventListener('abort', abort)
     this.#agent.channel?.ref()
-    this.#agent.send({ id, url, method: init.method, body: init.body, headers: init.headers })
+    this.#agent.send({ id, url, timeoutMs, method: init.method, body: init.body, headers: init.headers })
     return promise.finally(() => {
       this.#agent.off('message', receive)
       init.signal?.removeEventListener('abort', abort)
