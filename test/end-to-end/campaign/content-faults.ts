@@ -24,9 +24,11 @@ export async function damage({ fault, random }: Round, holders: readonly [TestPe
     await each.start({ ...SETTINGS, ...settings })
   }
   switch (fault) {
-    case 'rot':
-      for (const block of shuffled(random, packedBlocks(nodeDirectory(peer))).slice(0, 20)) rot(block)
+    case 'rot': {
+      const blocks = packedBlocks(nodeDirectory(peer)).filter(({ bytes }) => bytes.length > 0)
+      for (const block of shuffled(random, blocks).slice(0, 20)) rot(block)
       return
+    }
     case 'cut a pack': {
       const [pack = ''] = shuffled(random, packFiles(nodeDirectory(peer)))
       return await restart(peer, () => truncateSync(pack, random.int(statSync(pack).size)))
