@@ -86,7 +86,7 @@ export class Layout extends MachineCluster {
     return { cid: (await peer.must('add', '-Q', '--no-wait', chunker, ...options, 'file.txt')).trim(), blocks }
   }
 
-  /** Reads the own store of a peer, without the network: the packs on its disk, or its Kubo. */
+  /** Whether the file is in the peer's packs, or in its Kubo. Does not use the network. */
   async has(peer: TestPeer, { cid, blocks }: AddedFile): Promise<boolean> {
     const kubo = this.#kubos.get(peer)
     if (kubo === undefined) {
