@@ -46,11 +46,13 @@ describe('the scope of each endpoint', async () => {
       const responses = await Promise.all(users.map((headers) => send(address, { method, headers })))
       const refusals = responses.map(({ status }) => ([401, 403].includes(status) ? status : null))
       const expected: Record<RouteDefinition['scope'], readonly (number | null)[]> = {
-        open: [null, null, null, null],
-        link: [403, 403, 403, 403],
-        read: [401, null, null, null],
-        pin: [401, 403, null, null],
-        admin: [401, 403, 403, null],
+        open: [null, null, null, null, null],
+        link: [403, 403, 403, 403, 403],
+        list: [401, null, null, null, null],
+        read: [401, null, 403, null, null],
+        add: [401, 403, null, null, null],
+        pin: [401, 403, 403, null, null],
+        admin: [401, 403, 403, 403, null],
       }
       expect(refusals).toEqual(expected[scope])
     },

@@ -1,6 +1,7 @@
 /** The users of `FakeCluster`. */
 import { signatureCode } from '@pinset/endpoints'
-import { type AddedUser, NotFoundError, type SignedLink, type User, type Users } from '@pinset/interface'
+import { type AddedUser, type NewUser, NotFoundError, type SignedLink, type User, type Users } from '@pinset/interface'
+import { ownerOfNewUser } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 export class FakeUsers implements Users {
@@ -17,9 +18,10 @@ export class FakeUsers implements Users {
     return [...this.byToken.values()]
   }
 
-  async add({ name, scope, expireAtMs }: Omit<User, 'createdMs'>): Promise<AddedUser> {
+  async add(asked: NewUser): Promise<AddedUser> {
+    const { name, scope, expireAtMs } = asked
     await this.#enter('addUser', { name, scope, expireAtMs })
-    const user: User = { name, scope, createdMs: 1_700_000_000_000, expireAtMs }
+    const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: 1_700_000_000_000, expireAtMs }
     const token = `token-of-${name}`
     this.byToken.set(token, user)
     return { user, token, revision: this.#nextRevision() }

@@ -32,7 +32,7 @@ describe('commands/users.ts', () => {
     const { token } = await cluster.users.add({ name: 'reader', scope: 'read', expireAtMs: null })
     const tooFew = await pinset(['users', 'add', 'x'], { env: { PINSET_TOKEN: token } })
     expect(tooFew.stderr).toContain('pinset users add NAME --scope admin')
-    expect((await pinset(['users', 'add', 'x', '--scope', 'root'], { env })).stderr).toContain('read, pin, admin')
+    expect((await pinset(['users', 'add', 'x', '--scope', 'root'], { env })).stderr).toContain('read, add, pin, admin')
   })
 
   it('takes the name and the token from the URL too', async () => {

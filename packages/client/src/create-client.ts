@@ -106,8 +106,8 @@ function clusterCalls(http: Http): ClusterCalls {
     },
     me: async ({ signal } = {}) => (await http.call(REST.me, { signal })).value,
     users: ({ signal } = {}) => http.lines(REST.users, { signal }),
-    addUser: async ({ name, scope, expireAtMs = null }, { signal } = {}) =>
-      (await http.call(REST.addUser, { body: { name, scope, expireAtMs }, signal })).value,
+    addUser: async ({ expireAtMs = null, ...user }, { signal } = {}) =>
+      (await http.call(REST.addUser, { body: { ...user, expireAtMs }, signal })).value,
     rmUser: async (name, { signal } = {}) => void (await http.call(REST.rmUser, { params: { name }, signal })),
     health: async ({ signal } = {}) => void (await http.call(REST.health, { signal })),
     ready: async ({ signal } = {}) => void (await http.call(REST.ready, { signal })),

@@ -48,6 +48,8 @@ export type ResponseHeaders = Pick<Headers, 'get'>
 
 /** The argument of `addUser`. */
 export interface NewUser extends Pick<User, 'name' | 'scope'> {
+  /** The owner of the user's pins; `local`: the administrators. Default: `local` for the scope `admin`, otherwise the name of the user. */
+  readonly owner?: string | undefined
   /** Unix milliseconds. @default null: the token never expires */
   readonly expireAtMs?: number | null
 }

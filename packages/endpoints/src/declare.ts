@@ -2,7 +2,7 @@
  * The declaration of an endpoint. The server finds its handlers with it, checks requests with it, and writes responses with it. The client builds its
  * requests from it. The documentation is made from it, too.
  */
-import type { Scope } from '@pinset/interface'
+import type { Permission } from '@pinset/interface'
 
 import type { Json } from './format.ts'
 import { CID_TEXT, type Parameter, type ParameterValue, PEER_ID, TEXT } from './parameter.ts'
@@ -73,7 +73,7 @@ export interface RouteDefinition<
   readonly path: Path
   readonly summary: string
   /** What a user needs. `open`: everybody may use the endpoint, without credentials. `link`: the path itself has a signature. */
-  readonly scope: Scope | 'open' | 'link'
+  readonly scope: Permission | 'open' | 'link'
   readonly query: Query
   /** Null: no body. `upload`: the handler reads a body of any length while it arrives. */
   readonly body: Json<Body> | 'upload' | null
@@ -83,7 +83,7 @@ export interface RouteDefinition<
 interface Init<Path extends string, Query extends Options, Body, Item> extends Limits {
   readonly path: Path
   readonly summary: string
-  readonly scope: Scope | 'open' | 'link'
+  readonly scope: Permission | 'open' | 'link'
   readonly query?: Query
   readonly body?: Json<Body> | 'upload'
   readonly response: ResponseFormat<Item>

@@ -14,7 +14,9 @@ type Content = (type: string, format: Json<unknown>) => object
 const SCOPES_TEXT = {
   open: 'Needs no credentials.',
   link: 'Needs no credentials. The path has a signature.',
+  list: 'Every scope.',
   read: 'Scope: read.',
+  add: 'Scope: add.',
   pin: 'Scope: pin.',
   admin: 'Scope: admin.',
 }

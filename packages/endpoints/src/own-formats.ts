@@ -16,6 +16,7 @@ import {
   SCOPES,
   type MemberSettingsChange,
   VOTE_SETTINGS,
+  type NewUser,
   type User,
 } from '@pinset/interface'
 import * as z from 'zod/mini'
@@ -68,15 +69,15 @@ export const CREATED_INVITATION = format<CreatedInvitation>(
   'CreatedInvitation',
 )
 
-const USER_FIELDS = { name: text, scope, created: unixTime, expire_at: time }
+const USER_FIELDS = { name: text, scope, owner: text, created: unixTime, expire_at: time }
 
 /** A user, without the token. */
 export const USER = format<User>(renamed(USER_FIELDS, TIME_NAMES), 'User')
 /** The user who makes the request. */
 export const ME = format<Pick<User, 'name' | 'scope'>>(z.object({ name: text, scope }))
 /** The body of `POST /users`. */
-export const NEW_USER = format<Omit<User, 'createdMs'>>(
-  renamed({ name: text, scope, expire_at: z.prefault(time, ZERO_TIME) }, TIME_NAMES),
+export const NEW_USER = format<NewUser>(
+  renamed({ name: text, scope, owner: z.optional(text), expire_at: z.prefault(time, ZERO_TIME) }, TIME_NAMES),
   'NewUser',
 )
 /** A user with the token. */

@@ -3,11 +3,21 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from './options.ts'
 
-/** Each scope includes the ones before it. `read`: see everything. `pin`: add and remove pins and content. `admin`: change peers, users and settings. */
-export type Scope = 'read' | 'pin' | 'admin'
+/**
+ * What a user may do.
+ *
+ * - `read`: see everything, and change nothing.
+ * - `add`: add pins and content for the user's owner, and list them. It cannot remove or weaken a pin, or read content.
+ * - `pin`: see, add, change and remove the pins of the user's owner.
+ * - `admin`: everything, also change peers, users and settings.
+ */
+export type Scope = 'read' | 'add' | 'pin' | 'admin'
 
-/** All scopes, the smallest first. */
-export const SCOPES: readonly Scope[] = Object.freeze(['read', 'pin', 'admin'])
+/** All scopes. */
+export const SCOPES: readonly Scope[] = Object.freeze(['read', 'add', 'pin', 'admin'])
+
+/** What an action needs. Every scope has `list`. All scopes but `add` have `read`. `includesScope` of `@pinset/model` has the table. */
+export type Permission = Scope | 'list'
 
 /** The name of everybody who can read the data directory of a peer. They do not have to log in, so changes do not name them. */
 export const LOCAL_USER = 'local'
@@ -16,9 +26,17 @@ export const LOCAL_USER = 'local'
 export interface User {
   readonly name: string
   readonly scope: Scope
+  /** The owner of the pins that this user makes. Several users can have the same owner. Empty: the administrators. */
+  readonly owner: string
   readonly createdMs: number
   /** The token is refused from this time on, by the clock of the peer that gets it. Null: never. */
   readonly expireAtMs: number | null
+}
+
+/** The argument of `Users.add`. */
+export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'> {
+  /** `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */
+  readonly owner?: string | undefined
 }
 
 /** A user as all peers store it. */
@@ -52,7 +70,7 @@ export interface Users {
    *
    * @throws {RefusedError} when another user has this name, or there are too many users.
    */
-  add(user: Omit<User, 'createdMs'>, options?: AbortOptions): Promise<AddedUser>
+  add(user: NewUser, options?: AbortOptions): Promise<AddedUser>
   /** Removes a user. Each peer refuses the token as soon as it has applied this. @throws {NotFoundError} */
   remove(name: string, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** The user with this token. Null if the token is wrong or has expired. */

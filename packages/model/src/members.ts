@@ -1,5 +1,5 @@
 /** Names and rights of peers, users and invitations. */
-import { type Scope, SCOPES } from '@pinset/interface'
+import { LOCAL_USER, type NewUser, type Permission, type Scope } from '@pinset/interface'
 
 /** How people know this peer: by its name, or by its id if it has none. */
 export function nameOf(
@@ -8,9 +8,36 @@ export function nameOf(
   return ('name' in peer ? peer.name : peer.peerName) || peer.peerId
 }
 
-/** Whether a user with the scope `given` may do what needs the scope `needed`. */
-export function includesScope(given: Scope, needed: Scope): boolean {
-  return SCOPES.indexOf(given) >= SCOPES.indexOf(needed)
+const PERMISSIONS: Readonly<Record<Scope, readonly Permission[]>> = {
+  read: ['list', 'read'],
+  add: ['list', 'add'],
+  pin: ['list', 'read', 'add', 'pin'],
+  admin: ['list', 'read', 'add', 'pin', 'admin'],
+}
+
+/** Whether a user with the scope `given` may do an action that needs the permission `needed`. */
+export function includesScope(given: Scope, needed: Permission): boolean {
+  return PERMISSIONS[given].includes(needed)
+}
+
+/** Whether a user with this scope sees the pins of all owners. */
+export function seesAllOwners(scope: Scope): boolean {
+  return scope === 'read' || scope === 'admin'
+}
+
+/** The owner that people mean with this name. They call the administrators `local`; the cluster stores an empty text. */
+export function nameToOwner(name: string): string {
+  return name === LOCAL_USER ? '' : name
+}
+
+/** The reverse of `nameToOwner`. */
+export function ownerToName(owner: string): string {
+  return owner === '' ? LOCAL_USER : owner
+}
+
+/** The owner that a new user gets. */
+export function ownerOfNewUser({ name, scope, owner }: NewUser): string {
+  return nameToOwner(owner ?? (scope === 'admin' ? '' : name))
 }
 
 /** The first 8 hex digits of the hash. */

@@ -33,7 +33,7 @@ function changeUsers(world: World, calls: Calls, random: Random): string | null 
   const tokenHash = new Uint8Array(32)
   new DataView(tokenHash.buffer).setUint32(0, world.newNumber())
   const expireAtMs = random.chance(0.5) ? null : peer.wallClock.ms + random.int(10_000)
-  const user = { name, tokenHash, scope: 'pin', createdMs: 0, expireAtMs } as const
+  const user = { name, tokenHash, scope: 'pin', owner: name, createdMs: 0, expireAtMs } as const
   const isNew = random.chance(0.6)
   calls.watch(
     `${isNew ? 'add' : 'rm'}-user at ${peer.name}`,

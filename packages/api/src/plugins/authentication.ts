@@ -11,7 +11,7 @@ import {
   type Cluster,
   CommitOutcomeUnknownError,
   messageOf,
-  type Scope,
+  type Permission,
   type SignedLink,
   UnauthorizedError,
   type User,
@@ -73,7 +73,7 @@ function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options
   return requireLogin || !isFromThisMachine(raw, hostNames)
 }
 
-async function admitToken(request: FastifyRequest, scope: Scope, options: Options): Promise<Recheck> {
+async function admitToken(request: FastifyRequest, scope: Permission, options: Options): Promise<Recheck> {
   const given = credentialsOf(request.headers)
   const needsToken = mustLogIn(request, options)
   const check = (user: User | null): void => {
@@ -118,7 +118,7 @@ function checkLink({ expireAtMs }: SignedLink, signer: User | null): User {
   return { ...signer, name: `links of ${signer.name}`, scope: 'read' }
 }
 
-function checkScope(user: User, scope: Scope): void {
+function checkScope(user: User, scope: Permission): void {
   if (includesScope(user.scope, scope)) return
   throw new ForbiddenError(
     `the user ${user.name} has only the scope "${user.scope}", and this needs "${scope}". An administrator can create a user with \`pinset users add NAME --scope ${scope}\``,

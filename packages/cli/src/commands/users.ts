@@ -17,12 +17,14 @@ const COLUMNS: readonly Column[] = [
 
 const MAY: Readonly<Record<Scope, string>> = {
   read: 'see everything',
+  add: 'add files and pins, and list them',
   pin: 'see everything, pin, unpin and add files',
   admin: 'do everything',
 }
 
 interface AddFlags {
   readonly scope: Scope
+  readonly owner?: string
   readonly expireIn?: number
 }
 
@@ -32,10 +34,14 @@ export function usersCommand(context: Context): Command {
     .description('Add a user, and print a token. With this token, the user can use the HTTP API of every peer.')
     .argument('<name>', 'a name for the user or program')
     .addOption(
-      new Option('--scope <scope>', 'read: only look; pin: also pin, unpin and add files; admin: everything')
+      new Option(
+        '--scope <scope>',
+        'read: only look; add: only add; pin: also pin, unpin and add files; admin: everything',
+      )
         .choices(SCOPES)
         .default('pin'),
     )
+    .option('--owner <name>', 'the pins of this user belong to another owner; local: the administrators')
     .addOption(expireInOption('refuse the token'))
     .action((name: string, flags: AddFlags) => addUser(context, name, flags))
   const remove = new Command('rm')
@@ -63,10 +69,10 @@ async function listUsers(context: Context): Promise<void> {
   else await context.printTable(COLUMNS, rows)
 }
 
-async function addUser(context: Context, name: string, { scope, expireIn }: AddFlags): Promise<void> {
+async function addUser(context: Context, name: string, { scope, owner, expireIn }: AddFlags): Promise<void> {
   const client = await context.client()
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
-  const added = await client.addUser({ name, scope, expireAtMs }, { signal: context.signal })
+  const added = await client.addUser({ name, scope, owner, expireAtMs }, { signal: context.signal })
   await context.print(added, ADDED_USER.write, ({ token }) => token)
   if (context.json) return
   context.note(

@@ -41,6 +41,7 @@ export const user = z.object({
   name: userName,
   tokenHash: hash,
   scope: field.word(pb.Scope),
+  owner: field.text({ max: USER_LIMITS.maxNameBytes }),
   createdMs: timeMs,
   expireAtMs: timeMs.nullable(),
 })

@@ -7,6 +7,7 @@ import {
   type Consensus,
   InvalidRequestError,
   LOCAL_USER,
+  type NewUser,
   SCOPES,
   type SignedLink,
   type StoredUser,
@@ -14,6 +15,7 @@ import {
   type Users,
   USER_LIMITS,
 } from '@pinset/interface'
+import { ownerOfNewUser } from '@pinset/model'
 import { hash, randomBytes, timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
@@ -36,6 +38,7 @@ export class ClusterUsers implements Users {
     this.#local = {
       name: LOCAL_USER,
       scope: 'admin',
+      owner: '',
       createdMs: Date.now(),
       expireAtMs: null,
       tokenHash: hashOf(localToken),
@@ -46,10 +49,10 @@ export class ClusterUsers implements Users {
     return this.#consensus.settings().users.map(withoutHash)
   }
 
-  async add(asked: Omit<User, 'createdMs'>, options?: AbortOptions): Promise<AddedUser> {
+  async add(asked: NewUser, options?: AbortOptions): Promise<AddedUser> {
     checkUser(asked)
     const { name, scope, expireAtMs } = asked
-    const user: User = { name, scope, createdMs: Date.now(), expireAtMs }
+    const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: Date.now(), expireAtMs }
     const token = createToken()
     const change = { kind: 'add-user', user: { ...user, tokenHash: hashOf(token) } } as const
     const { revision } = await this.#consensus.changeSettings(change, options)
@@ -97,12 +100,13 @@ function hashOf(token: string): Uint8Array {
   return new Uint8Array(hash('sha256', token, 'buffer'))
 }
 
-function withoutHash({ name, scope, createdMs, expireAtMs }: StoredUser): User {
-  return { name, scope, createdMs, expireAtMs }
+function withoutHash({ name, scope, owner, createdMs, expireAtMs }: StoredUser): User {
+  return { name, scope, owner, createdMs, expireAtMs }
 }
 
-function checkUser({ name, scope, expireAtMs }: Omit<User, 'createdMs'>): void {
+function checkUser({ name, scope, owner = '', expireAtMs }: NewUser): void {
   checkName(name)
+  if (owner !== '') checkName(owner)
   // Clients shorten the path /users/.. before they send it, so nobody could remove this user.
   if (name === '.' || name === '..') throw new InvalidRequestError('the name of a user must not be "." or ".."')
   if (name === LOCAL_USER)
