@@ -45,6 +45,7 @@ import type {
   ArchiveOptions,
   CidInput,
   ClientAddOptions,
+  ClientPinOptions,
   ListOptions,
   NewUser,
   PinFilters,
@@ -54,6 +55,7 @@ import type {
   StatusOptions,
   UnpinResult,
 } from './options.ts'
+import type { RequestCalls } from './request-calls.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
@@ -197,8 +199,8 @@ export interface ClusterCalls {
 /** The methods for the pinset and the status of pins. */
 export interface PinCalls {
   /**
-   * Pins a CID, or replaces the options of its pin. Resolves when a majority has the pin on disk. The peers fetch the
-   * content afterwards; `status` shows how far they are. A write; needs the scope `pin`.
+   * Adds a request for a CID, or replaces the options of the caller's request with this CID and name. Resolves when a
+   * majority has it on disk. The peers fetch the content afterwards; see `status`. A write; needs the scope `pin`.
    *
    * @param what - a CID, or a path such as `/ipfs/CID/album` or `/ipns/NAME`. The peer resolves a path once, and pins
    *   its CID.
@@ -206,13 +208,13 @@ export interface PinCalls {
    * @throws {RefusedError} when the cluster cannot keep the pin, for example with too few peers.
    * @throws {NotFoundError} when the path does not exist.
    * @throws {IpfsError} when the IPFS node cannot resolve the path in time.
-   * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` does not match.
+   * @throws {ApiError} with the code `ERR_CONFLICT` when `ifModifiedIndex` or `ifNewest` does not match.
    * @example
    * ```ts
    * const { pin } = await client.pin('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4', { name: 'hello' })
    * ```
    */
-  pin(what: CidInput, pinOptions?: Partial<PinOptions>, options?: WriteOptions): Promise<PinResult>
+  pin(what: CidInput, pinOptions?: ClientPinOptions, options?: WriteOptions): Promise<PinResult>
   /**
    * Pins a list, much faster than single calls. Nothing is written for a pin that is already as in the list, so it is
    * safe to send a list again. A write; needs the scope `pin`.
@@ -229,7 +231,8 @@ export interface PinCalls {
    */
   pinMany(list: PinListSource, pinOptions?: Partial<PinOptions>, options?: PinListOptions): Operation<PinListProgress>
   /**
-   * Removes a pin. The content stays on the disks until a garbage collection. A write; needs the scope `pin`.
+   * Removes the caller's requests for a CID. An administrator removes those of all owners, unless `owner` is given.
+   * The content stays on the disks until a garbage collection. A write; needs the scope `pin`.
    *
    * @param what - a CID or a path, as for `pin`.
    * @throws {NotFoundError} when the CID is not pinned.
@@ -240,7 +243,7 @@ export interface PinCalls {
    * await client.unpin(cid)
    * ```
    */
-  unpin(what: CidInput, options?: UnpinOptions): Promise<UnpinResult>
+  unpin(what: CidInput, options?: UnpinOptions & { readonly owner?: string | undefined }): Promise<UnpinResult>
   /**
    * Lists the pinset at one revision, in the order of the CID bytes. This does not show whether peers have the content;
    * `statusAll` does.
@@ -387,7 +390,7 @@ export interface ContentCalls {
  *
  * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
  */
-export interface PinsetClient extends ClusterCalls, PinCalls, ContentCalls {
+export interface PinsetClient extends ClusterCalls, PinCalls, RequestCalls, ContentCalls {
   /** The URL of the API, without credentials and without a slash at its end. */
   readonly url: string
 }

@@ -6,6 +6,7 @@ import {
   pinOptionsToQuery,
   REST,
   signedPath,
+  versionOptionsToQuery,
 } from '@pinset/endpoints'
 import { type ClusterEvent, CorruptError, InvalidRequestError, MAX_CIDS_ASKED, type Pin } from '@pinset/interface'
 
@@ -18,6 +19,7 @@ import type { CidInput, ClientAddOptions, ClientInit, ResponseHeaders } from './
 import { encodedList } from './pin-list.ts'
 import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
 import type { WriteRequest } from './queries.ts'
+import { requestCalls } from './request-calls.ts'
 import { streamOf } from './streamed-body.ts'
 
 const DEFAULT_TIMEOUT_MS = 120_000
@@ -41,7 +43,7 @@ export function createClient(init: ClientInit): PinsetClient {
   }
   const fetch = init.fetch ?? globalThis.fetch.bind(globalThis)
   const http = new Http({ url, authorization, fetch, timeoutMs: init.timeoutMs ?? DEFAULT_TIMEOUT_MS })
-  return { url, ...clusterCalls(http), ...pinCalls(http), ...contentCalls(http, token) }
+  return { url, ...clusterCalls(http), ...pinCalls(http), ...requestCalls(http), ...contentCalls(http, token) }
 }
 
 /** Takes the credentials out of the URL, because `fetch` refuses them there, and error messages contain the URL. */
@@ -117,10 +119,20 @@ function clusterCalls(http: Http): ClusterCalls {
 function pinCalls(http: Http): PinCalls {
   return {
     async pin(what, pinOptions = {}, options = {}) {
-      const request = writeRequest(options, pinOptionsToQuery(pinOptions))
+      const request = writeRequest(options, {
+        ...pinOptionsToQuery(pinOptions),
+        ...versionOptionsToQuery(pinOptions),
+        'new-version': pinOptions.newVersion,
+      })
       const endpoints = { cid: REST.pin, ipfs: REST.pinIpfsPath, ipns: REST.pinIpnsPath }
       const { value: pin, headers } = await write(http, endpoints, what, request)
-      return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
+      return {
+        pin,
+        modifiedIndex: integerOf(headers, 'x-pinset-modified-index'),
+        requestId: headers.get('x-pinset-request') ?? '',
+        version: integerOf(headers, 'x-pinset-version'),
+        ...committed(headers),
+      }
     },
     pinMany: (list, pinOptions = {}, { unchangedSince, replace, dryRun, signal } = {}) =>
       createOperation(async function* () {
@@ -139,7 +151,7 @@ function pinCalls(http: Http): PinCalls {
         http,
         endpoints,
         what,
-        writeRequest(options, { successor: options.successor }),
+        writeRequest(options, { owner: options.owner, successor: options.successor }),
       )
       return { pin, ...committed(headers) }
     },

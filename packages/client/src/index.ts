@@ -10,6 +10,14 @@ export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
+export type {
+  PruneOptions,
+  RequestCalls,
+  RequestChange,
+  RequestFilters,
+  RequestResult,
+  RollbackOptions,
+} from './request-calls.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
 export {
@@ -39,6 +47,7 @@ export type {
   ClusterStatus,
   GlobalPinInfo,
   IpfsLink,
+  ListedRequest,
   PeerId,
   PeerInfo,
   Pin,
@@ -47,4 +56,5 @@ export type {
   PinRecord,
   PinStatus,
   User,
+  VersionOptions,
 } from '@pinset/interface'

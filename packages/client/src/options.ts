@@ -9,6 +9,7 @@ import type {
   PinOptions,
   ReadOptions,
   User,
+  VersionOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -94,23 +95,33 @@ export interface StatusOptions extends ReadOptions, PinFilters {
   readonly limit?: number
 }
 
+/** The options of `pin`. */
+export interface ClientPinOptions extends Partial<PinOptions>, VersionOptions {
+  /** Make the CID the newest version of its name, as an upload does. It inherits the other options. `ifNewest` implies this. */
+  readonly newVersion?: boolean | undefined
+}
+
 /** A pin that is safely on disk on a majority of the voters. */
 export interface PinResult {
   /** The pin as the cluster has recorded it, with its allocations and its date. */
   readonly pin: Pin
   /** The log index of the last change of this pin. Pass it as `ifModifiedIndex` for a compare-and-swap. */
   readonly modifiedIndex: number
+  /** The id of the request that was added or changed. Empty if the server is IPFS Cluster. */
+  readonly requestId: string
+  /** With `newVersion`: the number of the version. Otherwise 0. */
+  readonly version: number
   /** A read with this `minRevision` sees the change. */
   readonly revision: number
 }
 
 /** The pin that was removed, and the revision of the removal. */
-export type UnpinResult = Omit<PinResult, 'modifiedIndex'>
+export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
 export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
-  /** Options of the new pins. */
-  readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>
+  /** Options of the new requests. With a name, each is a new version, and inherits the other options. */
+  readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /** Import the files without pinning them. @default false */
   readonly noPin?: boolean
   /** If the content is pinned already, its pin keeps its name. @default false */

@@ -6,6 +6,7 @@ import {
   pinOptionsToQuery,
   type QueryOf,
   type REST,
+  versionOptionsToQuery,
 } from '@pinset/endpoints'
 import { CorruptError, type ReadOptions, type WriteOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -53,6 +54,7 @@ export function readQuery({ minRevision, consistency }: ReadOptions): ReadQuery 
 export function addQuery(options: ClientAddOptions): QueryOf<(typeof REST)['add']['query']> {
   return {
     ...pinOptionsToQuery(options.pin ?? {}),
+    ...versionOptionsToQuery(options.pin ?? {}),
     'wrap-with-directory': options.wrapWithDirectory,
     'cid-version': options.cidVersion,
     'raw-leaves': options.rawLeaves,

@@ -38,7 +38,8 @@ const metadata = nullIfEmpty(textRecord, {})
 /** IPFS Cluster lacks this field. A pin without it is public. */
 const visibility = z.optional(z.enum(['private', 'public']))
 
-const REQUEST_FIELDS = {
+/** The CID and the options of a pin or a request. */
+export const OPTION_FIELDS = {
   replication_factor_min: integer,
   replication_factor_max: integer,
   name: text,
@@ -51,7 +52,8 @@ const REQUEST_FIELDS = {
   visibility,
   cid,
 }
-const REQUEST_NAMES = {
+/** Their names in the program. */
+export const OPTION_NAMES = {
   replication_factor_min: 'replicationFactorMin',
   replication_factor_max: 'replicationFactorMax',
   user_allocations: 'userAllocations',
@@ -62,14 +64,14 @@ const REQUEST_NAMES = {
 
 /** A pin without its allocated peers. It may have no date. */
 export const PIN_REQUEST: Json<PinRequest> = {
-  ...format(renamed({ ...REQUEST_FIELDS, timestamp: optional(unixTime) }, REQUEST_NAMES)),
+  ...format(renamed({ ...OPTION_FIELDS, timestamp: optional(unixTime) }, OPTION_NAMES)),
   write: requestToJson,
 }
 
 const PIN_SCHEMA = convert(
   renamed(
-    { ...REQUEST_FIELDS, allocations: peerIds, timestamp: unixTime, max_depth: fallback(integer, -1) },
-    REQUEST_NAMES,
+    { ...OPTION_FIELDS, allocations: peerIds, timestamp: unixTime, max_depth: fallback(integer, -1) },
+    OPTION_NAMES,
     { shard_size: 0, type: 'pin', reference: null },
   ),
   ({ max_depth: depth, ...pin }): Pin => (depth === 0 ? { ...pin, mode: 'direct' } : pin),
@@ -178,6 +180,14 @@ export interface AddedRoot extends AddedEntry {
   readonly allocations: readonly PeerId[]
   /** The name that the pin had before. Undefined: this content was not pinned. */
   readonly formerName?: string
+  /** The id of the request that keeps this content. Undefined: the entry has no request of its own. */
+  readonly requestId?: string
+  /** The number of this request among the versions of its name. */
+  readonly version?: number
+  /** True: the newest version of the name had this content already, so no version was added. */
+  readonly isUnchanged?: boolean
+  /** True: the CID was pinned before, so peers may still report an older error. */
+  readonly wasPinned?: boolean
 }
 
 /** A file or directory that was added. */
@@ -191,8 +201,20 @@ export const ADDED = format<AddedRoot>(
       allocations: omitEmpty(peerIds, []),
       /** Addition. */
       former_name: optional(text),
+      request_id: optional(text),
+      version: optional(integer),
+      unchanged: optional(z.boolean()),
+      was_pinned: optional(z.boolean()),
     },
-    { name: 'path', bytes: 'contentBytes', size: 'dagBytes', former_name: 'formerName' },
+    {
+      name: 'path',
+      bytes: 'contentBytes',
+      size: 'dagBytes',
+      former_name: 'formerName',
+      request_id: 'requestId',
+      unchanged: 'isUnchanged',
+      was_pinned: 'wasPinned',
+    },
   ),
   'Added',
 )

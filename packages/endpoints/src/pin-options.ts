@@ -1,9 +1,30 @@
 /** Options of pins in the query of a request. IPFS Cluster has the same options. */
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, type PinOptions } from '@pinset/interface'
+import {
+  DEFAULT_PIN_OPTIONS,
+  InvalidRequestError,
+  LOCAL_USER,
+  type PinOptions,
+  type VersionOptions,
+} from '@pinset/interface'
 import { RESERVED_METADATA } from '@pinset/model'
 
 import type { QueryOf } from './declare.ts'
-import { about, CID_TEXT, DURATION, FACTOR, number, ORIGIN, PEER_ID, TEXT, TIME, values, word } from './parameter.ts'
+import {
+  about,
+  CID_TEXT,
+  DURATION,
+  FACTOR,
+  FLAG,
+  number,
+  ORIGIN,
+  parsedText,
+  PEER_ID,
+  TEXT,
+  TIME,
+  values,
+  word,
+} from './parameter.ts'
+import { cidFromText } from './values.ts'
 
 export const VISIBILITY = word(['private', 'public'])
 
@@ -25,6 +46,35 @@ export const PIN_OPTIONS = {
   'shard-size': about('Has no effect; for clients of IPFS Cluster', number(0, Number.MAX_SAFE_INTEGER)),
   'pin-update': about('An older version of the content. The new pin gets its options, except the expiry', CID_TEXT),
   'meta-*': about('Any text for your own programs, such as `meta-owner=alice`', TEXT),
+}
+
+/** An empty option counts as missing, so the administrators need a name in a query. */
+export const OWNER = parsedText(
+  {},
+  (text) => (text === LOCAL_USER ? '' : text),
+  (owner) => owner || LOCAL_USER,
+)
+
+/** The query options of a request that IPFS Cluster does not have. */
+export const VERSION_OPTIONS = {
+  owner: about(`For administrators: whose requests are meant. \`${LOCAL_USER}\`: those of the administrators`, OWNER),
+  keep: about('How many complete versions of the name stay. 0: all. Later versions inherit it', number(0, 1_000_000)),
+  source: about('The folder that was added, as `host:/absolute/path`', TEXT),
+  partial: about('Some files could not be read. Such a version replaces no other', FLAG),
+  'if-newest': about(
+    'Add the version only if the newest one has this CID. `none`: only if the name is new',
+    parsedText(
+      { examples: ['none', 'bafkqaaa'] },
+      (text) => (text === 'none' ? null : cidFromText(text)),
+      (cid) => cid?.toString() ?? 'none',
+    ),
+  ),
+}
+
+/** Writes the options of a version into a query. */
+export function versionOptionsToQuery(options: VersionOptions): QueryOf<typeof VERSION_OPTIONS> {
+  const { owner, keep, source, isPartial, ifNewest } = options
+  return { owner, keep, source, partial: isPartial, 'if-newest': ifNewest }
 }
 
 type PinQuery = QueryOf<typeof PIN_OPTIONS>

@@ -23,18 +23,12 @@ import {
   word,
   REVISION,
 } from '../parameter.ts'
-import { PIN_OPTIONS, VISIBILITY } from '../pin-options.ts'
+import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../pin-options.ts'
+import { READ_OPTIONS } from '../read-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 
-const READ_OPTIONS = {
-  'min-revision': about(
-    'Wait until this peer knows this revision, from the header `X-Pinset-Revision` of an earlier response',
-    REVISION,
-  ),
-  consistency: about('`linearizable`: see every write that completed before', word(['local', 'linearizable'])),
-}
 const WRITE_OPTIONS = {
   'if-modified-index': about(
     'Change the pin only if it still has this `X-Pinset-Modified-Index`. 0: only if it does not exist',
@@ -53,9 +47,18 @@ const BLOCK_CIDS = parsedText(
 )
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
-const PIN_QUERY = { ...PIN_OPTIONS, ...WRITE_OPTIONS }
+const PIN_QUERY = {
+  ...PIN_OPTIONS,
+  ...VERSION_OPTIONS,
+  'new-version': about(
+    'Make the CID the newest version of its name, as an upload does. It inherits the other options',
+    FLAG,
+  ),
+  ...WRITE_OPTIONS,
+}
 const UNPIN_QUERY = {
   ...WRITE_OPTIONS,
+  owner: VERSION_OPTIONS.owner,
   successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
 }
 
@@ -237,7 +240,7 @@ export const CONTENT = {
     scope: 'pin',
     deadline: 'none',
     stream: 'upload',
-    query: { ...PIN_OPTIONS, ...ADD_OPTIONS },
+    query: { ...PIN_OPTIONS, ...VERSION_OPTIONS, ...ADD_OPTIONS },
     body: 'upload',
     response: lines(ADDED),
   }),

@@ -1,0 +1,111 @@
+/** The methods of the client for pin requests, names and versions. */
+import { pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
+import type { AbortOptions, ListedRequest, PinOptions, ReadOptions, VersionOptions } from '@pinset/interface'
+
+import type { Http } from './http.ts'
+import { createOperation, type Operation } from './operation.ts'
+import type { CidInput } from './options.ts'
+import { committed, readQuery, toCid } from './queries.ts'
+
+/** The options of `requests`. */
+export interface RequestFilters extends ReadOptions {
+  /** Only the versions of this name. Quick, even in a large pinset. Empty: only requests without a name. */
+  readonly name?: string | undefined
+  /** Empty: the administrators. @default all owners that the caller may see */
+  readonly owner?: string | undefined
+  readonly cid?: CidInput | undefined
+  /** The highest number of requests. @default all */
+  readonly limit?: number | undefined
+}
+
+/** The options that `changeRequest` can change. `expireAtMs: null` removes the expiry. */
+export type RequestChange = Partial<Omit<PinOptions, 'name' | 'pinUpdate'>> & Pick<VersionOptions, 'keep' | 'source'>
+
+/** A request after a write. */
+export interface RequestResult {
+  readonly request: ListedRequest
+  /** A read with this `minRevision` sees the change. */
+  readonly revision: number
+}
+
+/** The options of `prune`. */
+export interface PruneOptions extends AbortOptions, Pick<VersionOptions, 'owner'> {
+  /** How many complete versions stay. @default 1 */
+  readonly keep?: number | undefined
+  /** Only list the versions. */
+  readonly dryRun?: boolean | undefined
+}
+
+/** The options of `rollback`. */
+export interface RollbackOptions extends AbortOptions, Pick<VersionOptions, 'owner' | 'ifNewest'> {
+  /** @default the last complete version with other content than the newest */
+  readonly version?: number | undefined
+}
+
+/** The methods for pin requests. The requests of one owner with one name are the versions of this name. */
+export interface RequestCalls {
+  /**
+   * Lists requests at one revision: by name and owner, the newest version first. Requests without a name come last.
+   *
+   * @example
+   * ```ts
+   * for await (const { version, cid } of client.requests({ name: 'site' })) console.log(`site@${version} ${cid}`)
+   * ```
+   */
+  requests(filters?: RequestFilters): AsyncIterable<ListedRequest>
+  /**
+   * Changes the given options of a request. A new `keep` of the newest version also prunes its name. A write; needs
+   * the scope `pin`.
+   *
+   * @throws {NotFoundError} when the caller has no request with this id.
+   */
+  changeRequest(id: string, change: RequestChange, options?: AbortOptions): Promise<RequestResult>
+  /**
+   * Removes one request. Its CID stays pinned while it has other requests. A write; needs the scope `pin`.
+   *
+   * @param options - with `successor`, the id of another request: the call returns at once, but the request stays
+   *   until enough peers have verified the content of the successor.
+   * @throws {NotFoundError} when the caller has no request with this id.
+   */
+  rmRequest(id: string, options?: AbortOptions & { readonly successor?: string | undefined }): Promise<RequestResult>
+  /**
+   * Removes the old versions of a name, and reports them. They stay until enough peers have verified the newest
+   * complete version, which is their `successor`. A write; needs the scope `pin`.
+   *
+   * @throws {NotFoundError} when the name has no version.
+   */
+  prune(name: string, options?: PruneOptions): Operation<ListedRequest>
+  /**
+   * Adds a new version with the content of an old one, and returns it. Pass `version` or `ifNewest` to make it safe to
+   * repeat the call. A write; needs the scope `pin`.
+   *
+   * @throws {NotFoundError} when there is no such version.
+   * @throws {ApiError} with the code `ERR_CONFLICT` when `ifNewest` does not match.
+   */
+  rollback(name: string, options?: RollbackOptions): Promise<RequestResult>
+}
+
+export function requestCalls(http: Http): RequestCalls {
+  return {
+    async *requests({ name, owner, cid, limit, ...options } = {}) {
+      const query = { ...readQuery(options), name, owner, cid: cid === undefined ? cid : toCid(cid), limit }
+      yield* http.lines(REQUESTS.requests, { query, signal: options.signal })
+    },
+    async changeRequest(id, { keep, source, ...change }, { signal } = {}) {
+      const query = { ...pinOptionsToQuery(change), 'expire-at': change.expireAtMs, keep, source }
+      const { value, headers } = await http.call(REQUESTS.changeRequest, { params: { id }, query, signal })
+      return { request: value, ...committed(headers) }
+    },
+    async rmRequest(id, { successor, signal } = {}) {
+      const { value, headers } = await http.call(REQUESTS.rmRequest, { params: { id }, query: { successor }, signal })
+      return { request: value, ...committed(headers) }
+    },
+    prune: (name, { owner, keep, dryRun, signal } = {}) =>
+      createOperation(() => http.lines(REQUESTS.prune, { query: { name, owner, keep, 'dry-run': dryRun }, signal })),
+    async rollback(name, { owner, version, ifNewest, signal } = {}) {
+      const query = { name, owner, version, 'if-newest': ifNewest }
+      const { value, headers } = await http.call(REQUESTS.rollback, { query, signal })
+      return { request: value, ...committed(headers) }
+    },
+  }
+}

@@ -1,0 +1,95 @@
+/** The endpoints for pin requests, names and versions. IPFS Cluster does not have them. */
+import type { ListedRequest } from '@pinset/interface'
+import * as z from 'zod/mini'
+
+import { get, json, lines, post, remove } from '../declare.ts'
+import { integer, peerIds, text, unixTime } from '../fields.ts'
+import { format, renamed } from '../format.ts'
+import { OPTION_FIELDS, OPTION_NAMES } from '../formats.ts'
+import { about, CID_TEXT, FLAG, number, TEXT } from '../parameter.ts'
+import { PIN_OPTIONS, VERSION_OPTIONS } from '../pin-options.ts'
+import { READ_OPTIONS } from '../read-options.ts'
+
+/** A pin request. Its options have the same names as those of a pin. */
+export const LISTED_REQUEST = format<ListedRequest>(
+  renamed(
+    {
+      id: text,
+      owner: text,
+      version: integer,
+      created: unixTime,
+      ...OPTION_FIELDS,
+      keep: integer,
+      source: text,
+      partial: z.boolean(),
+      successor: z.nullable(text),
+      bytes: z.nullable(integer),
+      allocations: peerIds,
+    },
+    { ...OPTION_NAMES, created: 'createdMs', partial: 'isPartial' },
+  ),
+  'Request',
+)
+
+const { owner, keep, source, 'if-newest': ifNewest } = VERSION_OPTIONS
+const { name: _name, 'pin-update': _update, 'shard-size': _size, ...CHANGEABLE } = PIN_OPTIONS
+const NAME = { name: about('The name of the versions', TEXT), owner }
+
+/** The endpoints that list and change requests. */
+export const REQUESTS = {
+  requests: get({
+    path: '/requests',
+    summary: 'The pin requests by name and owner, the newest version first. Requests without a name come last',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'list',
+    query: {
+      ...READ_OPTIONS,
+      ...NAME,
+      cid: about('Only the requests for this CID', CID_TEXT),
+      limit: about('The largest number of requests', number(1, 1_000_000)),
+    },
+    response: lines(LISTED_REQUEST),
+  }),
+  changeRequest: post({
+    path: '/requests/:id',
+    summary: 'Change the given options of a request. Its name and date stay',
+    scope: 'pin',
+    query: { ...CHANGEABLE, keep, source },
+    response: json(LISTED_REQUEST),
+  }),
+  rmRequest: remove({
+    path: '/requests/:id',
+    summary: 'Remove one request. The CID stays pinned while it has others',
+    scope: 'pin',
+    query: { successor: about('The id of another request. This one stays until the other is verified', TEXT) },
+    response: json(LISTED_REQUEST),
+  }),
+  prune: post({
+    path: '/names/prune',
+    summary: 'Remove the old versions of a name, as soon as the newest complete version is verified',
+    scope: 'pin',
+    deadline: 'none',
+    stream: 'list',
+    query: {
+      ...NAME,
+      keep: about('For `/names/prune`: how many complete versions stay; 1 by default', number(1, 1_000_000)),
+      'dry-run': about('Only report what would change', FLAG),
+    },
+    response: lines(LISTED_REQUEST),
+  }),
+  rollback: post({
+    path: '/names/rollback',
+    summary: 'Add a new version with the content of an old one',
+    scope: 'pin',
+    query: {
+      ...NAME,
+      version: about(
+        'The number of the old version. Default: the last complete version with other content',
+        number(1, Number.MAX_SAFE_INTEGER),
+      ),
+      'if-newest': ifNewest,
+    },
+    response: json(LISTED_REQUEST),
+  }),
+}
