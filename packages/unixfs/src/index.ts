@@ -12,6 +12,7 @@ export {
   UnixfsError,
   type UnixfsNode,
 } from './read/decode-node.ts'
+export { type Difference, diffTrees, type Tree } from './read/diff-trees.ts'
 export {
   dangerOf,
   decodeShard,
