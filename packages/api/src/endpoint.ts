@@ -55,6 +55,10 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly actor: string
   /** What the user may do. `admin` if the request has no credentials and needs none. */
   readonly scope: Scope
+  /** The owner of the pin requests that this call makes. Empty: the administrators. */
+  readonly owner: string
+  /** Set if the caller sees only the pin requests of this owner, which may be the empty text. Undefined: the caller sees all. */
+  readonly onlyOwner: string | undefined
   /** The caller has reached an open endpoint, and is not authenticated. */
   readonly isAnonymous: boolean
   /** Aborted when the client disconnects, the deadline passes or the API stops. */

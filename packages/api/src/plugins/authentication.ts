@@ -115,7 +115,7 @@ function checkLink({ expireAtMs }: SignedLink, signer: User | null): User {
   if (expireAtMs <= Date.now())
     throw new ForbiddenError(`this link was valid until ${new Date(expireAtMs).toUTCString()}; ask for a new link`)
   // The visitors of a link must not use up the limits of the user who made it.
-  return { ...signer, name: `links of ${signer.name}`, scope: 'read' }
+  return { ...signer, name: `links of ${signer.name}` }
 }
 
 function checkScope(user: User, scope: Permission): void {

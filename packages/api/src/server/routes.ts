@@ -1,6 +1,7 @@
 /** Registers the endpoints of an API as Fastify routes. Their declarations in `@pinset/endpoints` validate requests and serialize responses. */
 import { PATH_PARAMETERS, type RouteDefinition } from '@pinset/endpoints'
 import { type Cluster, InvalidRequestError, LOCAL_USER, type Logger, messageOf } from '@pinset/interface'
+import { seesAllOwners } from '@pinset/model'
 import type { FastifySchema, FastifyServerOptions, RouteOptions } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
@@ -40,6 +41,7 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
       const { params, query, body = null, headers, raw, user, isAnonymous, abortController } = request
       const actor = user === null || user.name === LOCAL_USER ? '' : user.name
       const scope = user?.scope ?? 'admin'
+      const owner = user?.owner ?? ''
       const call = {
         params,
         query,
@@ -48,6 +50,8 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
         raw,
         actor,
         scope,
+        owner,
+        onlyOwner: seesAllOwners(scope) ? undefined : owner,
         isAnonymous,
         signal: abortController.signal,
       } as Call
