@@ -13,7 +13,7 @@ export type Effect = 'read' | 'write'
 /** The effect of a route. The scope counts too, because the clients of Kubo use POST for everything. */
 export function effectOf(route: RouteDefinition | undefined): Effect {
   if (route === undefined || route.isReadOnly === true) return 'read'
-  return route.method === 'GET' || route.scope === 'read' ? 'read' : 'write'
+  return route.method === 'GET' || route.scope === 'read' || route.scope === 'list' ? 'read' : 'write'
 }
 
 /** The message of IPFS Cluster for a missing pin. Its clients look for these words. */

@@ -244,7 +244,7 @@ describe('each change of the pinset', async () => {
   const fixture = await startSharedApi()
   const { cluster, url } = fixture
   const endpoints = Object.values<RouteDefinition>(REST).filter(
-    ({ scope, method }) => scope === 'pin' && method !== 'GET',
+    ({ scope, method }) => (scope === 'pin' || scope === 'add') && method !== 'GET',
   )
 
   it.each(endpoints.map((endpoint) => [endpoint.method, endpoint.path, endpoint] as const))(

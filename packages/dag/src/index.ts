@@ -3,6 +3,7 @@ export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStrea
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar } from './car.ts'
 export { CidSet, multihashKey } from './cid-set.ts'
 export { checkCarIsComplete } from './complete-archive.ts'
+export { DagMembers } from './dag-members.ts'
 export { exportDag } from './export-dag.ts'
 export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
 export { blockLinks, type Codec, CODECS, storedLinks } from './links.ts'

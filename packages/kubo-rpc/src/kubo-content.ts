@@ -7,6 +7,7 @@
 import {
   checkCarIsComplete,
   createBlockReader,
+  DagMembers,
   type GetBlock,
   isBlockOf,
   multihashKey,
@@ -47,6 +48,7 @@ export class KuboContent {
   readonly #init: KuboContentInit
   /** The oldest entry is first. */
   readonly #cache = new Map<string, Uint8Array>()
+  readonly #members = new DagMembers()
   #cacheBytes = 0
 
   constructor(rpc: RpcClient, init: KuboContentInit) {
@@ -60,7 +62,8 @@ export class KuboContent {
     options: BlocksOptions = {},
     onDamaged?: (cid: CID) => void,
   ): AsyncGenerator<Uint8Array> {
-    const { waitMs = this.#init.stallMs, pin, signal } = options
+    const { waitMs = this.#init.stallMs, pin, within, signal } = options
+    if (within !== undefined) return yield* this.#blocksWithin(within, cids, { waitMs, pin, signal })
     const idleTimeoutMs = waitMs + this.#init.stallMs + this.#init.responseTimeoutMs
     if (await this.#init.isBuiltIn(options)) {
       const query = { arg: Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url'), wait: `${waitMs}ms` }
@@ -119,6 +122,22 @@ export class KuboContent {
       for await (const links of readEntries(getBlock, { cid, node }))
         yield* await Promise.all(links.map((link) => describeLink(getBlock, link)))
     })
+  }
+
+  async *#blocksWithin(
+    root: CID,
+    cids: readonly CID[],
+    options: BlocksOptions & { readonly waitMs: number },
+  ): AsyncGenerator<Uint8Array> {
+    const unreadable = new Error('the block is missing or damaged')
+    const getBlock = createBlockReader({
+      request: (wanted) => this.blocks(wanted, options),
+      unreadable: () => unreadable,
+      broken: () => this.#rpc.incomplete('pinset/blocks'),
+    })
+    const read = (cid: CID): Promise<Uint8Array | undefined> =>
+      getBlock(cid).catch((err: unknown) => (err === unreadable ? undefined : rethrow(err)))
+    yield* writeBlockStream(cids, await this.#members.reader(root, cids, read), options)
   }
 
   /** The node walks the DAG, because Kubo may know more codecs. */

@@ -14,7 +14,7 @@ import {
   UNIXFS_OPTIONS,
   word,
 } from '@pinset/endpoints'
-import type { Scope } from '@pinset/interface'
+import type { Permission } from '@pinset/interface'
 
 export const API_PATH = '/api/v0/'
 
@@ -29,7 +29,7 @@ export const PIN_COMMANDS = {
     ...PATHS,
     path: '/api/v0/pin/add',
     summary: 'Pin in the cluster',
-    scope: 'pin',
+    scope: 'add',
     query: { recursive: FLAG, name: TEXT },
   }),
   pinRm: post({
@@ -50,7 +50,7 @@ export const PIN_COMMANDS = {
     ...PATHS,
     path: '/api/v0/pin/ls',
     summary: 'List the pinset',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'list',
     query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
@@ -58,7 +58,7 @@ export const PIN_COMMANDS = {
   }),
 }
 
-const UPLOAD = { scope: 'pin', deadline: 'none', stream: 'upload', body: 'upload', response: lines(KUBO_JSON) } as const
+const UPLOAD = { scope: 'add', deadline: 'none', stream: 'upload', body: 'upload', response: lines(KUBO_JSON) } as const
 
 /** Options of `add` that the cluster refuses, with the reason. */
 export const REFUSED_ADD_OPTIONS: Readonly<Record<string, string>> = {
@@ -109,7 +109,7 @@ export const REPO_COMMANDS = {
   repoStat: post({
     path: '/api/v0/repo/stat',
     summary: 'The storage of all IPFS nodes together',
-    scope: 'read',
+    scope: 'list',
     response: json(KUBO_JSON),
   }),
   repoGc: post({
@@ -122,7 +122,9 @@ export const REPO_COMMANDS = {
   }),
 }
 
-/** Commands that read content, or describe the node. */
+/** Commands that tell nothing about pins or content. The command line of Kubo needs `version` before other commands. */
+const LIST_COMMANDS = ['id', 'name/resolve', 'version']
+/** Commands that read the content at the paths in their arguments. */
 const READ_COMMANDS = [
   'block/get',
   'block/stat',
@@ -132,12 +134,9 @@ const READ_COMMANDS = [
   'dag/resolve',
   'dag/stat',
   'get',
-  'id',
   'ls',
-  'name/resolve',
   'refs',
   'resolve',
-  'version',
 ]
 /** Commands that change or inspect this one node. */
 const ADMIN_COMMANDS = [
@@ -161,11 +160,12 @@ const ADMIN_COMMANDS = [
 ]
 
 export const NODE_COMMANDS: readonly RouteDefinition[] = [
+  ...LIST_COMMANDS.map((name) => nodeCommand(name, 'list')),
   ...READ_COMMANDS.map((name) => nodeCommand(name, 'read')),
   ...ADMIN_COMMANDS.map((name) => nodeCommand(name, 'admin')),
 ]
 
-function nodeCommand(name: string, scope: Scope): RouteDefinition {
+function nodeCommand(name: string, scope: Permission): RouteDefinition {
   return post({
     path: `${API_PATH}${name}`,
     summary: 'Passed on to the IPFS node of this peer',
@@ -180,6 +180,6 @@ function nodeCommand(name: string, scope: Scope): RouteDefinition {
 export const REFUSED: RouteDefinition = post({
   path: `${API_PATH}*`,
   summary: 'Refused',
-  scope: 'read',
+  scope: 'list',
   response: json(KUBO_JSON),
 })

@@ -90,7 +90,7 @@ export const PINNING_SERVICE = {
   requests: get({
     path: '/pins',
     summary: 'Requests of the user, the newest first',
-    scope: 'read',
+    scope: 'list',
     query: {
       cid: values(CID_TEXT, 10),
       name: TEXT,
@@ -103,8 +103,8 @@ export const PINNING_SERVICE = {
     },
     response: json(format<RequestPage>(z.object({ count: integer, results: z.array(RESULT.schema) }))),
   }),
-  addRequest: post({ path: '/pins', summary: 'Pin a CID', scope: 'pin', body: WANTED_PIN, response: json(RESULT) }),
-  request: get({ path: '/pins/:id', summary: 'One request', scope: 'read', response: json(RESULT) }),
+  addRequest: post({ path: '/pins', summary: 'Pin a CID', scope: 'add', body: WANTED_PIN, response: json(RESULT) }),
+  request: get({ path: '/pins/:id', summary: 'One request', scope: 'list', response: json(RESULT) }),
   replaceRequest: post({
     path: '/pins/:id',
     summary: 'Pin another CID instead',

@@ -28,17 +28,17 @@ import { VISIBILITY } from '../pin-options.ts'
 
 /** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
-  id: get({ path: '/id', summary: 'This peer', scope: 'read', response: json(PEER) }),
+  id: get({ path: '/id', summary: 'This peer', scope: 'list', response: json(PEER) }),
   version: get({
     path: '/version',
     summary: 'The version of this peer',
-    scope: 'read',
+    scope: 'list',
     response: json(format(z.object({ version: text }))),
   }),
   peers: get({
     path: '/peers',
     summary: 'Every peer of the cluster, asked in parallel',
-    scope: 'read',
+    scope: 'list',
     response: lines(PEER),
   }),
   identify: get({
@@ -107,19 +107,19 @@ export const CLUSTER = {
   cluster: get({
     path: '/cluster',
     summary: 'The state of the cluster as this peer sees it',
-    scope: 'read',
+    scope: 'list',
     response: json(CLUSTER_STATUS),
   }),
   verify: get({
     path: '/cluster/verify',
     summary: 'Whether all members have the same pinset',
-    scope: 'read',
+    scope: 'list',
     response: json(PINSET_AGREEMENT),
   }),
   copies: get({
     path: '/cluster/copies',
     summary: 'How many pins lack copies, and how many have no copy that can be reached',
-    scope: 'read',
+    scope: 'list',
     response: json(COPY_COUNTS),
   }),
   setReplication: post({
@@ -161,7 +161,7 @@ export const CLUSTER = {
   events: get({
     path: '/events',
     summary: 'Everything that happens in the cluster',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'event-stream',
     query: { after: about('For `GET /events`: begin with the first change after this revision', REVISION) },
@@ -188,31 +188,31 @@ export const HEALTH = {
   graph: get({
     path: '/health/graph',
     summary: 'Which peers and IPFS nodes are connected',
-    scope: 'read',
+    scope: 'list',
     response: json(CONNECT_GRAPH),
   }),
   alerts: get({
     path: '/health/alerts',
     summary: 'When other peers stopped answering, or could not exchange content',
-    scope: 'read',
+    scope: 'list',
     response: json(format(z.array(ALERT.schema))),
   }),
   bandwidth: get({
     path: '/health/bandwidth',
     summary: 'How much this peer has received and sent, by protocol',
-    scope: 'read',
+    scope: 'list',
     response: json(TRAFFIC),
   }),
   monitorNames: get({
     path: '/monitor/metrics',
     summary: 'The names of the metrics below. `GET /metrics` has many more',
-    scope: 'read',
+    scope: 'list',
     response: json(format(texts)),
   }),
   monitorMetric: get({
     path: '/monitor/metrics/:name',
     summary: 'One metric of all peers: `ping` or `freespace`',
-    scope: 'read',
+    scope: 'list',
     response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
   }),
 }
@@ -227,12 +227,12 @@ export const USERS = {
     body: NEW_USER,
     response: json(ADDED_USER),
   }),
-  me: get({ path: '/users/me', summary: 'Who you are, and what you may do', scope: 'read', response: json(ME) }),
+  me: get({ path: '/users/me', summary: 'Who you are, and what you may do', scope: 'list', response: json(ME) }),
   rmUser: remove({ path: '/users/:name', summary: 'Remove a user and its token', scope: 'admin', response: EMPTY }),
   token: post({
     path: '/token',
     summary: 'The token with which this request is made, for clients that begin with basic authentication',
-    scope: 'read',
+    scope: 'list',
     response: json(format(z.object({ token: text }))),
   }),
 }

@@ -40,7 +40,7 @@ export const REQUESTS = {
   requests: get({
     path: '/requests',
     summary: 'The pin requests by name and owner, the newest version first. Requests without a name come last',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'list',
     query: {

@@ -79,25 +79,25 @@ export const PIN_FILTERS = {
 
 /** The endpoints that read and change the pinset. */
 export const PINS = {
-  pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'pin', query: PIN_QUERY, response: json(PIN) }),
+  pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'add', query: PIN_QUERY, response: json(PIN) }),
   pinIpfsPath: post({
     path: '/pins/ipfs/*',
     summary: 'Pin what is at an IPFS path now',
-    scope: 'pin',
+    scope: 'add',
     query: PIN_QUERY,
     response: json(PIN),
   }),
   pinIpnsPath: post({
     path: '/pins/ipns/*',
     summary: 'Pin what is at an IPNS path now',
-    scope: 'pin',
+    scope: 'add',
     query: PIN_QUERY,
     response: json(PIN),
   }),
   pinIpldPath: post({
     path: '/pins/ipld/*',
     summary: 'Pin what is at a path of linked data',
-    scope: 'pin',
+    scope: 'add',
     query: PIN_QUERY,
     response: json(PIN),
   }),
@@ -155,7 +155,7 @@ export const PINS = {
   pins: get({
     path: '/allocations',
     summary: 'The pinset, in the order of its CIDs',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'list',
     query: { ...READ_OPTIONS, ...PIN_FILTERS, filter: PIN_TYPES, limit: PIN_LIMIT },
@@ -164,7 +164,7 @@ export const PINS = {
   countPins: get({
     path: '/allocations/count',
     summary: 'How many pins there are',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'list',
     query: { ...READ_OPTIONS, ...PIN_FILTERS },
@@ -173,7 +173,7 @@ export const PINS = {
   getPin: get({
     path: '/allocations/:cid',
     summary: 'One pin of the pinset',
-    scope: 'read',
+    scope: 'list',
     query: READ_OPTIONS,
     response: json(PIN),
   }),
@@ -184,7 +184,7 @@ export const STATUS = {
   statusAll: get({
     path: '/pins',
     summary: 'The status of every pin on every peer',
-    scope: 'read',
+    scope: 'list',
     deadline: 'none',
     stream: 'list',
     query: {
@@ -200,21 +200,21 @@ export const STATUS = {
   status: get({
     path: '/pins/:cid',
     summary: 'The status of one pin on every peer',
-    scope: 'read',
+    scope: 'list',
     query: { ...READ_OPTIONS, ...LOCAL, 'peer-timeout': about('Wait at most this long for each peer', DURATION) },
     response: json(PIN_STATUS),
   }),
   recover: post({
     path: '/pins/:cid/recover',
     summary: 'Try a failed pin again',
-    scope: 'pin',
+    scope: 'add',
     query: LOCAL,
     response: json(PIN_STATUS),
   }),
   recoverAll: post({
     path: '/pins/recover',
     summary: 'Try every failed pin again',
-    scope: 'pin',
+    scope: 'add',
     deadline: 'none',
     stream: 'list',
     query: LOCAL,
@@ -237,7 +237,7 @@ export const CONTENT = {
     path: '/add',
     summary:
       'Add files and directories (multipart) or one CAR file (`application/vnd.ipld.car`), then pin what was added',
-    scope: 'pin',
+    scope: 'add',
     deadline: 'none',
     stream: 'upload',
     query: { ...PIN_OPTIONS, ...VERSION_OPTIONS, ...ADD_OPTIONS },
@@ -247,7 +247,7 @@ export const CONTENT = {
   has: post({
     path: '/ipfs/has',
     summary: `Which of up to ${MAX_CIDS_ASKED} DAGs the IPFS node of this peer stores completely`,
-    scope: 'pin',
+    scope: 'add',
     isReadOnly: true,
     deadline: 'none',
     query: { blocks: about('Ask only for the first block of each DAG', FLAG) },

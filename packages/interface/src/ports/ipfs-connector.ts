@@ -163,6 +163,8 @@ export interface ContentOptions extends AbortOptions {
 export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
+  /** Only blocks of the DAG of this CID are read. Other blocks look like missing ones. */
+  readonly within?: CID | undefined
 }
 
 /** The limit for the CIDs in one request for blocks. */
