@@ -11,7 +11,14 @@ import type {
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
-import { type CopyJson, copyFromJson, type FetchingNode, type KuboPins, type StoredJson } from './kubo-pins.ts'
+import {
+  type CopyJson,
+  copyFromJson,
+  type FetchingNode,
+  jsonBody,
+  type KuboPins,
+  type StoredJson,
+} from './kubo-pins.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 export class BuiltInCopies implements IpfsCopies {
@@ -54,6 +61,14 @@ export class BuiltInCopies implements IpfsCopies {
     return stored.map(({ Pin, Copy }, at) =>
       Pin === null || (!Pin.Recursive && pins[at]?.mode === 'recursive') ? { state: 'missing' } : stateOf(Copy),
     )
+  }
+
+  async sizes(...[pins, options]: Parameters<IpfsCopies['sizes']>): ReturnType<IpfsCopies['sizes']> {
+    const body = jsonBody(pins.map(({ cid, mode }) => ({ Cid: cid.toString(), Recursive: mode === 'recursive' })))
+    const call = { body, idleTimeoutMs: this.#idleTimeoutMs, signal: options?.signal }
+    for await (const { Sizes } of this.#rpc.values<{ readonly Sizes?: (number | null)[] }>('pinset/sizes', call))
+      if (Sizes !== undefined) return Sizes.map((bytes) => bytes ?? undefined)
+    throw this.#rpc.incomplete('pinset/sizes')
   }
 
   async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {

@@ -4,7 +4,7 @@
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
 import { checkHash, isBlockOf, storedLinks } from '@pinset/dag'
-import { messageOf } from '@pinset/interface'
+import { messageOf, type PinMode } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import { raceSignal } from 'race-signal'
@@ -71,6 +71,27 @@ export class KuboBlocks {
       }
       return links
     }
+  }
+
+  /** The bytes of a stored block, or of the distinct blocks of its DAG. Undefined if a block is missing or corrupt. */
+  async size(cid: CID, mode: PinMode, signal: AbortSignal | undefined): Promise<number | undefined> {
+    if (mode === 'direct') {
+      const block = await this.read(cid, signal)
+      return typeof block === 'string' ? undefined : block.byteLength
+    }
+    const query = { arg: cid.toString(), offline: true, progress: true }
+    const call = { query, idleTimeoutMs: this.#idleTimeoutMs, signal }
+    let last: { readonly TotalSize?: number; readonly UniqueBlocks?: number } = {}
+    try {
+      for await (last of this.#rpc.values<typeof last>('dag/stat', call));
+    } catch (err) {
+      // Kubo divides by the size, and then cannot write the result as JSON.
+      if (messageOf(err).includes('unsupported value: NaN')) return 0
+      if (IS_MISSING.test(messageOf(err)) || IS_CORRUPT.test(messageOf(err))) return undefined
+      throw err
+    }
+    // Only the last line has `UniqueBlocks`. A proxy may have dropped an error.
+    return last.UniqueBlocks === undefined ? undefined : (last.TotalSize ?? 0)
   }
 
   async #get(cid: CID, offline: boolean, signal: AbortSignal | undefined): Promise<BlockRead> {

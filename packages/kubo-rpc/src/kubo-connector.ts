@@ -226,6 +226,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly unpinMany: IpfsCopies['unpinMany'] = (cids, options) => this.#copies.unpinMany(cids, options)
   readonly storeHealth: IpfsCopies['storeHealth'] = (options) => this.#copies.storeHealth(options)
   readonly copies: IpfsCopies['copies'] = (pins, options) => this.#copies.copies(pins, options)
+  readonly sizes: IpfsCopies['sizes'] = (pins, options) => this.#copies.sizes(pins, options)
   readonly verify: IpfsCopies['verify'] = (pin, options) => this.#copies.verify(pin, options)
   readonly restorePins: IpfsCopies['restorePins'] = (pins, options) => this.#copies.restorePins(pins, options)
   readonly reconciled: IpfsCopies['reconciled'] = (instance, options) => this.#copies.reconciled(instance, options)

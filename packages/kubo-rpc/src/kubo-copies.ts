@@ -110,6 +110,12 @@ export class KuboCopies implements IpfsCopies {
     return copies
   }
 
+  async sizes(...[pins, options]: Parameters<IpfsCopies['sizes']>): ReturnType<IpfsCopies['sizes']> {
+    const sizes: (number | undefined)[] = []
+    for (const { cid, mode } of pins) sizes.push(await this.#blocks.size(cid, mode, options?.signal))
+    return sizes
+  }
+
   async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {
     const [isPinned] = await this.#arePinned([pin], options)
     if (isPinned !== true) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }

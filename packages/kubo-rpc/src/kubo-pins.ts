@@ -21,7 +21,7 @@ import { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
 import { raceSignal } from 'race-signal'
 
-import type { RpcClient } from './rpc-client.ts'
+import type { RpcCall, RpcClient } from './rpc-client.ts'
 
 interface NamedPin {
   readonly mode: PinMode
@@ -201,8 +201,7 @@ export class KuboPins {
   /** Calls a command of the built-in node that responds with one value for each item. */
   async batch<Value>(command: string, items: readonly unknown[], { signal }: AbortOptions): Promise<readonly Value[]> {
     if (items.length === 0) return []
-    const body = { contentType: 'application/json', bytes: Readable.from(Buffer.from(JSON.stringify(items))) }
-    return await this.#rpc.value(command, { body, idleTimeoutMs: this.#responseTimeoutMs, signal })
+    return await this.#rpc.value(command, { body: jsonBody(items), idleTimeoutMs: this.#responseTimeoutMs, signal })
   }
 
   async #remove(arg: string): Promise<void> {
@@ -290,6 +289,10 @@ export class KuboPins {
     // If the limit cuts a character in two, its first half is left out.
     return new TextDecoder().decode(text.subarray(0, MAX_PIN_NAME_BYTES), { stream: true })
   }
+}
+
+export function jsonBody(items: readonly unknown[]): NonNullable<RpcCall['body']> {
+  return { contentType: 'application/json', bytes: Readable.from(Buffer.from(JSON.stringify(items))) }
 }
 
 export function copyFromJson(copy: CopyJson): CompleteCopy | undefined {

@@ -41,6 +41,8 @@ export class FakeIpfs implements IpfsConnector {
   readonly failing = new Set<string>()
   /** Like the built-in node: `pinPresent` pins the `local` CIDs, and `unpinMany` works. */
   hasBatches = false
+  /** The size of content, by CID. Other content has one byte. */
+  readonly bytes = new Map<string, number>()
   siblings: readonly string[] = []
   #most = 0
 
@@ -144,6 +146,11 @@ export class FakeIpfs implements IpfsConnector {
         ? { state: 'complete', ...completeCopy() }
         : { state: 'missing' },
     )
+  }
+
+  async sizes(pins: readonly Pick<WantedPin, 'cid'>[]): Promise<readonly (number | undefined)[]> {
+    if (this.broken !== undefined) throw this.broken
+    return pins.map(({ cid }) => (this.pinned.has(cid.toString()) ? (this.bytes.get(cid.toString()) ?? 1) : undefined))
   }
 
   async verify(pin: WantedPin): ReturnType<IpfsConnector['verify']> {

@@ -56,6 +56,12 @@ export interface IpfsCopies {
   storeHealth(options?: AbortOptions): Promise<IpfsStoreHealth>
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
+  /**
+   * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads all blocks for this.
+   *
+   * @returns undefined for content that is not complete on the node.
+   */
+  sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes. May take hours. */
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
   /** Pins the content that is known to be complete, in one call. Undefined: use `pin` for this CID. Kubo has no such call. */

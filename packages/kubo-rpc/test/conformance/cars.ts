@@ -58,6 +58,22 @@ export function describeCars(name: string, open: () => Promise<CarFixture>): voi
       for (const { cid } of blocks) await fixture.call(`block/stat?arg=${cid.toString()}&offline=true`)
     }
 
+    it('measures stored content, and counts a block with several parents once', async () => {
+      const [shared, other, empty, absent] = [leaf(5000), leaf(70), leaf(0), leaf()]
+      const [left, right] = [parent(shared, shared), parent(shared, other, empty)]
+      const [root, incomplete] = [parent(left, right, shared), parent(other, absent)]
+      const blocks = [root, left, right, shared, other, empty]
+      await add([carOf([root], [...blocks, incomplete])])
+      const recursive = [root, shared, empty, incomplete, absent].map(({ cid }) => ({
+        cid,
+        mode: 'recursive' as const,
+      }))
+      const direct = [root, absent].map(({ cid }) => ({ cid, mode: 'direct' as const }))
+      const total = blocks.reduce((sum, { bytes }) => sum + bytes.length, 0)
+      expect(await ipfs.sizes(recursive)).toEqual([total, 5000, 0, undefined, undefined])
+      expect(await ipfs.sizes(direct)).toEqual([root.bytes.length, undefined])
+    })
+
     it('imports a file with several roots, and protects all of them with one pin', async () => {
       const [one, two] = [leaf(), leaf(2 << 20)]
       const top = parent(two)

@@ -10,6 +10,7 @@ import { randomUUID } from 'node:crypto'
 import type { RootChange } from '../../access.ts'
 import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
+import { dagSize } from '../../pins/dag-size.ts'
 import type { Copy, PinProgress } from '../../pins/pins.ts'
 import { Verification } from '../../pins/verify.ts'
 import { Reader } from '../../unixfs/reader.ts'
@@ -104,6 +105,10 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         return value(states)
       },
     },
+    // See `dagSize`. The last line has `Sizes`.
+    'pinset/sizes': {
+      run: async (call) => values(sizes(node, await itemsOf<PinItem>(call), call.signal)),
+    },
     // Items: CIDs. True if the whole DAG is stored. With `blocks`, if the first block is stored.
     'pinset/has': {
       options: { blocks: 'bool' },
@@ -197,6 +202,16 @@ async function* verify(node: IpfsNode, { args: [root = ''], options, signal }: C
   })
   yield* whileRunning(verification.run(pin), () => [result])
   yield { ...result, Lost: lost, Copy: copyToJson(node.pins.copy(pin)) }
+}
+
+async function* sizes({ store }: IpfsNode, items: readonly PinItem[], signal: AbortSignal): AsyncGenerator {
+  const found: (number | null)[] = []
+  const measure = async (): Promise<void> => {
+    for (const { Cid, Recursive } of items)
+      found.push((await dagSize(store, { cid: CID.parse(Cid), isRecursive: Recursive }, signal)) ?? null)
+  }
+  yield* whileRunning(measure(), () => [{}])
+  yield { Sizes: found }
 }
 
 function copyToJson(copy: Copy | undefined): unknown {
