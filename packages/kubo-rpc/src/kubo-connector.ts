@@ -23,6 +23,7 @@ import {
   type IpfsRpc,
   type IpfsStat,
   type IpfsStorage,
+  type IpfsUnpinOptions,
   type CompleteCopy,
   type IpfsCopies,
   type Logger,
@@ -37,7 +38,7 @@ import { builtInAccess } from './built-in-access.ts'
 import { BuiltInCopies } from './built-in-copies.ts'
 import { KuboContent } from './kubo-content.ts'
 import { KuboCopies } from './kubo-copies.ts'
-import { ADDED, KuboPins, NOT_FOUND } from './kubo-pins.ts'
+import { ADDED, hidesPinNames, KuboPins, NOT_FOUND, tooOldText } from './kubo-pins.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
 import { limitText, StorageLimit } from './storage-limit.ts'
@@ -65,8 +66,6 @@ const STALL_MS = 120_000
 const CONNECT_MS = 15_000
 /** Kubo sends nothing while it looks for the blocks to keep. */
 const GARBAGE_MS = 24 * 3_600_000
-/** The oldest Kubo that returns the names of single pins. */
-const OLDEST_KUBO_MINOR = 38
 /** Addresses that the nodes of other peers cannot use, or that only browsers need. */
 const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
 
@@ -158,11 +157,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       this.#logger.warn(
         'Kubo gives private content to every node that asks, and tells others its CIDs; see the page about Kubo in the guide',
       )
-    const [, major, minor] = /^kubo\/(\d+)\.(\d+)\./.exec(agent) ?? []
-    if (major === '0' && Number(minor) < OLDEST_KUBO_MINOR)
-      this.#logger.error(
-        `${agent} does not tell the names of its pins, so Pinset cannot remove any pin from it; update it to 0.${OLDEST_KUBO_MINOR} or newer`,
-      )
+    if (hidesPinNames(agent)) this.#logger.error(tooOldText(agent))
   }
 
   /** Known after the first `id`. Until then, the connector uses only the commands of Kubo. */
@@ -207,7 +202,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
         run,
         isPinned: async () => (await this.statuses([cid], options))[0]?.kind === 'pinned',
         pinStored: () => this.#rpc.value('pin/add', { query, ...this.#patience(options) }),
-        undo: () => this.unpin(cid, options),
+        undo: async () => void (await this.unpin(cid, options)),
         declaredBytes: async (running) => (await this.stat(cid, { signal: running })).dagBytes,
       },
       { signal },
@@ -218,9 +213,15 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     return this.#agent.startsWith('kubo/')
   }
 
-  async unpin(cid: CID, options?: AbortOptions): Promise<void> {
+  async unpin(cid: CID, options?: IpfsUnpinOptions): Promise<'unpinned' | 'kept'> {
     this.#kuboCopies.forget(cid)
-    await this.#pins.unpin(cid, options)
+    return await this.#pins.unpin(cid, options)
+  }
+
+  readonly namedPins: IpfsConnector['namedPins'] = async (cids, options = {}) => {
+    if (this.#agent === '') await this.id(options)
+    if (hidesPinNames(this.#agent)) throw new IpfsError(tooOldText(this.#agent))
+    return await this.#pins.lookUp(cids, options)
   }
 
   readonly unpinMany: IpfsCopies['unpinMany'] = (cids, options) => this.#copies.unpinMany(cids, options)

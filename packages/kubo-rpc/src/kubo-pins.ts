@@ -1,7 +1,7 @@
 /**
  * The pins of the IPFS node. Other people and programs may have pins there, too.
  *
- * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins are ever removed.
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
  * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
  * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
  */
@@ -14,7 +14,9 @@ import {
   type IpfsPin,
   type IpfsPinOptions,
   type IpfsPinState,
+  type IpfsUnpinOptions,
   messageOf,
+  type NamedIpfsPin,
   type PinMode,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
@@ -23,14 +25,9 @@ import { raceSignal } from 'race-signal'
 
 import type { RpcCall, RpcClient } from './rpc-client.ts'
 
-interface NamedPin {
-  readonly mode: PinMode
-  readonly name: string
-}
-
 interface Lookup {
   readonly arg: string
-  pin?: NamedPin
+  pin?: NamedIpfsPin
 }
 
 /** Connects to origins, and finds the size of content. */
@@ -59,6 +56,8 @@ const CIDS_PER_CALL = 32
 const UPDATE_MS = 10_000
 const MAX_PIN_NAME_BYTES = 255
 const CLUSTER_ID_DIGITS = 8
+/** The oldest Kubo that returns the names of single pins. */
+const OLDEST_KUBO_MINOR = 38
 export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
 /** The name of the temporary pin that protects added content until it is in the pinset. */
 export const ADDED = 'added'
@@ -166,15 +165,17 @@ export class KuboPins {
     }
   }
 
-  async unpin(cid: CID, options: AbortOptions = {}): Promise<void> {
-    if (this.#isBuiltIn()) return await this.unpinMany([cid], options)
+  async unpin(cid: CID, options: IpfsUnpinOptions = {}): Promise<'unpinned' | 'kept'> {
+    if (this.#isBuiltIn()) return await this.unpinMany([cid], options).then(() => 'unpinned')
     const [present] = await this.lookUp([cid], options)
-    if (present === undefined || !this.#ownership()(present.name)) return
+    if (present === undefined) return 'unpinned'
+    if (!this.#ownership()(present.name) && !(options.isAdopted === true && present.name === '')) return 'kept'
     options.signal?.throwIfAborted()
     const key = cid.toString()
     const removal = this.#removals.get(key) ?? this.#remove(key).finally(() => this.#removals.delete(key))
     this.#removals.set(key, removal)
     await raceSignal(removal, options.signal)
+    return 'unpinned'
   }
 
   /** Removes those of the pins that this cluster made. Only for the built-in node. */
@@ -227,7 +228,7 @@ export class KuboPins {
     }
   }
 
-  async lookUp(cids: readonly CID[], options: AbortOptions): Promise<readonly (NamedPin | undefined)[]> {
+  async lookUp(cids: readonly CID[], options: AbortOptions): Promise<readonly (NamedIpfsPin | undefined)[]> {
     if (this.#isBuiltIn()) {
       const stored = await this.batch<StoredJson>('pinset/copies', cids.map(String), options)
       return stored.map(({ Pin }) =>
@@ -293,6 +294,16 @@ export class KuboPins {
 
 export function jsonBody(items: readonly unknown[]): NonNullable<RpcCall['body']> {
   return { contentType: 'application/json', bytes: Readable.from(Buffer.from(JSON.stringify(items))) }
+}
+
+/** @param agent - the program that responds, such as `kubo/0.43.0/`. Before version 0.14, Kubo was called go-ipfs. */
+export function hidesPinNames(agent: string): boolean {
+  const [, minor] = /^(?:kubo|go-ipfs)\/0\.(\d+)\./.exec(agent) ?? []
+  return Number(minor) < OLDEST_KUBO_MINOR
+}
+
+export function tooOldText(agent: string): string {
+  return `${agent} does not tell the names of its pins, so Pinset cannot remove any pin from it; update it to 0.${OLDEST_KUBO_MINOR} or newer`
 }
 
 export function copyFromJson(copy: CopyJson): CompleteCopy | undefined {

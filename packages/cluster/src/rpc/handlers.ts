@@ -3,7 +3,9 @@ import type { AbortOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
+import { handleAdoption } from '../pins/adoption.ts'
 import { countPins } from '../status/count-pins.ts'
+import { keptByKubo } from '../tracker/job-runner.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
@@ -24,10 +26,13 @@ import {
   VERIFY,
 } from './methods.ts'
 
+const KUBO_WAIT_MS = 2_000
+
 /** @returns a function that stops answering. */
 export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): () => void {
   const { allocator, consensus, ipfs, rpc, tracker } = components
   const ends = [
+    ...handleAdoption(components),
     rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
     rpc.handle(FREE_SPACE, () => components.freeLogBytes()),
     rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
@@ -100,7 +105,7 @@ async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: A
 
 /** @param checkedSinceMs - verify the copies. See `PinTracker.check`. */
 async function statusesOf(
-  { consensus, tracker, watch }: ClusterComponents,
+  { consensus, ipfs, tracker, watch }: ClusterComponents,
   cids: readonly CID[],
   checkedSinceMs: readonly number[] | null,
   signal: AbortSignal,
@@ -109,8 +114,14 @@ async function statusesOf(
   const { records } = await consensus.find(cids, { signal })
   const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
   const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
+  // Kubo needs a request for each CID, so lists do not show this.
+  const single = cids.length === 1 && identity?.isKubo && responses[0]?.status === 'unpinned' ? cids[0] : undefined
+  const [state] = single
+    ? await ipfs.statuses([single], { signal: AbortSignal.timeout(KUBO_WAIT_MS) }).catch(() => [])
+    : []
   return responses.map((response) => ({
     ...response,
+    ...(single && state?.kind === 'pinned' && !state.isOwn && { error: keptByKubo(single) }),
     ipfsPeerId: identity?.id ?? '',
     ipfsAddresses: identity?.addresses ?? [],
   }))

@@ -6,10 +6,12 @@ import { type IpfsConnector, type Logger, messageOf, type Pin } from '@pinset/in
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
+import type { AdoptedPins } from './adopted-pins.ts'
 import type { Jobs } from './jobs.ts'
 
 export interface HandOverComponents extends VerifyCopiesComponents {
   readonly jobs: Jobs
+  readonly adopted: AdoptedPins
   readonly ipfs: Pick<IpfsConnector, 'copies' | 'restorePins' | 'statuses'>
   readonly watch: Pick<IpfsWatch, 'health'>
   readonly logger: Logger
@@ -76,7 +78,7 @@ export class HandOver {
 
   /** @param begun - when the hand-over of each pin has begun. */
   async #decisions(begun: ReadonlyMap<Pin, number>): Promise<readonly Decision[]> {
-    const { ipfs, watch } = this.#components
+    const { adopted, ipfs, watch } = this.#components
     const pins = [...begun.keys()]
     const options = { signal: this.#signal }
     const found = await ipfs.copies(pins, options)
@@ -87,11 +89,9 @@ export class HandOver {
         unpinned.map((pin) => ({ ...pin, wasComplete: true })),
         options,
       )
-    const states = await ipfs.statuses(
-      pins.map(({ cid }) => cid),
-      options,
-    )
-    const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && states[at].isOwn)
+    const cids = pins.map(({ cid }) => cid)
+    const [states, areAdopted] = await Promise.all([ipfs.statuses(cids, options), adopted.has(cids, options)])
+    const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && (states[at].isOwn || areAdopted[at]))
     const [copies, verdicts, { identity }] = await Promise.all([
       ipfs.copies(held, options),
       verifyCopies(this.#components, held, { ...options, sinceMs: (pin) => begun.get(pin) ?? 0 }),

@@ -12,8 +12,10 @@ import {
   type Pin,
   type PinProgress,
 } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import type { AdoptedPins } from './adopted-pins.ts'
 import { type Job, type JobQueue, LINE_NAMES } from './job-queue.ts'
 import type { Jobs } from './jobs.ts'
 import { fetchIfItMayFit } from './needed-space.ts'
@@ -21,6 +23,7 @@ import type { Work } from './work-table.ts'
 
 export interface JobRunnerComponents {
   readonly jobs: Jobs
+  readonly adopted: AdoptedPins
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
   readonly logger: Logger
@@ -30,7 +33,7 @@ export interface JobRunnerComponents {
 
 const GIVE_WAY = new Error('others wait for this slot')
 
-/** In one hour, the log names at most so many failed pins. */
+/** In one hour, the log names at most so many pins of each kind. */
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 const BATCH_JOBS = 512
@@ -40,8 +43,8 @@ export class JobRunner {
   #isStopped = false
   #batch: { readonly abort: AbortController; readonly done: Promise<void> } | null = null
   #lastBatchQueue: 'new' | 'unpin' = 'unpin'
-  /** How many failed pins the log has named in this hour. */
-  #named = { hour: 0, count: 0 }
+  /** How many pins have failed in this hour, and how many a Kubo has kept. */
+  #named = { hour: 0, failed: 0, kept: 0 }
 
   constructor(components: JobRunnerComponents) {
     this.#components = components
@@ -162,7 +165,7 @@ export class JobRunner {
   async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<CompleteCopy | undefined> {
     const { ipfs, jobs, watch } = this.#components
     try {
-      if (!pin) return await ipfs.unpin(work.cid, { signal }).then(() => undefined)
+      if (!pin) return await this.#unpin(work, signal).then(() => undefined)
       const { cid, mode, name, origins, pinUpdate: oldVersion } = pin
       const onProgress = (progress: PinProgress): void => {
         if (attempt === null) return
@@ -182,6 +185,21 @@ export class JobRunner {
       if (!signal.aborted) await watch.check()
       throw error
     }
+  }
+
+  async #unpin({ cid }: Work, signal: AbortSignal): Promise<void> {
+    const { adopted, ipfs, logger } = this.#components
+    const [isAdopted = false] = await adopted.has([cid], { signal })
+    const result = await ipfs.unpin(cid, { signal, isAdopted })
+    if (isAdopted) await adopted.forget([cid])
+    if (result === 'kept' && this.#mayName('kept'))
+      logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
+  }
+
+  #mayName(kind: 'failed' | 'kept'): boolean {
+    const hour = Math.floor(Date.now() / HOUR_MS)
+    if (this.#named.hour !== hour) this.#named = { hour, failed: 0, kept: 0 }
+    return (this.#named[kind] += 1) <= MAX_NAMED
   }
 
   #ended(job: Job, work: Work, error: Error | null, copy?: CompleteCopy): void {
@@ -205,16 +223,17 @@ export class JobRunner {
   #failed(job: Job, error: string): void {
     const { jobs, logger } = this.#components
     const { wanted, cid, attempts } = job.work
-    const hour = Math.floor(Date.now() / HOUR_MS)
-    if (this.#named.hour !== hour) this.#named = { hour, count: 0 }
-    if (attempts === 0 && this.#named.count < MAX_NAMED) {
-      this.#named.count += 1
+    if (attempts === 0 && this.#mayName('failed')) {
       logger.warn(`Cannot ${wanted} ${cid.toString()} yet; \`pinset status --filter error\` shows all failures`, {
         error,
       })
     } else logger.debug(`Cannot ${wanted} ${cid.toString()}`, { attempts: attempts + 1, error })
     jobs.retryLater(job, error)
   }
+}
+
+export function keptByKubo(cid: CID): string {
+  return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
 }
 
 export function nothingCame(searched: string): string {

@@ -20,6 +20,7 @@ import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { Pause } from '../pause.ts'
 import type { PinInfoResponse } from '../rpc/methods.ts'
 import type { Changes } from '../rpc/methods.ts'
+import { AdoptedPins } from './adopted-pins.ts'
 import { HandOver } from './hand-over.ts'
 import { JobRunner } from './job-runner.ts'
 import { Jobs } from './jobs.ts'
@@ -85,6 +86,7 @@ export class PinTracker implements Startable {
   readonly #components: PinTrackerComponents
   readonly #init: Required<PinTrackerInit>
   readonly #jobs: Jobs
+  readonly #adopted: AdoptedPins
   readonly #runner: JobRunner
   readonly #handOver: HandOver
   readonly #reconciler: Reconciler
@@ -122,7 +124,8 @@ export class PinTracker implements Startable {
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
-    const parts = { ...components, jobs: this.#jobs }
+    this.#adopted = new AdoptedPins(components)
+    const parts = { ...components, jobs: this.#jobs, adopted: this.#adopted }
     const { signal } = this.#stopped
     const onFree = (): void => this.#pause.end()
     this.#runner = new JobRunner({ ...parts, onFree })
@@ -142,6 +145,7 @@ export class PinTracker implements Startable {
     const { consensus, watch, environment } = this.#components
     const jobs = this.#jobs
     await jobs.open(environment)
+    await this.#adopted.open()
     // These listeners only change memory, so a slow IPFS node or disk never delays consensus.
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', ({ revision, pinned, moved, unpinned, changes }) => {
@@ -188,6 +192,7 @@ export class PinTracker implements Startable {
     ])
     // The tracker has seen all changes up to here. The newest entries may have changed no pin.
     this.#jobs.followed(appliedIndex)
+    await this.#adopted.close()
     await this.#jobs.close(this.#failure === null)
   }
 
@@ -288,6 +293,15 @@ export class PinTracker implements Startable {
   /** This content was just added to the IPFS node. If only other peers are to hold its pin, this peer keeps it until they have it. */
   added(cid: CID): void {
     this.#jobs.added(cid)
+  }
+
+  /** See `AdoptedPins.adopt`. Copies that are not allocated to this peer are handed over. */
+  async adopt(cids: readonly CID[], minRevision: number, signal: AbortSignal): Promise<readonly CID[]> {
+    const adopted = await this.#adopted.adopt(cids, { minRevision, signal })
+    const { records } = await this.#components.consensus.find(adopted, { signal })
+    const surplus = adopted.filter((_, at) => !records[at] || !this.#init.isAllocatedHere(records[at].pin))
+    await this.#jobs.addMissing(surplus, 'hand-over')
+    return adopted
   }
 
   /** Retries the job of this CID now, or reads and repairs its complete copy. Waits up to two seconds for that check. */

@@ -23,6 +23,7 @@ import { once } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { Pause } from '../pause.ts'
+import type { AdoptedPins } from './adopted-pins.ts'
 import type { Jobs } from './jobs.ts'
 import { isDamaged } from './work-table.ts'
 
@@ -31,6 +32,7 @@ export interface ReconcilerComponents {
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
   readonly jobs: Jobs
+  readonly adopted: AdoptedPins
   readonly logger: Logger
 }
 
@@ -58,6 +60,7 @@ export class Reconciler {
   readonly #ipfs: IpfsConnector
   readonly #watch: IpfsWatch
   readonly #jobs: Jobs
+  readonly #adopted: AdoptedPins
   readonly #logger: Logger
   readonly #init: ReconcilerInit
   readonly #stopped = new AbortController()
@@ -76,11 +79,12 @@ export class Reconciler {
   #isTableNew = false
   #reporting: Promise<unknown> | null = null
 
-  constructor({ consensus, ipfs, watch, jobs, logger }: ReconcilerComponents, init: ReconcilerInit) {
+  constructor({ consensus, ipfs, watch, jobs, adopted, logger }: ReconcilerComponents, init: ReconcilerInit) {
     this.#consensus = consensus
     this.#ipfs = ipfs
     this.#watch = watch
     this.#jobs = jobs
+    this.#adopted = adopted
     this.#logger = logger
     this.#init = init
   }
@@ -263,10 +267,10 @@ export class Reconciler {
     return (await this.#jobs.lost(losses)) + (await this.#jobs.addMissing(wanted, 'pin'))
   }
 
-  /** Finds pins that this cluster has made on the IPFS node, but that do not belong to this peer (any more). */
+  /** Finds pins that this cluster has made or adopted on the IPFS node, but that do not belong to this peer (any more). */
   async #findSurplus(): Promise<number> {
     let found = 0
-    let page: IpfsPin[] = []
+    let page: Pick<IpfsPin, 'cid' | 'isUpload'>[] = []
     const check = async (): Promise<void> => {
       const sinceMs = performance.now()
       const records = await this.#records(page.map(({ cid }) => cid))
@@ -288,6 +292,11 @@ export class Reconciler {
       if (this.#pause.isOver) return found
     }
     await check()
+    for await (const cids of this.#adopted.pages({ signal: this.#stopped.signal })) {
+      page = cids.map((cid) => ({ cid, isUpload: false }))
+      await check()
+      if (this.#pause.isOver) break
+    }
     return found
   }
 

@@ -168,7 +168,7 @@ export class WorkTable {
 
   /** Opens the table. Creates an empty table if it is missing or damaged. */
   static async open(environment: KeyValueEnvironment): Promise<WorkTable> {
-    const store = await openOrReplace(environment)
+    const store = await openOrReplace(environment, NAME)
     const summary = await store.get(SUMMARY_KEY)
     return new WorkTable(store, summary === undefined ? EMPTY : (JSON.parse(decoder.decode(summary)) as Summary))
   }
@@ -280,12 +280,13 @@ async function pageOf<Row>(
   return rows
 }
 
-async function openOrReplace(environment: KeyValueEnvironment): Promise<KeyValueStore> {
+/** Creates an empty database if it is missing or damaged. */
+export async function openOrReplace(environment: KeyValueEnvironment, name: string): Promise<KeyValueStore> {
   try {
-    return await environment.open(NAME, { create: false })
+    return await environment.open(name, { create: false })
   } catch (error) {
     if (!(error instanceof DatabaseMissingError || error instanceof CorruptError)) throw error
-    await environment.remove(NAME)
-    return await environment.open(NAME, { create: true })
+    await environment.remove(name)
+    return await environment.open(name, { create: true })
   }
 }

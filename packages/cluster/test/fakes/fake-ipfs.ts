@@ -12,6 +12,7 @@ import type {
   IpfsCopy,
   IpfsStoreHealth,
   CompleteCopy,
+  NamedIpfsPin,
   WantedPin,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
@@ -28,6 +29,8 @@ function completeCopy(): CompleteCopy {
 
 export class FakeIpfs implements IpfsConnector {
   readonly pinned = new Map<string, IpfsPin>()
+  /** The names of other people's pins, by CID. */
+  readonly names = new Map<string, string>()
   readonly fetching = new Map<string, Fetch>()
   /** Calls in order: `pin <cid>`, `unpin <cid>`. */
   readonly calls: string[] = []
@@ -44,6 +47,7 @@ export class FakeIpfs implements IpfsConnector {
   /** The size of content, by CID. Other content has one byte. */
   readonly bytes = new Map<string, number>()
   siblings: readonly string[] = []
+  nodeId = 'ipfs'
   #most = 0
 
   /** The highest number of pins that were fetched at the same time. */
@@ -74,10 +78,24 @@ export class FakeIpfs implements IpfsConnector {
     return completeCopy()
   }
 
-  async unpin(cid: CID): Promise<void> {
+  async unpin(cid: CID, { isAdopted = false } = {}): Promise<'unpinned' | 'kept'> {
     this.calls.push(`unpin ${cid.toString()}`)
     if (this.broken !== undefined) throw this.broken
-    if (this.pinned.get(cid.toString())?.isOwn === true) this.pinned.delete(cid.toString())
+    const [pin] = this.#named([cid])
+    if (pin?.name === 'own' || (isAdopted && pin?.name === '')) this.pinned.delete(cid.toString())
+    return this.pinned.has(cid.toString()) ? 'kept' : 'unpinned'
+  }
+
+  async namedPins(cids: readonly CID[]): Promise<readonly (NamedIpfsPin | undefined)[]> {
+    if (this.broken !== undefined) throw this.broken
+    return this.#named(cids)
+  }
+
+  #named(cids: readonly CID[]): readonly (NamedIpfsPin | undefined)[] {
+    return cids.map((cid) => {
+      const pin = this.pinned.get(cid.toString())
+      return pin && { mode: pin.mode, name: pin.isOwn ? 'own' : (this.names.get(cid.toString()) ?? '') }
+    })
   }
 
   async statuses(cids: readonly CID[]): Promise<readonly IpfsPinState[]> {
@@ -95,7 +113,7 @@ export class FakeIpfs implements IpfsConnector {
 
   async id(): Promise<IpfsIdentity> {
     if (this.broken !== undefined) throw this.broken
-    return { id: 'ipfs', addresses: ['/ip4/127.0.0.1/tcp/4001/p2p/ipfs'] }
+    return { id: this.nodeId, addresses: ['/ip4/127.0.0.1/tcp/4001/p2p/ipfs'] }
   }
 
   async setSiblings(addresses: readonly string[]): Promise<void> {

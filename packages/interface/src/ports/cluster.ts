@@ -142,6 +142,22 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   readonly dryRun?: boolean | undefined
 }
 
+/** What a list with `adopt` has found on the IPFS nodes. With `dryRun`, the numbers are a forecast. */
+export interface AdoptionReport {
+  /** Unnamed pins on the Kubos that belong to the cluster now. */
+  readonly adopted: number
+  /** Those of them that are removed when the allocated peers have verified their copies. */
+  readonly surplus: number
+  /** CIDs that no member has pinned. */
+  readonly absent: number
+  /** Copies that peers have to fetch. */
+  readonly copies: number
+  /** The size of these copies, as their first blocks declare it. Shared blocks count each time. */
+  readonly bytes: number
+  /** Copies that `bytes` leaves out: no member has them, or measuring them takes too long. */
+  readonly unmeasured: number
+}
+
 /** What a list would change: `+` a new pin, `~` other options, `-` no pin any more. */
 export interface ListedChange {
   readonly change: '+' | '~' | '-'

@@ -49,6 +49,18 @@ export interface IpfsPin {
   readonly isUpload: boolean
 }
 
+/** A pin with the name that it has on the IPFS node. Empty: no name. */
+export interface NamedIpfsPin {
+  readonly mode: PinMode
+  readonly name: string
+}
+
+/** The options of `IpfsConnector.unpin`. */
+export interface IpfsUnpinOptions extends AbortOptions {
+  /** The cluster has taken over this pin of a Kubo. Remove it if it still has no name. */
+  readonly isAdopted?: boolean
+}
+
 /** A file, symbolic link or directory to add. Directories come before their content. */
 export interface AddEntry {
   /** Relative, with `/` between names. See `pathFromBytes` for names that are not UTF-8. */
@@ -312,8 +324,14 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * An existing pin keeps its owner. A direct pin may become recursive, but a recursive pin stays recursive.
    */
   pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy>
-  /** Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin. */
-  unpin(cid: CID, options?: AbortOptions): Promise<void>
+  /**
+   * Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin.
+   *
+   * @returns `kept` if a Kubo has a pin of somebody else.
+   */
+  unpin(cid: CID, options?: IpfsUnpinOptions): Promise<'unpinned' | 'kept'>
+  /** The pin of each CID, in order. Ask for a few hundred at a time. @throws {IpfsError} when a Kubo is too old to tell the names. */
+  namedPins(cids: readonly CID[], options?: AbortOptions): Promise<readonly (NamedIpfsPin | undefined)[]>
   /** One state for each CID, in order. Ask for a few hundred at a time. */
   statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]>
   /** All direct and recursive pins of the node, in any order. */

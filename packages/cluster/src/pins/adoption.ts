@@ -1,0 +1,244 @@
+/**
+ * The take-over of pins that the IPFS nodes of the members have already. An import does three steps for each group of pins:
+ *
+ * 1. It asks all members which pins their nodes have. These peers get the allocations.
+ * 2. It records the pins.
+ * 3. It lets the members adopt the unnamed pins of their Kubos. See `adopted-pins.ts`.
+ *
+ * If an import stops between two steps, no Kubo loses a pin. A repeated import does all steps again, also for pins that are recorded.
+ */
+import {
+  type AbortOptions,
+  type AdoptionReport,
+  type Consensus,
+  type IpfsConnector,
+  IpfsError,
+  type Member,
+  type PeerId,
+  type Pin,
+  type PinRequest,
+  type Rpc,
+  type RpcMethod,
+} from '@pinset/interface'
+import { nameOf } from '@pinset/model'
+import { createCodec, field, pb } from '@pinset/protocol'
+import * as z from 'zod'
+
+import { failureText } from '../rpc/ask-members.ts'
+import { call, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+
+/** Kubo needs two requests for each CID that it has not pinned. */
+const TIMEOUT_MS = 60_000
+const SIZE_TIMEOUT_MS = 30_000
+
+const cidList = field.list(field.cid, MAX_CIDS_PER_REQUEST)
+const cids = createCodec('cids', pb.CidList, field.single('cids', cidList))
+const holding = z.object({ isPinned: z.boolean(), isRecursive: z.boolean(), isUnnamed: z.boolean() })
+const size = z.object({ bytes: field.int().nullable() })
+
+/** How the IPFS node of a member has pinned each CID. */
+const HOLDINGS = call(
+  'ipfs.holdings',
+  cids,
+  createCodec('ipfs.holdings', pb.HoldingsResponse, field.single('items', field.list(holding, MAX_CIDS_PER_REQUEST))),
+  TIMEOUT_MS,
+)
+
+/** The size of each pin. Null: not known in time. */
+const ESTIMATE = call(
+  'ipfs.estimate-sizes',
+  createCodec(
+    'ipfs.estimate-sizes',
+    pb.EstimateRequest,
+    field.single('items', field.list(z.object({ cid: field.cid, isRecursive: z.boolean() }), MAX_CIDS_PER_REQUEST)),
+  ),
+  createCodec(
+    'ipfs.estimate-sizes',
+    pb.EstimateResponse,
+    field.single('items', field.list(size, MAX_CIDS_PER_REQUEST)),
+  ),
+  TIMEOUT_MS,
+)
+
+/** See `PinTracker.adopt`. Returns the adopted CIDs. */
+const ADOPT = call(
+  'tracker.adopt',
+  createCodec('tracker.adopt', pb.AdoptRequest, z.object({ cids: cidList, minRevision: field.int() })),
+  cids,
+  TIMEOUT_MS,
+)
+
+export const NO_ADOPTION: AdoptionReport = { adopted: 0, surplus: 0, absent: 0, copies: 0, bytes: 0, unmeasured: 0 }
+
+export function sumOfReports(a: AdoptionReport, b: AdoptionReport): AdoptionReport {
+  const names = Object.keys(NO_ADOPTION) as (keyof AdoptionReport)[]
+  return { ...a, ...Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) }
+}
+
+/** A request of a list, and the members whose IPFS nodes have its pin. */
+export interface Surveyed {
+  readonly request: PinRequest
+  readonly holders: readonly PeerId[]
+  /** The members whose pins have no name and the mode of the request. */
+  readonly unnamed: readonly PeerId[]
+}
+
+export interface AdoptionComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'peers' | 'status'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+/** The steps on the peer that reads the list. Each throws an `IpfsError` when a member or its IPFS node does not respond. */
+export class Adoption {
+  readonly #components: AdoptionComponents
+
+  constructor(components: AdoptionComponents) {
+    this.#components = components
+  }
+
+  /** Step 1. One result for each request, in order. */
+  async survey(requests: readonly PinRequest[], options: AbortOptions): Promise<readonly Surveyed[]> {
+    const members = this.#members
+    const all = requests.map(({ cid }) => cid)
+    const holdings = await Promise.all(
+      members.map((member) => this.#ask(member, HOLDINGS, all, (part) => part, options)),
+    )
+    return requests.map((request, at) => {
+      const isRecursive = request.mode === 'recursive'
+      const where = (test: (pin: z.output<typeof holding>) => boolean): PeerId[] =>
+        members.flatMap(({ peerId }, member) => {
+          const pin = holdings[member]?.[at]
+          return pin?.isPinned === true && test(pin) ? peerId : []
+        })
+      return {
+        request,
+        holders: where((pin) => pin.isRecursive || !isRecursive),
+        unnamed: where((pin) => pin.isUnnamed && pin.isRecursive === isRecursive),
+      }
+    })
+  }
+
+  /** Step 3. @param minRevision - the pinset has the requests at this revision. */
+  async adopt(surveyed: readonly Surveyed[], minRevision: number, options: AbortOptions): Promise<AdoptionReport> {
+    const adopted = await Promise.all(
+      this.#members.map((member) => {
+        const own = surveyed.flatMap(({ request, unnamed }) => (unnamed.includes(member.peerId) ? request.cid : []))
+        return this.#ask(member, ADOPT, own, (part) => ({ cids: part, minRevision }), options)
+      }),
+    )
+    return { ...(await this.report(surveyed, minRevision, options)), adopted: adopted.flat().length }
+  }
+
+  /** Counts the copies that move. For pins that are not in the pinset at `minRevision`, this is a forecast. */
+  async report(surveyed: readonly Surveyed[], minRevision: number, options: AbortOptions): Promise<AdoptionReport> {
+    const all = surveyed.map(({ request }) => request.cid)
+    const { records } = await this.#components.consensus.find(all, { ...options, minRevision })
+    const moves = surveyed.map((each, at) => ({ ...each, ...this.#moves(each, records[at]?.pin) }))
+    const fetched = moves.filter(({ copies }) => copies > 0)
+    const sizes = await this.#sizes(fetched, options)
+    const sum = (count: (move: (typeof moves)[number]) => number): number =>
+      moves.reduce((total, move) => total + count(move), 0)
+    return {
+      adopted: sum(({ unnamed }) => unnamed.length),
+      surplus: sum(({ surplus }) => surplus),
+      absent: sum(({ holders }) => Number(holders.length === 0)),
+      copies: sum(({ copies }) => copies),
+      bytes: sum(({ copies, request }) => copies * (sizes.get(request) ?? 0)),
+      unmeasured: sum(({ copies, request }) => (sizes.has(request) ? 0 : copies)),
+    }
+  }
+
+  get #members(): readonly Member[] {
+    return this.#components.consensus.peers().membership.members
+  }
+
+  /** The forecast follows the rule of `allocate`: a pin with too few holders gets as many as its largest factor. */
+  #moves({ request, holders, unnamed }: Surveyed, pin: Pin | undefined): { copies: number; surplus: number } {
+    if (pin !== undefined && pin.allocations.length > 0) {
+      return {
+        copies: pin.allocations.filter((peerId) => !holders.includes(peerId)).length,
+        surplus: unnamed.filter((peerId) => !pin.allocations.includes(peerId)).length,
+      }
+    }
+    const { replication } = this.#components.consensus.status()
+    const { replicationFactorMin, replicationFactorMax } = pin ?? request
+    const [min, max] = [replicationFactorMin || replication.min, replicationFactorMax || replication.max]
+    const everybody = this.#members.length
+    if (max === -1) return { copies: everybody - holders.length, surplus: 0 }
+    if (holders.length < min) return { copies: Math.max(0, Math.min(max, everybody) - holders.length), surplus: 0 }
+    return { copies: 0, surplus: Math.min(Math.max(0, holders.length - max), unnamed.length) }
+  }
+
+  async #sizes(surveyed: readonly Surveyed[], options: AbortOptions): Promise<ReadonlyMap<PinRequest, number>> {
+    const sizes = new Map<PinRequest, number>()
+    for (const member of this.#members) {
+      const own = surveyed.filter(({ holders }) => holders[0] === member.peerId)
+      const all = own.map(({ request: { cid, mode } }) => ({ cid, isRecursive: mode === 'recursive' }))
+      const responses = await this.#ask(member, ESTIMATE, all, (part) => part, options)
+      for (const [at, { request }] of own.entries()) {
+        const bytes = responses[at]?.bytes ?? null
+        if (bytes !== null) sizes.set(request, bytes)
+      }
+    }
+    return sizes
+  }
+
+  /** Sends the CIDs in parts that fit into one message. */
+  async #ask<Asked, Request, Item>(
+    member: Member,
+    method: RpcMethod<Request, readonly Item[]>,
+    all: readonly Asked[],
+    requestOf: (part: readonly Asked[]) => Request,
+    { signal }: AbortOptions,
+  ): Promise<readonly Item[]> {
+    const items: Item[] = []
+    try {
+      for (let at = 0; at < all.length; at += MAX_CIDS_PER_REQUEST) {
+        const request = requestOf(all.slice(at, at + MAX_CIDS_PER_REQUEST))
+        items.push(...(await this.#components.rpc.call(member.peerId, method, request, { signal })))
+      }
+    } catch (cause) {
+      signal?.throwIfAborted()
+      throw new IpfsError(
+        `a take-over needs all peers and their IPFS nodes, but ${nameOf(member)} has failed: ${failureText(cause, member)}; repair or remove this peer, then repeat the import`,
+        { cause },
+      )
+    }
+    return items
+  }
+}
+
+/** Responds to the peer that reads the list. @returns the functions that stop this. */
+export function handleAdoption({
+  ipfs,
+  rpc,
+  tracker,
+}: {
+  readonly ipfs: Pick<IpfsConnector, 'namedPins' | 'sizes' | 'stat'>
+  readonly rpc: Pick<Rpc, 'handle'>
+  readonly tracker: Pick<PinTracker, 'adopt'>
+}): readonly (() => void)[] {
+  return [
+    rpc.handle(HOLDINGS, async (all, { signal }) =>
+      (await ipfs.namedPins(all, { signal })).map((pin) => ({
+        isPinned: pin !== undefined,
+        isRecursive: pin?.mode === 'recursive',
+        isUnnamed: pin?.name === '',
+      })),
+    ),
+    rpc.handle(ESTIMATE, async (items, given) => {
+      const options = { signal: AbortSignal.any([given.signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]) }
+      const sizes: { readonly bytes: number | null }[] = []
+      for (const { cid, isRecursive } of items) {
+        // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
+        const declared = isRecursive ? await ipfs.stat(cid, options).catch(() => undefined) : undefined
+        const pin = { cid, mode: isRecursive ? 'recursive' : 'direct' } as const
+        const [bytes = Infinity] = declared ? [declared.dagBytes] : await ipfs.sizes([pin], options).catch(() => [])
+        sizes.push({ bytes: bytes <= Number.MAX_SAFE_INTEGER ? bytes : null })
+      }
+      return sizes
+    }),
+    rpc.handle(ADOPT, ({ cids: all, minRevision }, { signal }) => tracker.adopt(all, minRevision, signal)),
+  ]
+}
