@@ -135,6 +135,8 @@ describe('create-client.ts', () => {
     expect(response).toEqual({
       pin: cluster.records.get(cid.toString())?.pin,
       modifiedIndex: 1,
+      requestId: expect.any(String),
+      version: 0,
       revision: 1,
     })
     expect(response.pin).toMatchObject(options)
