@@ -59,7 +59,6 @@ it('a dead peer is removed although nobody has some pins, but not if a file was 
   for (const node of stopped) process.kill(node, 'SIGSTOP')
   try {
     await dead.must('add', '--quieter', '--no-wait', path)
-    process.kill(ipfsNodeOf(dead), 'SIGKILL')
     await dead.kill()
   } finally {
     for (const node of stopped) process.kill(node, 'SIGCONT')

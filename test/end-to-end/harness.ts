@@ -15,6 +15,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 
+import { childrenOf, isRunning, killProcess } from './processes.ts'
+
 export const PINSET = join(import.meta.dirname, '..', '..', 'packages', 'cli', 'bin', 'pinset.js')
 
 /** A condition that is not true after this time is a failure. */
@@ -162,8 +164,13 @@ export class TestPeer {
     return this.#end('SIGTERM')
   }
 
+  /** Kills the peer and its IPFS node. Afterwards nothing writes to the data directory. */
   async kill(): Promise<void> {
+    // A stopped peer starts no further node.
+    const nodes = this.#child?.kill('SIGSTOP') === true ? childrenOf(this.pid as number) : []
+    nodes.forEach(killProcess)
     await this.#end('SIGKILL')
+    await until(`the IPFS node of ${this.name} has ended`, async () => !nodes.some(isRunning), { pauseMs: 10 })
   }
 
   async #end(signal: NodeJS.Signals): Promise<number | null> {
@@ -329,7 +336,7 @@ export class TestCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.peers.map((peer) => peer.kill()))
-    // The IPFS node of a killed peer ends a moment later, and may still write.
+    // The IPFS node of a peer that has crashed by itself ends a moment later, and may still write.
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 20 })
   }
 }
@@ -379,8 +386,7 @@ export async function callIpfsNode(
   return response
 }
 
-/** The process of the IPFS node: the only child of the peer's process. */
+/** The process of the IPFS node: the only child of the peer's process. NaN if the node is restarting. */
 export function ipfsNodeOf(peer: TestPeer): number {
-  const { pid } = peer.runFile
-  return Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10)
+  return childrenOf(peer.runFile.pid)[0] ?? Number.NaN
 }

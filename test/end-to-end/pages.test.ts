@@ -30,7 +30,7 @@ const EVENTS: Readonly<Record<string, (machines: Machines) => Promise<void>>> = 
     await machines.machine('nas').must('add', hello, '--cid-version', '1', '--no-preserve', '--wait')
     const attic = machines.machine('attic')
     await attic.kill()
-    rmSync(attic.directory, { recursive: true, force: true, maxRetries: 20 })
+    rmSync(attic.directory, { recursive: true })
   },
   'Most machines are gone': async (machines) => {
     await machines.machine('office').kill()

@@ -77,23 +77,24 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     return blocks
   }
 
-  async function recordWantlists(peers: readonly TestPeer[]): Promise<void> {
-    for (const peer of peers) {
-      const { Keys } = JSON.parse(await kubo.call(`bitswap/wantlist?peer=${(await nodeOf(peer)).ID}`)) as {
-        Keys: { '/': string }[] | null
-      }
-      for (const key of Keys ?? []) wanted.add(hashOf(key['/']))
+  /** @returns the hashes that the node of this peer wants from Kubo. */
+  async function recordWantlist(peer: TestPeer): Promise<string[]> {
+    const { Keys } = JSON.parse(await kubo.call(`bitswap/wantlist?peer=${(await nodeOf(peer)).ID}`)) as {
+      Keys: { '/': string }[] | null
     }
+    const hashes = (Keys ?? []).map((key) => hashOf(key['/']))
+    for (const hash of hashes) wanted.add(hash)
+    return hashes
   }
 
   /** A public pin that nobody has reaches Kubo and the routing server. So would every older request. */
   async function expectToBeHeard(seed: string, peers: readonly TestPeer[]): Promise<void> {
     const cid = cidOf(seed)
     await post(`/pins/${cid}?visibility=public`)
-    await until('the outsiders hear of a public pin', async () => {
-      await recordWantlists(peers)
-      return wanted.has(hashOf(cid)) && routed.has(hashOf(cid))
-    })
+    // From each peer: then each node also knows all earlier changes of the pinset.
+    for (const peer of peers)
+      await until(`Kubo hears ${peer.name}`, async () => (await recordWantlist(peer)).includes(hashOf(cid)))
+    await until('the routing server hears of a public pin', async () => routed.has(hashOf(cid)))
     await a.fetch(`/pins/${cid}`, { method: 'DELETE' })
   }
 
@@ -144,6 +145,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
 
     await post(`/pins/${diary}?name=renamed&origins=${await kubo.address()}`)
     await post(`/pins/ipfs/${diary}/one`)
+    await cluster.agree()
     await json(b.fetch(`/pins/${two}`, { method: 'POST' }))
     await post('/pins', `${three}\n${JSON.stringify({ cid: proxied, name: 'old backup', visibility: 'public' })}\n`)
     await post(`/pins/${next}?pin-update=${diary}`)
@@ -161,9 +163,9 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await expectToBeHeard('first', [a, b, c])
 
     const [site, page] = await blocksOf((await post('/add?visibility=public', formOf('site'))).cid)
-    await until('Kubo gets a public block', () => kuboGets(page))
+    for (const block of [site, page]) await until('Kubo gets a public block', () => kuboGets(block))
     const [, inner] = await blocksOf(rest)
-    expect(await Promise.all([site, ...all, inner].map(kuboGets))).toEqual([true, ...all.map(() => false), false])
+    expect(await Promise.all([...all, inner].map(kuboGets))).toEqual([...all.map(() => false), false])
 
     const [, , later = '', never = ''] = await blocksOf(site)
     await a.must('pin', 'set', site, '--private')

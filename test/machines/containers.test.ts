@@ -33,8 +33,7 @@ const newSecret = (): string => randomBytes(32).toString('hex')
 /** Kills the peer, and leaves what a new ext4 volume contains. */
 async function loseVolume(peer: TestPeer): Promise<void> {
   await peer.kill()
-  for (const name of readdirSync(peer.directory))
-    rmSync(join(peer.directory, name), { recursive: true, force: true, maxRetries: 20 })
+  for (const name of readdirSync(peer.directory)) rmSync(join(peer.directory, name), { recursive: true })
   mkdirSync(join(peer.directory, 'lost+found'))
 }
 
@@ -134,6 +133,8 @@ describe.runIf(canMakeMachines())('containers/', () => {
     await bob.stop()
     await start(bob, secret)
     await bob.must('cluster', 'new-secret')
+    await until('the old secret has ended', async () => !(await bob.cluster()).secretIsChanging)
+    await cluster.agree()
     for (const peer of peers)
       await until('the old secret has ended', async () => !(await peer.cluster()).secretIsChanging)
 

@@ -39,6 +39,6 @@ describe.skipIf(!canMakeMachines())('two servers whose firewalls pass the link, 
     expect(status).not.toContain('Check the CID')
 
     cluster.heal()
-    expect(await elm.must('cat', cid)).toBe('Dear all')
+    expect(await until('a tunnel is open', () => elm.must('cat', cid))).toBe('Dear all')
   })
 })

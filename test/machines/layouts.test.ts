@@ -54,7 +54,9 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
 
     process.kill(ipfsNodeOf(elm), 'SIGKILL')
     await layout.copied(await layout.addFile(oak))
-    await oak.kill()
+    // Only the peer: its node must end by itself, or the next node cannot start.
+    process.kill(oak.runFile.pid, 'SIGKILL')
+    await until('oak has ended', async () => !oak.isReady)
     await layout.start(oak)
     await layout.leader()
     await layout.copied(await layout.addFile(elm))
@@ -69,7 +71,9 @@ describe.skipIf(!canMakeMachines())('content reaches every peer', () => {
     await server.stop()
     await layout.start(server)
     await layout.lead(office)
-    const file = await layout.addFile(nas, '--replication', '2', '--allocations', 'nas,office')
+    const file = await until('the homes have their link again', () =>
+      layout.addFile(nas, '--replication', '2', '--allocations', 'nas,office'),
+    )
     await layout.copied(file, [office])
     expect(await layout.has(server, file)).toBe(false)
   })

@@ -11,10 +11,11 @@ async function expectWrite(cluster: MachineCluster, peer: TestPeer, text: string
   for (const each of cluster.peers) await until(`${each.name} has the pin`, async () => (await each.pins()).has(cid))
 }
 
-async function statusWith(peer: TestPeer, text: string): Promise<string> {
-  return await until(`the status on ${peer.name} has "${text}"`, async () => {
+async function statusWith(peer: TestPeer, ...texts: readonly string[]): Promise<void> {
+  await until(`the status on ${peer.name} has "${texts.join('", "')}"`, async () => {
     const status = await peer.must('cluster', 'status')
-    return status.includes(text) && status
+    for (const text of texts) expect(status).toContain(text)
+    return true
   })
 }
 
@@ -45,12 +46,12 @@ describe.skipIf(!canMakeMachines())('links between machines', () => {
     await cluster.allVoters(3)
     await expectWrite(cluster, office, 'through the server')
 
-    for (const peer of [server, office]) {
-      const status = await statusWith(peer, 'nas and office is relayed by server')
-      expect(status).toContain('open TCP port 9096 on nas or 9096 on office')
-      expect(status).toContain('0 failures tolerated')
-    }
-    expect(await (await nas.fetch('/metrics')).text()).toMatch(/^pinset_member_link\{member="office".*"relayed"\} 1$/mu)
+    const advice = 'open TCP port 9096 on nas or 9096 on office'
+    for (const peer of [server, office])
+      await statusWith(peer, 'nas and office is relayed by server', advice, '0 failures tolerated')
+    await until('the metrics of nas show the relay', async () =>
+      /^pinset_member_link\{member="office".*"relayed"\} 1$/mu.test(await (await nas.fetch('/metrics')).text()),
+    )
 
     await server.stop()
     await statusWith(nas, 'nas and server is down: nobody listens at /ip4/10.77.0.1/tcp/9096')

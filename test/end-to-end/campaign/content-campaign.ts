@@ -15,7 +15,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { must } from '../../../packages/kubo-rpc/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
-import { crash, damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'
+import { damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'
 import { FACTOR, PEERS, planOf, type Round, shuffled } from './content-plan.ts'
 import { type Files, StoredFiles } from './stored-files.ts'
 
@@ -127,7 +127,7 @@ class Campaign {
     const patience = delay(2 * PATIENCE_MS, undefined, { ref: false })
     this.#print(`  ${await killDuring(round, victim, Promise.race([attempt, patience]))}`)
     await Promise.race([attempt, delay(DOWN_MS, undefined, { ref: false })])
-    if (isLimit && target.isReady) await crash(target) // its next start has no limit
+    if (isLimit && target.isReady) await target.kill() // its next start has no limit
     await Promise.all(peers.filter(({ isReady }) => !isReady).map((peer) => peer.start()))
     const error = await attempt
     if (error instanceof Violation) throw error

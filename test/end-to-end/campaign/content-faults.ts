@@ -1,9 +1,10 @@
 /** Kills processes and damages disks. */
-import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, statSync, truncateSync, watch, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 import { packedBlocks, packFiles, rot } from '../../pack-files.ts'
-import { bytesOf, ipfsNodeOf, type TestPeer, until } from '../harness.ts'
+import { bytesOf, ipfsNodeOf, type TestPeer } from '../harness.ts'
+import { killProcess } from '../processes.ts'
 import { type Round, shuffled } from './content-plan.ts'
 
 /** Peers replace a dead or full peer quickly, so that pins move during the faults. */
@@ -19,7 +20,7 @@ export async function damage({ fault, random }: Round, holders: readonly [TestPe
   const [peer] = holders
   const wipe = (): void => rmSync(blocksDirectory(peer), { recursive: true, maxRetries: 5 })
   const restart = async (each: TestPeer, change: (index: string) => void, settings = {}): Promise<void> => {
-    await crash(each)
+    await each.kill()
     change(join(blocksDirectory(each), 'index.sqlite'))
     await each.start({ ...SETTINGS, ...settings })
   }
@@ -54,13 +55,6 @@ function replaceIndex(path: string, bytes?: Uint8Array): void {
   if (bytes !== undefined) writeFileSync(path, bytes)
 }
 
-/** Kills the peer and its node. */
-export async function crash(peer: TestPeer): Promise<void> {
-  const node = killNode(peer)
-  await peer.kill()
-  await until(`the node of ${peer.name} has ended`, async () => !isRunning(node), { pauseMs: 10 })
-}
-
 /**
  * Kills in the middle of `work`: at a change of the packs or of the index. So the kill falls between the steps of a
  * write or a compaction. If there are too few changes, the kill comes right after `work`.
@@ -71,8 +65,8 @@ export async function killDuring(round: Round, victim: TestPeer, work: Promise<u
   let changes = 0
   const killed = Promise.withResolvers<string>()
   const kill = async (moment: string): Promise<string> => {
-    if (round.kill === 'peer') await crash(victim)
-    else killNode(victim)
+    if (round.kill === 'peer') await victim.kill()
+    else killProcess(ipfsNodeOf(victim))
     return `killed the ${round.kill} of ${victim.name} ${moment}`
   }
   const watcher = watch(blocksDirectory(victim), (_event, name) => {
@@ -82,19 +76,4 @@ export async function killDuring(round: Round, victim: TestPeer, work: Promise<u
   })
   await Promise.race([work, killed.promise]).finally(() => watcher.close())
   return await (changes < round.afterChanges ? kill('after the operation') : killed.promise)
-}
-
-/** @returns the process id. NaN if the node is restarting. */
-function killNode(peer: TestPeer): number {
-  const pid = ipfsNodeOf(peer)
-  if (isRunning(pid)) process.kill(pid, 'SIGKILL')
-  return pid
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ')
-  } catch {
-    return false
-  }
 }
