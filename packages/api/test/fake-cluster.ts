@@ -326,7 +326,21 @@ export class FakeCluster extends FakeContent implements Cluster {
 
   async copies(): Promise<CopyCounts> {
     await this.enter('copies', {})
-    return { unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, isExact: true }
+    const all = [...this.records.values()].map(({ pin }) =>
+      this.#global(pin.cid, false).peers.map(({ status }) => status),
+    )
+    const count = (...wanted: string[]): number => all.filter((each) => each.some((one) => wanted.includes(one))).length
+    const fetching = ['pin_queued', 'pinning', 'pin_error']
+    return {
+      total: all.length,
+      incomplete: count(...fetching, 'cluster_error'),
+      silentPeers: this.peersDown,
+      unfinished: count(...fetching),
+      failed: count('pin_error'),
+      withoutCopy: all.length - count('pinned'),
+      unreachable: 0,
+      isExact: true,
+    }
   }
 
   async verify(): Promise<PinsetAgreement> {

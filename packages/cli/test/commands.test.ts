@@ -41,6 +41,26 @@ describe('commands/status.ts', () => {
     for (const name of ['retry', 'recover'])
       expect((await pinset([name, text, '--local'])).stdout, name).toMatch(/PINNED/)
   })
+
+  it('status lists only the problems of a large pinset, and takes the summary from counters', async () => {
+    const cids = await Promise.all(Array.from({ length: 150 }, (_, n) => cidOf(`many ${n}`)))
+    for (const cid of cids) await fetch(`${fixture.url}/pins/${cid.toString()}`, { method: 'POST' })
+    const hint = '`pinset status --all` lists all pins'
+    expect(await pinset(['status'])).toEqual({ code: 0, stdout: '', stderr: `150 pins: 150 complete; ${hint}\n` })
+
+    const [failed = '', fetched = ''] = cids.map(String).slice(-2)
+    cluster.statuses.set(failed, ['pin_error'])
+    cluster.statuses.set(fetched, ['pinning'])
+    const { stdout, stderr } = await pinset(['status'])
+    expect(stdout.match(/baf\w+/gu)?.toSorted()).toEqual([failed, fetched].toSorted())
+    expect(stderr).toBe(`150 pins: 148 complete, 1 incomplete, 1 failed; 2 pins have no reachable copy; ${hint}\n`)
+
+    cluster.peersDown = [PEERS[2]]
+    expect((await pinset(['status'])).stderr).toMatch(/^150 pins: 149 incomplete, 1 failed; .*p2 .*does not answer/u)
+    const listings = cluster.calls.filter(({ method }) => method === 'statusAll')
+    for (const { options } of listings) expect(options).toHaveProperty('statuses')
+    expect((await pinset(['status', '--all'])).stdout.match(/baf\w+/gu)).toHaveLength(150)
+  })
 })
 
 describe('commands/cluster.ts', () => {

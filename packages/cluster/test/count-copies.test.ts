@@ -56,7 +56,9 @@ function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; read
     const member = { ...memberOf(NAMES[at] ?? ''), mayBeAway }
     consensus.members.push(member)
     if (state === 'off') continue
-    rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? {} : { ipfs: null }))
+    const count = (status: PinStatus): number => pins.filter(({ statuses }) => statuses[at] === status).length
+    const counters = { byStatus: { pinned: count('pinned'), pin_error: count('pin_error') }, arrivingBytes: 0 }
+    rpc.respond(member.peerId, INFO, () => toResponse(state === 'up' ? { pins: counters } : { ipfs: null }))
     rpc.respond(member.peerId, UNFINISHED, ({ statuses: wantedStatuses }) =>
       pins
         .flatMap(({ pin, statuses }) => (wantedStatuses.includes(statuses[at] as PinStatus) ? pin.cid : []))
@@ -86,8 +88,25 @@ describe('countCopies', () => {
           { maxScannedPins: limit, maxUnfinishedPins: limit },
         )
         expect(isExact || limit < world.pins.length).toBe(true)
+        const hasToHold = ({ allocations }: World['pins'][number], at: number): boolean =>
+          allocations.includes(NAMES[at] ?? '') || (allocations.length === 0 && world.members[at]?.mayBeAway === false)
+        const isNobodyUp = world.members.every(({ state }) => state !== 'up')
+        const incomplete = world.pins.filter(
+          (pin) =>
+            isNobodyUp ||
+            statusesOf(world, pin).some((status, at) =>
+              status === null ? hasToHold(pin, at) : status === 'pinning' || status === 'pin_error',
+            ),
+        ).length
+        expect(counts.incomplete).toBeLessThanOrEqual(incomplete)
+        expect(counts.incomplete > 0).toBe(incomplete > 0)
         fc.pre(isExact)
         expect(counts).toEqual({
+          total: all.length,
+          incomplete,
+          silentPeers: NAMES.filter(
+            (_, at) => world.members[at]?.state !== 'up' && world.pins.some((pin) => hasToHold(pin, at)),
+          ).map((name) => memberOf(name).peerId),
           unfinished: count((each) => each.includes('pinning') || each.includes('pin_error')),
           failed: count((each) => each.includes('pin_error')),
           withoutCopy: count((each) => !each.includes('pinned') && !each.includes('unpin_queued')),
@@ -95,6 +114,17 @@ describe('countCopies', () => {
         })
       }),
     )
+  })
+
+  it('does not count the pins of a member as complete while it compares them with its IPFS node', async () => {
+    const progress = NAMES.map((): PinStatus => 'pinned')
+    const cluster = clusterOf({
+      members: NAMES.map(() => ({ state: 'up', mayBeAway: false })),
+      pins: [{ allocations: [], former: [], progress }],
+    })
+    const pins = { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }
+    cluster.rpc.respond(memberOf('b').peerId, INFO, () => toResponse({ pins, revision: 0 }))
+    expect(await countCopies(cluster, cluster.reader)).toMatchObject({ total: 1, incomplete: 1, isExact: false })
   })
 })
 

@@ -63,7 +63,17 @@ function said(
     const info = { pins: silent ? null : counts, ipfs: ipfsError === '' ? {} : null, ipfsError, storage, error: '' }
     return [name as PeerId, info as PeerInfo] as const
   })
-  const copies = { unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, isExact: true, ...lacking }
+  const copies = {
+    total: 0,
+    incomplete: 0,
+    silentPeers: [],
+    unfinished: 0,
+    failed: 0,
+    withoutCopy: 0,
+    unreachable: 0,
+    isExact: true,
+    ...lacking,
+  }
   const { tone, title, detail } = summaryOf({ status, peers: new Map(peers), copies })
   return [tone, title, detail]
 }

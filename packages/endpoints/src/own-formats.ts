@@ -224,6 +224,15 @@ export const PINSET_AGREEMENT = format<PinsetAgreement>(
 
 /** How many pins lack copies. */
 export const COPY_COUNTS = format<CopyCounts>(
-  z.object({ unfinished: integer, failed: integer, withoutCopy: integer, unreachable: integer, isExact: z.boolean() }),
+  z.object({
+    total: integer,
+    incomplete: integer,
+    silentPeers: z.array(peerId),
+    unfinished: integer,
+    failed: integer,
+    withoutCopy: integer,
+    unreachable: integer,
+    isExact: z.boolean(),
+  }),
   'CopyCounts',
 )

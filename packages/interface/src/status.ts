@@ -78,6 +78,12 @@ export interface PinCounts {
 
 /** How many pins lack copies. Only complete copies on members that respond count. Each number counts pins, not copies. */
 export interface CopyCounts {
+  /** All pins. */
+  readonly total: number
+  /** Pins that lack at least one copy: the unfinished pins, and the pins that one of `silentPeers` has to hold. */
+  readonly incomplete: number
+  /** Members that have to hold pins, but do not respond, or whose IPFS nodes do not respond. */
+  readonly silentPeers: readonly PeerId[]
   /** Pins that at least one member that responds still has to fetch. */
   readonly unfinished: number
   /** Pins whose last attempt has failed on at least one member. */
@@ -86,7 +92,7 @@ export interface CopyCounts {
   readonly withoutCopy: number
   /** Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not respond. */
   readonly unreachable: number
-  /** False if there were too many pins to look at. Then the true numbers may be higher. */
+  /** False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too low. */
   readonly isExact: boolean
 }
 

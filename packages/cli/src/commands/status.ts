@@ -10,12 +10,14 @@ import { duration, example } from '../options/arguments.ts'
 import { findCid, findCids } from '../options/names.ts'
 import { NOTHING_PINNED, statusText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../output/status-list.ts'
+import { isLargePinset, MAX_LISTED, printStatusSummary } from '../output/status-summary.ts'
 import { waitForAll } from '../wait.ts'
 
 /** For the API, `error` also means `cluster_error`. While one peer is off, this would be every pin. */
 const FAILED: readonly StatusWord[] = ['pin_error', 'unpin_error']
 
 interface StatusFlags {
+  readonly all?: boolean
   readonly local?: boolean
   readonly filter?: readonly StatusWord[]
   readonly wait?: boolean
@@ -26,6 +28,7 @@ export function statusCommand(context: Context): Command {
   const command = new Command('status')
     .description('Show how many peers have each pin, or the details of some pins')
     .argument('[pin...]', 'names or CIDs of pins, for their details')
+    .option('--all', `list all pins; without it, a list of more than ${MAX_LISTED} pins shows only those with problems`)
     .option('--local', 'show only the peer that you ask')
     .option('--filter <statuses>', 'show only pins with one of these statuses, such as error,queued or pinned', filter)
     .option('-w, --wait', 'first wait until all pins are complete, and show the progress')
@@ -50,6 +53,8 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     for (const cid of cids) await printStatus(context, await client.status(cid, { signal, ...local }))
     return
   }
+  const wantsList = context.json || flags.all === true || flags.local === true || flags.filter !== undefined
+  if (!wantsList && (await isLargePinset(context, client))) return await printStatusSummary(context, client, members)
   const all = client.statusAll({
     signal,
     ...local,

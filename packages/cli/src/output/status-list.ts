@@ -55,6 +55,16 @@ export async function printStatusList(
   const rows: Row[] = []
   for await (const info of infos) rows.push(rowOf(info))
   if (rows.length === 0) return context.note(nothing)
+  await printRows(context, rows, removing)
+  context.note(summary(rows, isLocal))
+}
+
+/** Prints the same table, without a summary. */
+export async function printStatusTable(context: Context, infos: readonly GlobalPinInfo[]): Promise<void> {
+  await printRows(context, infos.map(rowOf), true)
+}
+
+async function printRows(context: Context, rows: readonly Row[], removing: boolean): Promise<void> {
   // Scripts rely on the columns, and find the visibility in --json.
   const arePublic = context.io.stdout.isTTY === true && rows.some((row) => row.isPublic)
   const cells = rows
@@ -62,7 +72,6 @@ export async function printStatusList(
     .sort(byName)
     .map((row) => [row.name, row.cid, row.pinnedOn, ...(arePublic ? [row.isPublic ? 'yes' : 'no'] : []), row.detail])
   if (cells.length > 0) await context.printTable(arePublic ? COLUMNS.toSpliced(-1, 0, PUBLIC_COLUMN) : COLUMNS, cells)
-  context.note(summary(rows, isLocal))
 }
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */

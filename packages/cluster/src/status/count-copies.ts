@@ -1,18 +1,20 @@
 /**
- * Counts the pins that lack copies, for summaries. While every pin is complete and every allocated peer answers, it reads no pin.
+ * Counts the pins that lack copies, for summaries. While every pin is complete and every allocated peer responds, it reads no pin.
  *
- * A pin has no copy in two cases: all its allocated peers that answer are still fetching it, or none of its allocated peers answers.
+ * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated peers responds.
  */
-import type { AbortOptions, Consensus, CopyCounts, PeerId, PinStatus, Rpc } from '@pinset/interface'
+import type { AbortOptions, Consensus, CopyCounts, Member, PeerId, PinsetView, PinStatus, Rpc } from '@pinset/interface'
 import { hasCopy } from '@pinset/model'
 
 import { askMembers } from '../rpc/ask-members.ts'
-import { INFO } from '../rpc/methods.ts'
+import { INFO, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from './pin-status.ts'
 
 /** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
 const FETCHING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+
+type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
 export async function countCopies(
   { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Rpc },
@@ -20,48 +22,79 @@ export async function countCopies(
   { signal }: AbortOptions = {},
   { maxUnfinishedPins, maxScannedPins } = LIMITS,
 ): Promise<CopyCounts> {
+  const { members } = consensus.peers().membership
   const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
-  const members = consensus.peers().membership.members.filter(({ peerId }) => reachable.has(peerId))
-  const responses = await askMembers(rpc, members, INFO, null, { signal })
-  const responding = new Set(responses.flatMap(({ peerId, response }) => (response?.ipfs ? peerId : [])))
-  const { unreachable, isExact } = await countUnreachable(consensus, responding, maxScannedPins, signal)
-  const counts = { unfinished: 0, failed: 0, withoutCopy: unreachable, unreachable, isExact }
-  const asked = members.filter(({ peerId }) => responding.has(peerId))
+  const asked = members.filter(({ peerId }) => reachable.has(peerId))
+  const responses = await askMembers(rpc, asked, INFO, null, { signal })
+  const reports = new Map(responses.flatMap(({ peerId, response }) => (response?.ipfs ? [[peerId, response]] : [])))
+  const isSilent = (peerId: PeerId): boolean => !reports.has(peerId)
+  const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)
+  await using view = await consensus.state({ signal })
+  const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
+  const responding = members.filter(({ peerId }) => !isSilent(peerId))
+  const unfinished = statuses.on(responding, { statuses: [...FETCHING, 'unpin_queued'], signal })
   let seen = 0
-  for await (const { peers, allocations } of statuses.on(asked, { statuses: [...FETCHING, 'unpin_queued'], signal })) {
-    if (seen++ === maxUnfinishedPins) return { ...counts, isExact: false }
+  for await (const { peers, allocations } of unfinished) {
+    if (seen++ === maxUnfinishedPins) {
+      counts.isExact = false
+      break
+    }
     if (peers.some(({ status }) => FETCHING.includes(status))) {
       counts.unfinished += 1
+      const isCounted = allocations.length === 0 ? isOneMissing : allocations.some(isSilent)
+      if (!isCounted) counts.incomplete += 1
       if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
       if (!peers.some(hasCopy)) counts.withoutCopy += 1
-    } else if (allocations.length > 0 && !allocations.some((each) => responding.has(each)) && peers.some(hasCopy)) {
+    } else if (allocations.length > 0 && allocations.every(isSilent) && peers.some(hasCopy)) {
       // The pin has moved to silent peers, and a former peer still has its copy.
       if (counts.unreachable === 0) continue
       counts.unreachable -= 1
       counts.withoutCopy -= 1
     }
   }
-  return counts
+  return withCounters(counts, view, reports)
 }
 
 /** The pinset has no index by allocation, so this reads it until it has seen every pin that is allocated to a silent peer. */
-async function countUnreachable(
-  consensus: Consensus,
-  responding: ReadonlySet<PeerId>,
+async function countOnSilent(
+  view: PinsetView,
+  members: readonly Member[],
+  isSilent: (peerId: PeerId) => boolean,
   limit: number,
   signal: AbortSignal | undefined,
-): Promise<Pick<CopyCounts, 'unreachable' | 'isExact'>> {
-  await using view = await consensus.state({ signal })
-  if (responding.size === 0) return { unreachable: view.count, isExact: true }
-  const isSilent = (peerId: PeerId): boolean => !responding.has(peerId)
-  let unseen = view.allocatedPeers.filter(isSilent).reduce((sum, peerId) => sum + view.held(peerId).allocated, 0)
+): Promise<Counts> {
+  const silent = members.filter(({ peerId }) => isSilent(peerId))
+  const heldBy = ({ peerId, mayBeAway }: Member): number =>
+    view.held(peerId).allocated + (mayBeAway ? 0 : view.held(peerId).everywhere)
+  const silentPeers = silent.flatMap((member) => (heldBy(member) > 0 ? member.peerId : []))
+  const counts = { total: view.count, silentPeers, unfinished: 0, failed: 0, isExact: true }
+  if (silent.length === members.length)
+    return { ...counts, incomplete: view.count, withoutCopy: view.count, unreachable: view.count }
+  const allocated = view.allocatedPeers.filter(isSilent).map((peerId) => view.held(peerId).allocated)
+  let unseen = allocated.reduce((sum, count) => sum + count, 0)
+  let affected = 0
   let unreachable = 0
-  if (unseen === 0) return { unreachable, isExact: true }
-  for await (const { pin } of view.pins({ limit, signal })) {
+  for await (const { pin } of unseen === 0 ? [] : view.pins({ limit, signal })) {
     const { length } = pin.allocations.filter(isSilent)
+    if (length > 0) affected += 1
     if (length > 0 && length === pin.allocations.length) unreachable += 1
     unseen -= length
     if (unseen === 0) break
   }
-  return { unreachable, isExact: unseen === 0 }
+  const missing = silent.find(({ mayBeAway }) => !mayBeAway)
+  const incomplete = Math.max(affected, ...allocated) + (missing ? view.held(missing.peerId).everywhere : 0)
+  return { ...counts, incomplete, withoutCopy: unreachable, unreachable, isExact: unseen === 0 }
+}
+
+/** The counters of a peer also know the pins beyond the limits, and the pins that it has not seen or compared with its IPFS node yet. */
+function withCounters(counts: Counts, view: PinsetView, reports: ReadonlyMap<PeerId, PeerResponse>): CopyCounts {
+  for (const [peerId, { pins, revision }] of reports) {
+    const { allocated, everywhere } = view.held(peerId)
+    const { pinned = 0, pin_error: failed = 0 } = pins.byStatus
+    const lacking = allocated + everywhere - pinned
+    if (lacking > counts.incomplete || revision === 0) counts.isExact = false
+    counts.incomplete = Math.min(view.count, Math.max(counts.incomplete, lacking))
+    if (!counts.isExact) counts.failed = Math.max(counts.failed, failed)
+  }
+  return counts
 }

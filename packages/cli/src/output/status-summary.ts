@@ -1,0 +1,60 @@
+/** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
+import type { PinsetClient } from '@pinset/client'
+import type { CopyCounts, GlobalPinInfo, MemberStatus } from '@pinset/interface'
+import { countText, nameOf, numberText } from '@pinset/model'
+
+import type { Context } from '../context.ts'
+import { printStatusTable } from './status-list.ts'
+
+/** Nobody reads a longer list. */
+export const MAX_LISTED = 100
+
+export async function isLargePinset({ signal }: Context, client: PinsetClient): Promise<boolean> {
+  return (await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1, signal }))).length > MAX_LISTED
+}
+
+export async function printStatusSummary(
+  context: Context,
+  client: PinsetClient,
+  members: readonly MemberStatus[],
+): Promise<void> {
+  const [counts, problems] = await Promise.all([
+    client.copies({ signal: context.signal }),
+    problemPins(context, client),
+  ])
+  await printStatusTable(context, problems)
+  context.note(summary(counts, members, problems.length))
+}
+
+/** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
+async function problemPins({ signal }: Context, client: PinsetClient): Promise<readonly GlobalPinInfo[]> {
+  const lists = await Promise.all(
+    (
+      [
+        ['pin_error', 'unpin_error'],
+        ['pin_queued', 'pinning'],
+      ] as const
+    ).map((filter) => Array.fromAsync(client.statusAll({ filter, limit: MAX_LISTED, signal }))),
+  )
+  return [...new Map(lists.flat().map((info) => [info.cid.toString(), info])).values()].slice(0, MAX_LISTED)
+}
+
+/** For example `20,400 pins: 20,399 complete, 1 incomplete; 1 pin has no reachable copy; bob does not answer`. */
+function summary(counts: CopyCounts, members: readonly MemberStatus[], listed: number): string {
+  const { total, incomplete, failed, withoutCopy, silentPeers, isExact } = counts
+  const [atMost, atLeast] = isExact ? ['', ''] : ['at most ', 'at least ']
+  const states = [
+    [total - incomplete, atMost, 'complete'],
+    [incomplete - failed, incomplete === total ? '' : atLeast, 'incomplete'],
+    [failed, atLeast, 'failed'],
+  ] as const
+  const texts = states.flatMap(([count, bound, state]) => (count > 0 ? `${bound}${numberText(count)} ${state}` : []))
+  return [
+    `${countText(total, 'pin')}: ${texts.join(', ')}`,
+    ...(withoutCopy > 0 ? [`${atLeast}${countText(withoutCopy, 'pin has', 'pins have')} no reachable copy`] : []),
+    ...members
+      .filter(({ peerId }) => silentPeers.includes(peerId))
+      .map((member) => `${nameOf(member)}${member.reachable ? ' or its IPFS node' : ''} does not answer`),
+    `${listed === MAX_LISTED ? `only ${MAX_LISTED} are shown; ` : ''}\`pinset status --all\` lists all pins`,
+  ].join('; ')
+}
