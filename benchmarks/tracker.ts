@@ -8,21 +8,20 @@
  */
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 
 import { carHeader, carSection } from '../packages/dag/src/index.ts'
-import { cidOf, ipfsNodeOf, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { cidOf, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { cpuSecondsOf } from './support/usage.ts'
 
 const { values } = parseArgs({
   options: { pins: { type: 'string', default: '8000' }, program: { type: 'string', default: PINSET } },
 })
 const count = Number(values.pins)
-/** Linux counts CPU time in hundredths of a second. */
-const TICK_MS = 10
 
 await using cluster = new TestCluster()
 cluster.program = values.program
@@ -37,9 +36,9 @@ const absent = present.slice(0, count / 4)
 await measure('a pin of absent content', second, absent.length, () => setPins(absent, second))
 
 async function measure(what: string, peer: TestPeer, pins: number, work: () => Promise<void>): Promise<void> {
-  const before = cpuMs(peer)
+  const before = cpuSecondsOf(peer)
   await work()
-  const [ofPeer = 0, ofNode = 0] = cpuMs(peer).map((ms, at) => (ms - (before[at] ?? 0)) / pins)
+  const [ofPeer = 0, ofNode = 0] = cpuSecondsOf(peer).map((now, at) => (1000 * (now - (before[at] ?? 0))) / pins)
   process.stdout.write(
     `${what}: ${(ofPeer + ofNode).toFixed(2)} ms (peer ${ofPeer.toFixed(2)}, node ${ofNode.toFixed(2)})\n`,
   )
@@ -71,14 +70,4 @@ async function store(peer: TestPeer, blocks: number): Promise<string[]> {
   const result = await text(response)
   if (response.statusCode !== 200) throw new Error(result)
   return cids.map(String)
-}
-
-function cpuMs(peer: TestPeer): number[] {
-  return [peer.runFile.pid, ipfsNodeOf(peer)].map((pid) => {
-    const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8')
-      .replace(/^.*\) /su, '')
-      .split(' ')
-      .slice(11)
-    return (Number(user) + Number(system)) * TICK_MS
-  })
 }

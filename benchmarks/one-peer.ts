@@ -1,0 +1,70 @@
+/**
+ * One peer with 10 million pins: the import, its memory, a restart after a stop and after a kill, and lists. The pins are of content that nobody has.
+ *
+ *     npm run bench -- one-peer
+ *     npm run bench -- one-peer --pins 100000 --program OTHER/packages/cli/bin/pinset.js
+ *
+ * Needs Linux, and 1 GB of disk for each million pins.
+ */
+import { execFileSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+
+import { PINSET, TestCluster, until } from '../test/end-to-end/harness.ts'
+import { writeList } from './support/pin-list.ts'
+import { cidOfNumber } from './support/pins.ts'
+import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'
+import { say, secondsSince } from './support/watched-cluster.ts'
+
+const { values } = parseArgs({
+  options: { pins: { type: 'string', default: '10000000' }, program: { type: 'string', default: PINSET } },
+})
+const pins = Number(values.pins)
+
+await using cluster = new TestCluster()
+cluster.program = values.program
+const peer = await cluster.add()
+const list = join(cluster.directory, 'pins.ndjson')
+await writeList(list, pins)
+await run('state', 'import', list)
+rmSync(list)
+say(`  on disk: ${execFileSync('du', ['-sm', peer.directory], { encoding: 'utf8' }).split('\t')[0]} MiB\n`)
+await run('status')
+await run('status', `photo-${pins - 1}.jpg`)
+await run('pin', 'ls', '--json')
+await run('ls')
+await run('state', 'export', join(cluster.directory, 'export.ndjson'))
+await restart('stop')
+await restart('kill')
+
+async function run(...args: readonly string[]): Promise<void> {
+  const before = cpuSecondsOf(peer)
+  const { text, lastNote } = await runCommand(peer, args).catch((error: Error) => ({
+    text: 'failed',
+    lastNote: error.message.slice(0, 500),
+  }))
+  say(`\npinset ${args.filter((word) => !word.includes('/')).join(' ')}: ${text}\n`)
+  if (lastNote !== '') say(`  ${lastNote}\n`)
+  printPeer(before)
+}
+
+async function restart(end: 'stop' | 'kill'): Promise<void> {
+  const cid = cidOfNumber(end === 'stop' ? pins : pins + 1).toString()
+  await peer[end]()
+  const beginMs = performance.now()
+  await peer.start()
+  say(`\nStart after a ${end}: ready after ${secondsSince(beginMs)}\n`)
+  await peer.must('pin', 'add', cid, '--no-status')
+  say(`  a new pin is recorded after ${secondsSince(beginMs)}\n`)
+  // Garbage collection waits for the comparison of the whole pinset with the IPFS node.
+  const isCompared = async (): Promise<boolean> => (await peer.cli('ipfs', 'gc')).code === 0
+  await until('the pinset is compared', isCompared, { timeoutMs: 7_200_000, pauseMs: 1000 })
+  say(`  garbage collection has run after ${secondsSince(beginMs)}\n`)
+  printPeer([0, 0])
+}
+
+function printPeer(before: readonly number[]): void {
+  const used = cpuSecondsOf(peer).map((now, part) => (now - (before[part] ?? 0)).toFixed(1))
+  say(`  ${used.join(' + ')} CPU s; ${memoryText(peer)}\n`)
+}

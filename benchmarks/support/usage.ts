@@ -1,0 +1,74 @@
+/** The CPU time and the memory of real `pinset` processes, of any release. Needs Linux. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
+
+import { ipfsNodeOf, type TestPeer } from '../../test/end-to-end/harness.ts'
+
+/** Linux counts CPU time in hundredths of a second. */
+const TICKS_PER_SECOND = 100
+
+export interface CommandUsage {
+  readonly seconds: number
+  readonly cpuSeconds: number
+  /** The times and the peak of the memory, for people. */
+  readonly text: string
+  /** The last line on standard error. */
+  readonly lastNote: string
+}
+
+/** Runs `pinset` with this peer, and drops its output. @param options.profiles - a directory for the CPU profile. */
+export async function runCommand(
+  { program, directory }: Pick<TestPeer, 'program' | 'directory'>,
+  args: readonly string[],
+  { profiles, signal }: { readonly profiles?: string | undefined; readonly signal?: AbortSignal } = {},
+): Promise<CommandUsage> {
+  const beginMs = performance.now()
+  const profile = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}/command`]
+  const preload = ['--import', new URL('watched-command.ts', import.meta.url).href]
+  const child = spawn(process.execPath, [...preload, ...profile, program, ...args, '--data', directory], {
+    stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
+    signal,
+  })
+  const [notes, usage] = await Promise.all([
+    text(child.stderr as Readable),
+    text(child.stdio[3] as Readable),
+    once(child, 'close'),
+  ])
+  if (child.exitCode !== 0) throw new Error(`pinset ${args.join(' ')} has failed: ${notes}`)
+  const seconds = (performance.now() - beginMs) / 1000
+  const { cpuSeconds, peakMebibytes } = JSON.parse(usage) as { cpuSeconds: number; peakMebibytes: number }
+  return {
+    seconds,
+    cpuSeconds,
+    text: `${seconds.toFixed(1)} s, ${cpuSeconds.toFixed(1)} CPU s, ${peakMebibytes.toFixed(0)} MiB`,
+    lastNote: notes.trim().split('\n').at(-1) ?? '',
+  }
+}
+
+/** The CPU time of a peer and of its built-in IPFS node, since their start. */
+export function cpuSecondsOf(peer: TestPeer): readonly [ofPeer: number, ofNode: number] {
+  return [cpuSecondsOfProcess(peer.runFile.pid), cpuSecondsOfProcess(ipfsNodeOf(peer))]
+}
+
+/** The memory of a peer and of its built-in IPFS node. The system can drop mapped files at any time. */
+export function memoryText(peer: TestPeer): string {
+  const processes = Object.entries({ peer: peer.runFile.pid, node: ipfsNodeOf(peer) })
+  const texts = processes.map(([name, pid]) => {
+    const status = readFileSync(`/proc/${pid}/status`, 'utf8')
+    const mebibytes = (field: string): string =>
+      (Number(new RegExp(`^${field}:\\s+(\\d+)`, 'mu').exec(status)?.[1]) / 1024).toFixed(0)
+    return `${name} ${mebibytes('RssAnon')} MiB (with mapped files ${mebibytes('VmRSS')}, peak ${mebibytes('VmHWM')})`
+  })
+  return texts.join(', ')
+}
+
+function cpuSecondsOfProcess(pid: number): number {
+  const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    .replace(/^.*\) /su, '')
+    .split(' ')
+    .slice(11)
+  return (Number(user) + Number(system)) / TICKS_PER_SECOND
+}
