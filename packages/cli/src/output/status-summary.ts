@@ -8,9 +8,15 @@ import { printStatusTable } from './status-list.ts'
 
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
+const PROBLEMS = [
+  ['pin_error', 'unpin_error'],
+  ['pin_queued', 'pinning'],
+] as const
 
 export async function isLargePinset({ signal }: Context, client: PinsetClient): Promise<boolean> {
-  return (await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1, signal }))).length > MAX_LISTED
+  let count = 0
+  for await (const _ of client.pins({ limit: MAX_LISTED + 1, signal })) count += 1
+  return count > MAX_LISTED
 }
 
 export async function printStatusSummary(
@@ -28,15 +34,14 @@ export async function printStatusSummary(
 
 /** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
 async function problemPins({ signal }: Context, client: PinsetClient): Promise<readonly GlobalPinInfo[]> {
-  const lists = await Promise.all(
-    (
-      [
-        ['pin_error', 'unpin_error'],
-        ['pin_queued', 'pinning'],
-      ] as const
-    ).map((filter) => Array.fromAsync(client.statusAll({ filter, limit: MAX_LISTED, signal }))),
-  )
-  return [...new Map(lists.flat().map((info) => [info.cid.toString(), info])).values()].slice(0, MAX_LISTED)
+  const found = new Map<string, GlobalPinInfo>()
+  for (const filter of PROBLEMS) {
+    for await (const info of client.statusAll({ filter, limit: MAX_LISTED, signal })) {
+      found.set(info.cid.toString(), info)
+      if (found.size === MAX_LISTED) return [...found.values()]
+    }
+  }
+  return [...found.values()]
 }
 
 /** For example `20,400 pins: 20,399 complete, 1 incomplete; 1 pin has no reachable copy; bob does not answer`. */
