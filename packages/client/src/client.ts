@@ -261,7 +261,7 @@ export interface PinCalls {
    *
    * @throws {NotFoundError} when the CID is not pinned.
    */
-  get(cid: CidInput, options?: ReadOptions): Promise<PinRecord & { readonly revision: number }>
+  get(cid: CidInput, options?: ReadOptions): Promise<Omit<PinRecord, 'requests'> & { readonly revision: number }>
   /**
    * Tells for each peer whether its IPFS node has the content. A CID without a pin is not an error.
    *

@@ -15,24 +15,24 @@ import {
   type MultiaddrText,
   type PeerId,
   type PinManyOptions,
-  type PinManyOutcome,
   type PinOutcome,
   type PinRequest,
   type PinsetView,
   type ReadOptions,
   RefusedError,
-  type RefusedOutcome,
   type RemoveOptions,
   type SettingsChange,
   type StateMeta,
   StoppedError,
   type UnpinOutcome,
-  type WriteOptions,
+  type PinUpdate,
+  type PinWriteOptions,
+  type UnpinWriteOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
-import type { PinsetRequest } from './codec/pin-codec.ts'
+import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
 import { ADDED_IN_VERSION, askedOf, type ChangeMembershipRequest } from './codec/rpc-messages.ts'
 import { readRows } from './driver/applier.ts'
 import { turnScheduler } from './driver/ticker.ts'
@@ -185,26 +185,26 @@ export class PinsetConsensus implements Consensus {
     return this.#stopped
   }
 
-  async logPin(request: PinRequest, options: WriteOptions = {}): Promise<Committed<PinOutcome>> {
-    return await this.#write({ kind: 'pin', pin: request }, options)
+  async logPin(request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+    return await this.#write({ kind: 'pin', pin: toLoggedRequest(request) }, options)
   }
 
-  async logUnpin(cid: CID, options: WriteOptions = {}): Promise<Committed<UnpinOutcome>> {
-    return await this.#write({ kind: 'unpin', cid }, options)
+  async logUnpin(cid: CID, options: UnpinWriteOptions = {}): Promise<Committed<UnpinOutcome>> {
+    const { owner, requestId, ifRequestExists } = options
+    return await this.#write({ kind: 'unpin', removal: { cid, owner, requestId, ifRequestExists } }, options)
   }
 
-  async logPins(
-    pins: readonly PinRequest[],
-    options: PinManyOptions = {},
-  ): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
-    return await this.#write({ kind: 'pin-many', pins }, options)
+  async logPins(pins: readonly PinRequest[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+    return await this.#write({ kind: 'pin-many', pins: pins.map(toLoggedRequest) }, options)
   }
 
-  async logUnpins(
-    cids: readonly CID[],
-    options: PinManyOptions = {},
-  ): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
-    return await this.#write({ kind: 'unpin-many', cids }, options)
+  async logUnpins(...[removed, options = {}]: Parameters<Consensus['logUnpins']>): ReturnType<Consensus['logPins']> {
+    return await this.#write({ kind: 'unpin-many', removals: removed.map((each) => toRemoval(each, options)) }, options)
+  }
+
+  async logUpdates(given: readonly PinUpdate[], options: PinManyOptions = {}): ReturnType<Consensus['logPins']> {
+    const updates = given.map(({ cid, bytes, allocations = [] }) => ({ cid, bytes, allocations }))
+    return await this.#write({ kind: 'update-many', updates }, options)
   }
 
   async addPeer(
@@ -311,7 +311,10 @@ export class PinsetConsensus implements Consensus {
   }
 
   /** The outcome fits the request, because requests of different kinds have different fingerprints. */
-  async #write<Outcome>(request: PinsetRequest, options: WriteOptions & PinManyOptions): Promise<Committed<Outcome>> {
+  async #write<Outcome>(
+    request: PinsetRequest,
+    options: PinWriteOptions & PinManyOptions,
+  ): Promise<Committed<Outcome>> {
     this.#checkWritable(request.kind)
     return (await this.#requests.ask(askedOf(request, options), options.signal)) as Committed<Outcome>
   }

@@ -5,29 +5,22 @@
 import {
   type AbortOptions,
   type FoundPins,
-  type IndexedRequest,
   InvalidRequestError,
   NoLeaderError,
   OverloadedError,
-  type PeerId,
-  type PinRecord,
-  type PinSelection,
   type PinsetView,
-  type PinsOptions,
   type ReadOptions,
-  type RequestsOptions,
   RevisionTimeoutError,
   type Rpc,
-  type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import { CONSENSUS_METHODS } from './codec/rpc-codec.ts'
 import { readState } from './driver/applier.ts'
-import { cidOfKey, type IndexedSelection, indexRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, pinRowKey } from './machine/rows.ts'
 import type { Replica } from './replica.ts'
+import { SnapshotView } from './snapshot-view.ts'
 import { toError } from './waiting.ts'
 
 /** What the reader uses of the replica. */
@@ -215,116 +208,4 @@ export function confirmCommitIndex({ driver }: Pick<Replica, 'driver'>): Promise
       dropped: ({ detail }) => reject(new NoLeaderError(detail)),
     })
   })
-}
-
-/** The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with the pinset. */
-class SnapshotView implements PinsetView {
-  readonly #snapshot: StateSnapshot
-  readonly #onClose: () => void
-  #closed = false
-
-  constructor(snapshot: StateSnapshot, onClose: () => void) {
-    this.#snapshot = snapshot
-    this.#onClose = onClose
-  }
-
-  get revision(): number {
-    return this.#snapshot.meta.appliedIndex
-  }
-
-  get count(): number {
-    return this.#snapshot.meta.pinCount
-  }
-
-  get allocatedPeers(): readonly PeerId[] {
-    return this.#snapshot.meta.allocatedPeers.map(({ peerId }) => peerId)
-  }
-
-  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } {
-    const { allocatedPins, allocatedPeers, pinCount } = this.#snapshot.meta
-    const allocated = allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0
-    return { allocated, everywhere: pinCount - allocatedPins }
-  }
-
-  async *pins({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<PinRecord> {
-    this.#checkOpen()
-    const chunks =
-      select?.by === 'name' || select?.by === 'due'
-        ? this.#indexedRows(select, after, limit, signal)
-        : this.#rows(after, select === undefined ? limit : Infinity, signal)
-    const mayFit = rowFilter(select)
-    let left = limit
-    for await (const values of chunks) {
-      for (const value of values) {
-        if (left <= 0) return
-        signal?.throwIfAborted()
-        if (!mayFit(Buffer.from(value.buffer, value.byteOffset, value.length))) continue
-        const record = decodePinRecord(value)
-        if (select?.by === 'allocation' && !record.pin.allocations.includes(select.peerId)) continue
-        yield record
-        left -= 1
-      }
-      this.#checkOpen()
-    }
-  }
-
-  async *requests(options: RequestsOptions): AsyncGenerator<IndexedRequest> {
-    this.#checkOpen()
-    for await (const keys of this.#snapshot.indexKeys(requestRangeOf(options))) {
-      for (const key of keys) yield requestOfKey(key)
-      this.#checkOpen()
-    }
-  }
-
-  async *#rows(
-    after: CID | undefined,
-    limit: number,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<readonly Uint8Array[]> {
-    if (limit <= 0) return
-    const range = {
-      table: 'pin' as const,
-      ...(after === undefined ? {} : { after: pinRowKey(after) }),
-      ...(limit === Infinity ? {} : { limit }),
-      signal,
-    }
-    for await (const rows of this.#snapshot.rows(range)) yield rows.map(({ value }) => value)
-  }
-
-  async *#indexedRows(
-    select: IndexedSelection,
-    after: CID | undefined,
-    limit: number,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<readonly Uint8Array[]> {
-    const range = { ...indexRangeOf(select, after), signal, ...(limit === Infinity ? {} : { limit }) }
-    for await (const keys of this.#snapshot.indexKeys(range)) {
-      const values = await this.#snapshot.getMany(keys.map((key) => pinRowKey(cidOfKey(key, select))))
-      yield values.filter((value) => value !== undefined)
-    }
-  }
-
-  async close(): Promise<void> {
-    if (!this.#closed) {
-      this.#closed = true
-      this.#onClose()
-      await this.#snapshot.close()
-    }
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.close()
-  }
-
-  #checkOpen(): void {
-    if (this.#closed) throw new StoppedError('this view of the pinset is closed')
-  }
-}
-
-/** Rows contain names and peer ids as text. Searching this text is much faster than decoding each row. */
-function rowFilter(select: PinSelection | undefined): (row: Buffer) => boolean {
-  if (select?.by === 'allocation') return (row) => row.includes(select.peerId)
-  if (select?.by !== 'text') return () => true
-  const text = select.text.toLowerCase()
-  return (row) => row.toString('latin1').toLowerCase().includes(text)
 }

@@ -64,8 +64,8 @@ export const OPTION_NAMES = {
 
 /** A pin without its allocated peers. It may have no date. */
 export const PIN_REQUEST: Json<PinRequest> = {
-  ...format(renamed({ ...OPTION_FIELDS, timestamp: optional(unixTime) }, OPTION_NAMES)),
-  write: requestToJson,
+  ...format(renamed({ ...OPTION_FIELDS, timestamp: optional(unixTime) }, { ...OPTION_NAMES, timestamp: 'createdMs' })),
+  write: (request) => requestToJson(request, request.createdMs),
 }
 
 const PIN_SCHEMA = convert(
@@ -82,7 +82,7 @@ const PIN_SCHEMA = convert(
 export const PIN: Json<Pin> = {
   ...format(PIN_SCHEMA, 'Pin'),
   write(pin) {
-    const json = requestToJson(pin)
+    const json = requestToJson(pin, pin.timestampMs)
     json['allocations'] = pin.allocations
     json['shard_size'] = 0
     json['type'] = 'pin'
@@ -93,7 +93,7 @@ export const PIN: Json<Pin> = {
 }
 
 /** Exports and backups write millions of pins, and `z.encode` needs four times as long. A test compares the results of both. */
-function requestToJson(pin: PinRequest): Record<string, unknown> {
+function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<string, unknown> {
   return {
     replication_factor_min: pin.replicationFactorMin,
     replication_factor_max: pin.replicationFactorMax,
@@ -106,7 +106,7 @@ function requestToJson(pin: PinRequest): Record<string, unknown> {
     origins: pin.origins.length === 0 ? null : pin.origins,
     visibility: pin.visibility,
     cid: cidText(pin.cid),
-    timestamp: pin.timestampMs === undefined ? undefined : timeToText(pin.timestampMs),
+    timestamp: timeMs === undefined ? undefined : timeToText(timeMs),
   }
 }
 

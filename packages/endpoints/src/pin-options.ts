@@ -6,7 +6,6 @@ import {
   type PinOptions,
   type VersionOptions,
 } from '@pinset/interface'
-import { RESERVED_METADATA } from '@pinset/model'
 
 import type { QueryOf } from './declare.ts'
 import {
@@ -98,11 +97,6 @@ export function chosenPinOptions(query: PinQuery, nowMs: number): Partial<PinOpt
   const expireAtMs =
     query['expire-at'] === undefined && expireInMs !== undefined ? nowMs + expireInMs : query['expire-at']
   const metadata = query['meta-*']
-  const reserved = Object.keys(metadata ?? {}).find((key) => key.startsWith(RESERVED_METADATA))
-  if (reserved !== undefined)
-    throw new InvalidRequestError(
-      `option meta-${reserved} is invalid: only Pinset itself writes metadata that begins with ${RESERVED_METADATA}`,
-    )
   const options: { readonly [Name in keyof PinOptions]: PinOptions[Name] | undefined } = {
     replicationFactorMin: both ?? query['replication-min'],
     replicationFactorMax: both ?? query['replication-max'],

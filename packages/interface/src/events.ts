@@ -4,6 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from './options.ts'
 import type { PeerId } from './peer.ts'
 import type { MemberStatus } from './peer.ts'
+import type { StoredRequest } from './pin-request.ts'
 import type { Pin } from './pin.ts'
 import type { PinProgress, PinStatus } from './status.ts'
 
@@ -15,11 +16,15 @@ export type PinsetChange = {
   readonly more?: boolean
   /** The name of the user who asked for the change. Missing: not known, or a peer has made the change by itself. */
   readonly actor?: string
+  /** The owners whose requests have changed. Empty for new allocations. Missing in the HTTP API. */
+  readonly owners?: readonly string[]
 } & (
   | {
-      /** A new pin, or a pin with other options or allocations. */
+      /** A new pin, or a pin with other requests or allocations. */
       readonly kind: 'pin'
       readonly pin: Pin
+      /** All requests after the change. Missing in the HTTP API. */
+      readonly requests?: readonly StoredRequest[]
       readonly isNew: boolean
       /** The content was just uploaded to a peer. Missing: it was not. */
       readonly isUpload?: boolean

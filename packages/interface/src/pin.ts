@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
+import type { StoredRequest } from './pin-request.ts'
 import type { Visibility } from './visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
@@ -31,27 +32,34 @@ export interface PinOptions {
   readonly visibility?: Visibility | undefined
 }
 
-/** A validated pin, before the leader adds the allocations. */
-export interface PinRequest extends PinOptions {
+/**
+ * A CID in the replicated pinset. It stays while any request wants it, and has the strongest of their options. The name and the metadata are those of
+ * the last written request that has some.
+ */
+export interface Pin extends PinOptions {
   readonly cid: CID
-  /** The date that the pin gets, in Unix milliseconds. Missing or 0: a new pin gets the time of the leader, and an existing pin keeps its date. */
-  readonly timestampMs?: number
-}
-
-/** A pin in the replicated pinset. */
-export interface Pin extends PinRequest {
   /** The peers that must have the content. Empty: all peers (`replicationFactorMax` is −1). */
   readonly allocations: readonly PeerId[]
-  /**
-   * When the content was added, in Unix milliseconds. It orders the pins that have the same name, so changes of options or allocations keep it. An upload
-   * and `pinUpdate` renew it, and an imported list brings its own.
-   */
+  /** When the newest request was created, in Unix milliseconds. */
   readonly timestampMs: number
+  /** The size of the blocks, as in `CompleteCopy`. Missing until a peer has reported it. */
+  readonly bytes?: number | undefined
 }
 
-/** A pin with the log index of its last change. */
+/** What the cluster itself changes in a pin. */
+export interface PinUpdate {
+  readonly cid: CID
+  /** A new size causes no event, and `modifiedIndex` stays. */
+  readonly bytes?: number | undefined
+  /** Missing or empty: the allocations stay. */
+  readonly allocations?: readonly PeerId[] | undefined
+}
+
+/** A pin with its requests, and the log index of its last change. */
 export interface PinRecord {
   readonly pin: Pin
+  /** At least one, in the order of their last writes. */
+  readonly requests: readonly StoredRequest[]
   /** The log index of the entry that last wrote this pin. `ifModifiedIndex` is compared with it. */
   readonly modifiedIndex: number
 }

@@ -10,7 +10,6 @@ import {
   RefusedError,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
-import { isOnlyHeld, ownMetadata, requestsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
@@ -68,7 +67,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
     const isListed = (pin: Pin): boolean =>
-      (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name)) && !isOnlyHeld(pin)
+      (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name))
     const cids = await cidsOf(call, context)
     const pins =
       cids.length > 0 ? await found(context.cluster, cids, isListed, call.signal) : pinsOf(context.cluster, call.signal)
@@ -131,14 +130,10 @@ export async function keepPin(
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
     const present = found ?? { ...DEFAULT_PIN_OPTIONS, name: newName }
     const wantedName = name ?? present.name
-    // The cluster would remove a pin of the Pinning Service API with its last request.
-    const isForService = requestsIn(present.metadata).length > 0
-    const isKept = found?.mode === mode && found.name === wantedName && found.expireAtMs === null && !isForService
+    const isKept = found?.mode === mode && found.name === wantedName && found.expireAtMs === null
     if (isKept && asking.isUpload !== true) return found
-    const metadata = ownMetadata(present.metadata)
-    // An upload with another name must not make this pin the newest one with its name.
-    const date = found !== undefined && wantedName !== (name ?? newName) && { timestampMs: found.timestampMs }
-    return { ...optionsOf(present), cid, mode, name: wantedName, expireAtMs: null, metadata, ...date }
+    const { metadata } = present
+    return { ...optionsOf(present), cid, mode, name: wantedName, expireAtMs: null, metadata }
   })
 }
 

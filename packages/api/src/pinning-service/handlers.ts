@@ -5,18 +5,16 @@ import {
   DEFAULT_PIN_OPTIONS,
   type GlobalPinInfo,
   type IndexedRequest,
-  InvalidRequestError,
   NotFoundError,
   PIN_LIMITS,
-  type ServiceRequest,
+  type StoredRequest,
 } from '@pinset/interface'
-import { metadataOf, requestsIn } from '@pinset/model'
+import { cidOfRequestId, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Call, Handlers } from '../endpoint.ts'
 import { pinnedOrThrow, unpinnedOrThrow } from '../rest/pins.ts'
 import type { RequestLister } from './list-requests.ts'
-import { createdAt, newRequestId } from './request-id.ts'
 import { delegatesOf, detailsOf, pinsOf, statusOf } from './request-status.ts'
 
 /** The user who asks, and the end of the request. Users see only their own requests. Without a login, the name of the user is empty. */
@@ -52,10 +50,10 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
 })
 
 async function find(cluster: Cluster, id: string, { actor: owner, signal }: Asking): Promise<IndexedRequest> {
-  if (/^[0-9a-f]{32}$/u.test(id)) {
-    await using view = await cluster.state({ signal })
-    for await (const request of view.requests({ owner, id, signal })) return request
-  }
+  const cid = cidOfRequestId(id)
+  const [record] = cid === null ? [] : (await cluster.find([cid], { signal })).records
+  const request = record?.requests.find((each) => each.owner === owner && requestIdOf(each) === id)
+  if (request !== undefined) return request
   throw noRequest(id)
 }
 
@@ -70,27 +68,22 @@ async function add(
   replaced: CID | null,
   { actor, signal }: Asking,
 ): Promise<RequestResult> {
-  const request: ServiceRequest = { id: newRequestId(), owner: actor, name, meta }
-  const metadata = metadataOf(request)
-  if (Buffer.byteLength(Object.values(metadata).join('')) > PIN_LIMITS.maxMetadataValueBytes)
-    throw new InvalidRequestError(
-      `the name and the meta data of the request have more than ${PIN_LIMITS.maxMetadataValueBytes} bytes`,
-    )
   // A node with many network interfaces sends more addresses than a pin can have.
   const origins = given.slice(0, PIN_LIMITS.maxOrigins)
-  const pin = { ...DEFAULT_PIN_OPTIONS, cid, name, origins, metadata, pinUpdate: replaced }
-  const { outcome } = await cluster.pin(pin, { actor, signal, serviceRequest: request.id })
-  pinnedOrThrow(outcome, cid)
+  const pin = { ...DEFAULT_PIN_OPTIONS, cid, name, origins, metadata: meta, owner: actor, pinUpdate: replaced }
+  const { outcome } = await cluster.pin(pin, { actor, signal, isNew: true })
+  const { request } = pinnedOrThrow(outcome, cid)
   return resultOf(request, await cluster.status(cid, { signal }))
 }
 
 async function removeFrom(
   cluster: Cluster,
-  { id, cid }: IndexedRequest,
+  request: IndexedRequest,
   { actor, signal }: Asking,
   successor?: CID,
 ): Promise<void> {
-  const { outcome } = await cluster.unpin(cid, { actor, signal, serviceRequest: id, successor })
+  const [{ cid }, id] = [request, requestIdOf(request)]
+  const { outcome } = await cluster.unpin(cid, { actor, signal, requestId: id, successor })
   if (outcome.kind === 'not-pinned') throw noRequest(id)
   unpinnedOrThrow(outcome, cid)
 }
@@ -101,19 +94,24 @@ async function resultsOf(
   signal: AbortSignal,
 ): Promise<readonly RequestResult[]> {
   const pins = await pinsOf(cluster, page, signal)
-  return page.flatMap(({ id, cid }) => {
-    const info = pins.get(cid.toString())
+  const { records } = await cluster.find(
+    page.map(({ cid }) => cid),
+    { signal },
+  )
+  return page.flatMap((listed, at) => {
+    const info = pins.get(listed.cid.toString())
     // Somebody may have deleted the request after it was listed.
-    const request = info && requestsIn(info.metadata).find((each) => each.id === id)
+    const request = info && records[at]?.requests.find((each) => requestIdOf(each) === requestIdOf(listed))
     return request === undefined ? [] : resultOf(request, info as GlobalPinInfo)
   })
 }
 
-function resultOf({ id, name, meta }: ServiceRequest, info: GlobalPinInfo): RequestResult {
+function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {
+  const { name, metadata: meta } = request
   return {
-    requestid: id,
+    requestid: requestIdOf(request),
     status: statusOf(info),
-    created: createdAt(id),
+    created: new Date(request.createdMs).toISOString(),
     pin: { cid: info.cid, name, origins: info.origins, meta },
     delegates: delegatesOf(info),
     info: { status_details: detailsOf(info) },

@@ -1,10 +1,9 @@
 /** Lists and counts requests. It reads an index, and only the pins of the response. */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
 import { type Cluster, type IndexedRequest } from '@pinset/interface'
-import { requestsIn } from '@pinset/model'
+import { requestIdOf } from '@pinset/model'
 import { hash } from 'node:crypto'
 
-import { idsAt, timeOf } from './request-id.ts'
 import { pinsOf, statusOf, unfinishedPins } from './request-status.ts'
 
 type Query = QueryOf<(typeof PINNING_SERVICE)['requests']['query']>
@@ -34,14 +33,15 @@ export class RequestLister {
     const unfinished = await unfinishedPins(cluster, signal)
     if (unfinished?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
     const range = {
+      by: 'owner' as const,
       owner,
-      ...(before === undefined ? {} : { before: idsAt(before).first }),
-      ...(after === undefined ? {} : { after: idsAt(after).last }),
+      ...(before === undefined ? {} : { beforeMs: Number((before + 999_999n) / 1_000_000n) }),
+      ...(after === undefined ? {} : { afterMs: Number(after / 1_000_000n) }),
     }
     const basis = JSON.stringify([view.revision, name, match, meta, status, cid?.map(String)])
     const keyOf = (rest: typeof range): string => hash('sha256', `${basis}${JSON.stringify(rest)}`)
     const known = this.#counts.get(keyOf(range))
-    const indexed = byIndex(view.requests({ ...range, signal }), { name, match, cid, status }, unfinished)
+    const indexed = byIndex(view.requests(range, { signal }), { name, match, cid, status }, unfinished)
     const isEnough = unfinished !== null && meta === undefined
     const requests = isEnough ? indexed : byPin(cluster, indexed, { meta, status }, signal)
     const page: IndexedRequest[] = []
@@ -56,7 +56,7 @@ export class RequestLister {
     }
     const last = page.at(-1)
     if (last !== undefined && count > page.length)
-      this.#remember(keyOf({ ...range, before: idsAt(timeOf(last.id)).first }), count - page.length)
+      this.#remember(keyOf({ ...range, beforeMs: last.createdMs }), count - page.length)
     return { count, page }
   }
 
@@ -100,11 +100,12 @@ async function* byPin(
   const wanted = Object.entries(meta)
   const fitting = async (some: readonly IndexedRequest[]): Promise<readonly IndexedRequest[]> => {
     const pins = [...(await pinsOf(cluster, some, signal)).values()]
-    const found = pins.filter((pin) => status.includes(statusOf(pin))).flatMap(({ metadata }) => requestsIn(metadata))
+    const { records } = await cluster.find(pins.filter((pin) => status.includes(statusOf(pin))).map(({ cid }) => cid))
+    const found = records.flatMap((record) => record?.requests ?? [])
     const ids = new Set(
-      found.filter(({ meta: has }) => wanted.every(([name, value]) => has[name] === value)).map(({ id }) => id),
+      found.filter(({ metadata }) => wanted.every(([name, value]) => metadata[name] === value)).map(requestIdOf),
     )
-    return some.filter(({ id }) => ids.has(id))
+    return some.filter((request) => ids.has(requestIdOf(request)))
   }
   let some: IndexedRequest[] = []
   for await (const request of requests) {

@@ -7,14 +7,14 @@ import {
   type PinRequest,
   RefusedError,
   type UnpinOutcome,
-  type WriteOptions,
+  type PinWriteOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import type { Call } from '../endpoint.ts'
 import { ConflictError, IdempotencyExpiredError, NOT_PINNED } from '../failure.ts'
 
-export type Asking = Pick<Call, 'actor' | 'signal'> & Pick<WriteOptions, 'isUpload'>
+export type Asking = Pick<Call, 'actor' | 'signal'> & Pick<PinWriteOptions, 'isUpload'>
 
 /**
  * Starts again if somebody else has changed the pin meanwhile.

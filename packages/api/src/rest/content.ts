@@ -20,7 +20,6 @@ import {
   type PinOptions,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts, type Part } from '@pinset/kubo-rpc'
-import { expiryWithoutRequests } from '@pinset/model'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
@@ -30,7 +29,7 @@ import type { ContentPath } from '../gateway/content-path.ts'
 import { file, signedFile } from '../gateway/handlers.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
-import { changePin } from './change-pin.ts'
+import { pinnedOrThrow } from './pins.ts'
 import { checkCanPinFiles } from './readiness.ts'
 
 export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
@@ -161,24 +160,10 @@ async function pinRoot(
   cluster: Cluster,
   cid: CID,
   options: PinOptions,
-  { keepName, ...asking }: Pick<Call, 'actor' | 'signal'> & { readonly keepName: boolean },
+  { keepName: _keepName, ...asking }: Pick<Call, 'actor' | 'signal'> & { readonly keepName: boolean },
 ): Promise<Pick<AddedRoot, 'allocations' | 'formerName'>> {
-  let formerName: string | undefined
-  const { allocations } = await changePin(cluster, cid, { ...asking, isUpload: true }, (present) => {
-    formerName = present?.name
-    if (present === undefined) return { ...options, cid }
-    const name = keepName && present.name !== '' ? present.name : options.name
-    const expireAtMs =
-      options.expireAtMs === null ? null : laterExpiry(expiryWithoutRequests(present), options.expireAtMs)
-    // An upload with another name must not make this pin the newest one with its name.
-    return { ...options, cid, name, expireAtMs, ...(name !== options.name && { timestampMs: present.timestampMs }) }
-  })
-  return { allocations, ...(formerName === undefined ? {} : { formerName }) }
-}
-
-/** Null: never. */
-function laterExpiry(a: number | null, b: number): number | null {
-  return a === null ? null : Math.max(a, b)
+  const { outcome } = await cluster.pin({ ...options, cid }, { ...asking, isUpload: true, isNew: options.name !== '' })
+  return { allocations: pinnedOrThrow(outcome, cid).pin.allocations }
 }
 
 /** Refuses options that this peer does not support, or that exclude each other. */

@@ -14,9 +14,8 @@ import {
   type PinListOptions,
   type PinListProgress,
   type PinOptions,
-  type PinRequest,
 } from '@pinset/interface'
-import { readLines, RESERVED_METADATA } from '@pinset/model'
+import { readLines } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 const MAX_LINE_CHARACTERS = 262_144
@@ -33,7 +32,7 @@ interface ListInit {
 export async function* pinList(
   cluster: Cluster,
   pinOptions: Partial<PinOptions>,
-  { isAdmin, body }: ListInit,
+  { body }: ListInit,
   options: PinListOptions,
 ): AsyncGenerator<PinListProgress> {
   const reading = new AbortController()
@@ -73,7 +72,6 @@ export async function* pinList(
           hasNews = true
           continue
         }
-        if (!isAdmin) checkMetadata(request)
       } catch (error) {
         if (options.replace === true && options.dryRun !== true)
           throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
@@ -104,13 +102,4 @@ export async function* pinList(
     reading.abort()
   }
   if (hasNews) yield report()
-}
-
-/** @throws {InvalidRequestError} */
-function checkMetadata({ metadata }: PinRequest): void {
-  const reserved = Object.keys(metadata).find((key) => key.startsWith(RESERVED_METADATA))
-  if (reserved === undefined) return
-  throw new InvalidRequestError(
-    `only an administrator may record ${JSON.stringify(reserved.slice(0, 80))}, which belongs to the Pinning Service; remove this key from "metadata", or use the token of an administrator`,
-  )
 }

@@ -2,7 +2,7 @@
 import type { IpfsPath, PinsetClient, UnpinResult } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
 import { type AbortOptions, NotFoundError, type PeerId, type Pin, type WriteOptions } from '@pinset/interface'
-import { countText, HOLD_OWNER, ownMetadata, requestsIn, visibilityOf } from '@pinset/model'
+import { countText, visibilityOf } from '@pinset/model'
 import { Command, Option } from 'commander'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -261,7 +261,7 @@ async function stayingPins(
   const staying = new Set(removed)
   const isHeld = ({ pin, revision }: UnpinResult): Promise<boolean> =>
     client.get(pin.cid, { signal, minRevision: revision }).then(
-      ({ pin: { metadata } }) => requestsIn(metadata).some(({ owner }) => owner === HOLD_OWNER),
+      () => true,
       (error: unknown) => (error instanceof NotFoundError ? false : Promise.reject(error)),
     )
   for (; ; await sleep(RELEASE_PAUSE_MS, undefined, { signal })) {
@@ -365,22 +365,12 @@ function detailLines(pin: Pin, names: ReadonlyMap<PeerId, string>): string[] {
     ['PREFERRED', userAllocations.map(nameOf).sort().join(', ')],
     ['VISIBILITY', visibilityOf(pin)],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
-    ['METADATA', tagsText(ownMetadata(pin.metadata))],
-    ['REQUESTS', requestsText(pin)],
+    ['METADATA', tagsText(pin.metadata)],
     ['ORIGINS', pin.origins.join(', ')],
     ['ADDED', dateText(pin.timestampMs)],
     ['EXPIRES', expireAtMs === null ? 'never' : `${untilText(expireAtMs, Date.now())}, ${dateText(expireAtMs)}`],
   ]
   return fields.filter(([, text]) => text !== '').map(([title, text]) => `${title.padEnd(11)}  ${visible(text)}`)
-}
-
-/** Who wants the pin with `ipfs pin remote`, and the successors that it waits for. */
-function requestsText({ metadata }: Pin): string {
-  return requestsIn(metadata)
-    .map(({ id, name, owner }) =>
-      owner === HOLD_OWNER ? `until ${name} is verified` : `${name || id}${owner === '' ? '' : ` (${owner})`}`,
-    )
-    .join(', ')
 }
 
 /** Prints a table on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */

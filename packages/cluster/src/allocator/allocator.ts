@@ -31,7 +31,7 @@ import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { Successors } from './successors.ts'
 
 export interface AllocatorComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logPin'>
+  readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly clock: Clock
   readonly logger: Logger
@@ -104,8 +104,6 @@ export class Allocator {
   #surveyMs = 0
   /** The signal of the running leader task. */
   #leadership: AbortSignal | null = null
-  /** The moves that are under way, by CID. */
-  readonly #moves = new Map<string, Move>()
 
   constructor(components: AllocatorComponents, { repinAfterMs }: AllocatorInit) {
     this.#components = components
@@ -117,10 +115,7 @@ export class Allocator {
 
   /** Chooses the allocations of a pin, for consensus. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    const request = this.#successors.applyTo(asked)
-    const move = this.#moves.size === 0 ? undefined : this.#moves.get(cidKey(request.cid))
-    const candidates = this.#recentCandidates()
-    return move === undefined ? allocate(request, candidates) : reallocate(request, candidates, move)
+    return allocate(this.#successors.applyTo(asked), this.#recentCandidates())
   }
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
@@ -366,29 +361,22 @@ export class Allocator {
     )
   }
 
-  /** Pins the CID again, so that the leader allocates it again. Returns why this failed, or an empty text. */
+  /** Allocates the pin again. Returns why this failed, or an empty text. */
   async #move({ pin, modifiedIndex }: PinRecord, move: Move, signal: AbortSignal): Promise<string> {
-    const { allocations: _, timestampMs: _time, ...request } = pin
+    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
     const { consensus, clock } = this.#components
-    this.#moves.set(cidKey(pin.cid), move)
-    try {
-      for (;;) {
-        try {
-          // Somebody may have changed the pin in the meantime. Then that change is right.
-          await consensus.logPin(
-            // The content of an updated pin may be gone, and its options do not matter any more.
-            { ...request, userAllocations: this.#successors.of(pin.userAllocations), pinUpdate: null },
-            { ifModifiedIndex: modifiedIndex, signal },
-          )
-          return ''
-        } catch (error) {
-          signal.throwIfAborted()
-          if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)
-          await delay(clock, CHECK_MS, signal)
-        }
+    for (;;) {
+      try {
+        const request = this.#successors.applyTo({ cid, min, max, userAllocations, present })
+        const allocations = max === -1 ? [] : reallocate(request, this.#recentCandidates(), move)
+        // Somebody may have changed the pin in the meantime. Then that change is right.
+        await consensus.logUpdates([{ cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
+        return ''
+      } catch (error) {
+        signal.throwIfAborted()
+        if (!TEMPORARY_ERRORS.some((kind) => error instanceof kind)) return messageOf(error)
+        await delay(clock, CHECK_MS, signal)
       }
-    } finally {
-      this.#moves.delete(cidKey(pin.cid))
     }
   }
 }

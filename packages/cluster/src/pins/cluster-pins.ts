@@ -10,7 +10,7 @@ import {
   type PinRequest,
   RefusedError,
   type RpcMethod,
-  type WriteOptions,
+  type PinWriteOptions,
 } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 
@@ -47,11 +47,8 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     async pin(given, options) {
       const valid = validatePinRequest(given)
       await reserve.check(options)
-      const date = (await joinsVersions(consensus, valid, options)) ? { timestampMs: Date.now() } : {}
       const decided = withVisibility(components, [valid], options)
-      return await counters.write(
-        decided.then(([request = valid]) => consensus.logPin({ ...request, ...date }, options)),
-      )
+      return await counters.write(decided.then(([request = valid]) => consensus.logPin(request, options)))
     },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
@@ -111,7 +108,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
 async function withVisibility(
   { consensus, privateContent }: ClusterComponents,
   requests: readonly PinRequest[],
-  { isUpload = false, signal }: Pick<WriteOptions, 'isUpload' | 'signal'> = {},
+  { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
 ): Promise<readonly PinRequest[]> {
   const open = requests.filter(({ visibility }) => visibility === undefined)
   if (open.length === 0) return requests
@@ -128,20 +125,6 @@ async function withVisibility(
   else arePrivate = (await consensus.find(cids, { signal })).records.map((record) => record === undefined)
   const chosen = new Set(open.filter((_, at) => arePrivate[at]))
   return requests.map((request) => (chosen.has(request) ? { ...request, visibility: 'private' } : request))
-}
-
-/** Whether an existing pin gets the name of other pins. It then becomes the newest version, or `pinset rm --old` would remove it. */
-async function joinsVersions(
-  consensus: Consensus,
-  { cid, name }: PinRequest,
-  { signal }: AbortOptions = {},
-): Promise<boolean> {
-  if (name === '') return false
-  const [present] = (await consensus.find([cid], { signal })).records
-  if (present === undefined || present.pin.name === name) return false
-  await using view = await consensus.state({ signal })
-  for await (const _ of view.pins({ select: { by: 'name', name }, limit: 1, signal })) return true
-  return false
 }
 
 function checkEnoughPeers(

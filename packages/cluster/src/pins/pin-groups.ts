@@ -29,7 +29,7 @@ export class Group<Request extends ListedPin> {
     if (earlier !== undefined) {
       const isEqual =
         earlier.name === request.name &&
-        earlier.timestampMs === request.timestampMs &&
+        earlier.createdMs === request.createdMs &&
         earlier.onlyIfAbsent === request.onlyIfAbsent &&
         haveSameOptions(earlier, request)
       if (isEqual) this.taken.push(request)
@@ -38,7 +38,7 @@ export class Group<Request extends ListedPin> {
     const before = this.taken.at(-1)
     const hasNewOptions = before === undefined || !haveSameOptions(before, request)
     const bytes =
-      (request.timestampMs === undefined ? 0 : DATE_BYTES) +
+      (request.createdMs === undefined ? 0 : DATE_BYTES) +
       request.cid.bytes.length +
       Buffer.byteLength(request.name) +
       (hasNewOptions ? JSON.stringify(request).length : 0)

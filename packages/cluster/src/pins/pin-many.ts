@@ -14,7 +14,7 @@ import {
   RefusedError,
   type RefusedOutcome,
 } from '@pinset/interface'
-import { countText, isKeptForever, keepRequests, ownMetadata, pinOptionsKey } from '@pinset/model'
+import { countText, pinOptionsKey } from '@pinset/model'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 
 import { cidKey } from '../cid-key.ts'
@@ -237,7 +237,7 @@ function together<Request extends ListedPin>(a: Reply<Request>, b: Reply<Request
 async function compare(
   consensus: Writer,
   pins: readonly ListedPin[],
-  { replace, signal, startMs }: ListOptions,
+  { signal, startMs }: ListOptions,
 ): Promise<{
   readonly added: readonly PinRequest[]
   readonly changed: readonly PinRequest[]
@@ -250,14 +250,16 @@ async function compare(
     .filter((_, at) => records[at] === undefined)
     .map((pin) => withPossibleDate(pin, undefined, startMs))
   const changed = pins.flatMap((pin, at) => {
-    const present = records[at]?.pin
-    if (present === undefined) return []
-    if (pin.onlyIfAbsent === true) return isKeptForever(present) ? [] : [keptForever(present)]
+    const record = records[at]
+    if (record === undefined) return []
+    if (pin.onlyIfAbsent === true && record.pin.mode === 'recursive' && record.pin.expireAtMs === null) return []
+    const present = record.requests.findLast(({ owner, name }) => owner === (pin.owner ?? '') && name === pin.name)
     const keepsVisibility = pin.visibility === undefined || pin.staysPrivate === true
-    const given = keepsVisibility && present.visibility ? { ...pin, visibility: present.visibility } : pin
-    const wanted = withPossibleDate(replace === true ? given : keepRequests(given, present), present, startMs)
+    const given = keepsVisibility && record.pin.visibility ? { ...pin, visibility: record.pin.visibility } : pin
+    const wanted = withPossibleDate(given, present, startMs)
     const isSame =
-      (wanted.timestampMs ?? present.timestampMs) === present.timestampMs &&
+      present !== undefined &&
+      (wanted.createdMs ?? present.createdMs) === present.createdMs &&
       pinOptionsKey(wanted, replication) === pinOptionsKey(present, replication)
     return isSame && pin.pinUpdate === null ? [] : [wanted]
   })
@@ -265,17 +267,12 @@ async function compare(
 }
 
 /** A pin with a date in the future would stay the newest version, whatever is added later. All such pins of a list get the same date. */
-function withPossibleDate(pin: PinRequest, present: Pin | undefined, startMs: number): PinRequest {
-  const { timestampMs } = pin
-  if (timestampMs === undefined) return pin
-  const isFuture = timestampMs > startMs + CLOCK_TOLERANCE_MS
-  if (!isFuture && timestampMs >= OLDEST_DATE_MS) return pin
-  return { ...pin, timestampMs: present?.timestampMs ?? (isFuture ? startMs : OLDEST_DATE_MS) }
-}
-
-function keptForever(present: Pin): PinRequest {
-  const metadata = ownMetadata(present.metadata)
-  return keepRequests({ ...present, metadata, mode: 'recursive', expireAtMs: null, pinUpdate: null }, present)
+function withPossibleDate(pin: PinRequest, present: PinRequest | undefined, startMs: number): PinRequest {
+  const { createdMs } = pin
+  if (createdMs === undefined) return pin
+  const isFuture = createdMs > startMs + CLOCK_TOLERANCE_MS
+  if (!isFuture && createdMs >= OLDEST_DATE_MS) return pin
+  return { ...pin, createdMs: present?.createdMs ?? (isFuture ? startMs : OLDEST_DATE_MS) }
 }
 
 async function write(

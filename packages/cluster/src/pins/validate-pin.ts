@@ -5,6 +5,8 @@ import {
   type PinOptions,
   type PinRequest,
   type ReplicationFactors,
+  REQUEST_LIMITS,
+  USER_LIMITS,
 } from '@pinset/interface'
 import { parseAnyMultiaddr, parsePeerId } from '@pinset/transport'
 import type { CID } from 'multiformats/cid'
@@ -13,6 +15,8 @@ import type { CID } from 'multiformats/cid'
 export function validatePinRequest(request: PinRequest): PinRequest {
   checkCid(request.cid)
   checkPinOptions(request)
+  checkText('the owner', request.owner ?? '', USER_LIMITS.maxNameBytes)
+  checkText('the source', request.source ?? '', REQUEST_LIMITS.maxSourceBytes)
   return request
 }
 

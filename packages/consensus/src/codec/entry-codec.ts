@@ -4,16 +4,16 @@
  * Every field is checked when it is decoded, because other peers may send damaged or newer data. An operation that is unknown here, or has a
  * newer version, is an `UpgradeRequiredError`. It is never skipped.
  */
-import { CorruptError, type Pin } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { CorruptError } from '@pinset/interface'
+import { createCodec, field, type MessageCodec, pb, type ValueOf } from '@pinset/protocol'
 import type { Entry } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
-import { actor, cid, cids, hash, idempotencyKey, index, requestId, serviceRequest, timeMs } from './fields.ts'
+import { actor, hash, idempotencyKey, index, requestId, timeMs } from './fields.ts'
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
-import { decodePinContent, encodePinContent, manyPins } from './pin-codec.ts'
+import { loggedRequest, manyPins, type PinsetRequest, removal, removals, updates } from './pin-codec.ts'
 
 const envelope = z.object({
   requestId,
@@ -22,40 +22,28 @@ const envelope = z.object({
   ifModifiedIndex: index.nullable(),
   fingerprint: hash,
   actor,
-  serviceRequest,
+  isNew: z.boolean(),
   isUpload: z.boolean(),
+  ifNameUnchangedSince: index.nullable(),
 })
 /** Who asked for an operation, when, and under which condition. log.proto describes the fields. */
 export type Envelope = ValueOf<typeof envelope>
 
-/** A pin in an operation may have the date 0: an existing pin keeps its date, and a new pin gets `envelope.timeMs`. */
-export type Operation = { readonly version: number; readonly envelope: Envelope } & (
-  | {
-      readonly kind: 'pin'
-      readonly pin: Pin
-      /** `pin` without its time, encoded. The row of the pin stores these bytes. */
-      readonly content: Uint8Array
-    }
-  | { readonly kind: 'unpin'; readonly cid: CID }
-  | { readonly kind: 'pin-many'; readonly pins: readonly Pin[] }
-  | { readonly kind: 'unpin-many'; readonly cids: readonly CID[] }
-)
+export type Operation = PinsetRequest & { readonly version: number; readonly envelope: Envelope }
 
-export function pinOperation(envelope: Envelope, pin: Pin, version: number): Operation {
-  return { kind: 'pin', version, envelope, pin, content: encodePinContent(pin) }
-}
-
-/** The CIDs that an operation may change. */
-export function cidsOf(operation: Operation): readonly CID[] {
-  switch (operation.kind) {
+/** The CIDs that a request may change. */
+export function cidsOf(request: PinsetRequest): readonly CID[] {
+  switch (request.kind) {
     case 'pin':
-      return [operation.pin.cid]
+      return [request.pin.cid]
     case 'unpin':
-      return [operation.cid]
+      return [request.removal.cid]
     case 'pin-many':
-      return operation.pins.map(({ cid }) => cid)
+      return request.pins.map(({ cid }) => cid)
     case 'unpin-many':
-      return operation.cids
+      return request.removals.map(({ cid }) => cid)
+    case 'update-many':
+      return request.updates.map(({ cid }) => cid)
   }
 }
 
@@ -63,7 +51,6 @@ const maxOperation = { maxBytes: LOG_LIMITS.maxOperationBytes }
 const operationKind = field.word(pb.OperationKind)
 const version = field.int({ min: 1 })
 const common = z.object({ kind: operationKind, version, envelope })
-const body = z.object({ content: field.bytes({ min: 1 }), timestampMs: timeMs })
 
 const header = createCodec(
   'operation',
@@ -71,30 +58,17 @@ const header = createCodec(
   z.object({ kind: field.int({ min: 1 }), version }),
   maxOperation,
 )
-const pinMessage = createCodec('operation', pb.PinOperation, common.extend({ body }), maxOperation)
-const unpinMessage = createCodec(
-  'operation',
-  pb.UnpinOperation,
-  common.extend({ cid: field.single('value', cid) }),
-  maxOperation,
-)
-const pinManyMessage = createCodec('operation', pb.PinManyOperation, common.extend({ pins: manyPins }), maxOperation)
-const unpinManyMessage = createCodec('operation', pb.UnpinManyOperation, common.extend({ cids }), maxOperation)
+const MESSAGES = {
+  pin: createCodec('operation', pb.PinOperation, common.extend({ pin: loggedRequest }), maxOperation),
+  unpin: createCodec('operation', pb.UnpinOperation, common.extend({ removal }), maxOperation),
+  'pin-many': createCodec('operation', pb.PinManyOperation, common.extend({ pins: manyPins }), maxOperation),
+  'unpin-many': createCodec('operation', pb.UnpinManyOperation, common.extend({ removals }), maxOperation),
+  'update-many': createCodec('operation', pb.UpdateManyOperation, common.extend({ updates }), maxOperation),
+} as Record<Operation['kind'], MessageCodec<Operation>>
 
 /** @throws {InvalidRequestError} a field is invalid, or the operation is larger than 32 KiB. */
 export function encodeOperation(operation: Operation): Uint8Array {
-  switch (operation.kind) {
-    case 'pin': {
-      const { kind, version, envelope, content, pin } = operation
-      return pinMessage.encode({ kind, version, envelope, body: { content, timestampMs: pin.timestampMs } })
-    }
-    case 'unpin':
-      return unpinMessage.encode(operation)
-    case 'pin-many':
-      return pinManyMessage.encode(operation)
-    case 'unpin-many':
-      return unpinManyMessage.encode(operation)
-  }
+  return MESSAGES[operation.kind].encode(operation)
 }
 
 /** @throws {UpgradeRequiredError} {CorruptError} */
@@ -106,19 +80,7 @@ export function decodeOperation(bytes: Uint8Array): Operation {
       `operation ${number} of version ${version} is unknown here (known up to version ${OPERATION_VERSION}); upgrade this peer, nothing after it is applied`,
     )
   }
-  switch (kind) {
-    case 'pin': {
-      const { envelope, body } = pinMessage.decode(bytes)
-      const { content, timestampMs } = body
-      return { kind, version, envelope, pin: { ...decodePinContent(content), timestampMs }, content }
-    }
-    case 'unpin':
-      return { ...unpinMessage.decode(bytes), kind }
-    case 'pin-many':
-      return { ...pinManyMessage.decode(bytes), kind }
-    case 'unpin-many':
-      return { ...unpinManyMessage.decode(bytes), kind }
-  }
+  return MESSAGES[kind].decode(bytes)
 }
 
 const operations = field

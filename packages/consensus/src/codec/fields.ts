@@ -1,5 +1,6 @@
 /** Field types that several messages of this package share. */
 import { INVITATION_LIMITS, InvalidRequestError, PIN_LIMITS, PIN_MANY_LIMITS, USER_LIMITS } from '@pinset/interface'
+import { cidOfRequestId } from '@pinset/model'
 import { field, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
@@ -21,8 +22,9 @@ export const userName = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 export const invitedName = field.text({ max: INVITATION_LIMITS.maxNameBytes })
 /** The user who asked for an operation. Empty: not known. */
 export const actor = field.text({ max: USER_LIMITS.maxNameBytes })
-/** The id of the only request of the Pinning Service API that an operation adds or removes. Empty: the operation changes the pin itself. */
-export const serviceRequest = field.text({ max: 32 })
+/** Empty: the administrators. */
+export const owner = actor
+export const pinRequestId = field.text().refine((id) => cidOfRequestId(id) !== null, 'not the id of a pin request')
 
 const address = field.text({ min: 1, max: LOG_LIMITS.maxAddressBytes })
 export const addresses = field.list(address, LOG_LIMITS.maxAddressesPerMember)
@@ -90,3 +92,12 @@ export const optionalVisibility = field
     encode: (value: (typeof VISIBILITIES)[number]) => VISIBILITIES.indexOf(value),
   })
   .optional()
+
+/** An `optional` field, whose missing value is undefined instead of null. */
+export function optional<Value, Input>(
+  schema: z.ZodType<Value, Input>,
+): z.ZodOptional<z.ZodType<Value | undefined, Input | null>> {
+  return field
+    .mapped(schema.nullable(), { decode: (value) => value ?? undefined, encode: (value?: Value) => value ?? null })
+    .optional()
+}

@@ -1,24 +1,43 @@
-/**
- * Encoding of pins and of the outcomes of operations.
- *
- * Equal pins have equal bytes: metadata is in the order of its keys, and the time of a pin is not part of its content.
- */
+/** Encoding of pin requests and of the outcomes of operations. Equal requests have equal bytes: metadata is in the order of its keys. */
 import {
+  InvalidRequestError,
   type PeerId,
-  type Pin,
+  type PinRequestId,
   PIN_LIMITS,
   PIN_MANY_LIMITS,
   type PinManyOutcome,
   type PinOutcome,
   type PinRequest,
+  REQUEST_LIMITS,
+  type StoredRequest,
   type UnpinOutcome,
 } from '@pinset/interface'
-import { haveSameOptions } from '@pinset/model'
+import { cidOfRequestId, haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
-import { cid, cids, index, optionalVisibility, origins, peerId, replicationFactor, timeMs } from './fields.ts'
+import { cid, cids, index, optional, optionalVisibility, origins, owner, peerId, pinRequestId } from './fields.ts'
+import { replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
+
+/** A request in an operation. With `createdMs` 0, the machine chooses the time. Allocations are empty until the leader has chosen them. */
+export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
+  readonly allocations: readonly PeerId[]
+  readonly bytes?: number | undefined
+}
+
+/** Gives the missing fields their default values, and leaves out unknown fields. */
+export function toLoggedRequest(request: PinRequest): LoggedRequest {
+  const { owner = '', createdMs = 0, version = 0, keep = 0, source = '', isPartial = false } = request
+  const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
+  const { metadata, pinUpdate, origins, visibility, successor, bytes } = request
+  // oxfmt-ignore
+  return {
+    cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
+    visibility, owner, createdMs, version, keep, source, isPartial, successor, bytes, allocations: [],
+  }
+}
 
 const name = field.text({ max: PIN_LIMITS.maxNameBytes })
 const options = z.object({
@@ -36,41 +55,42 @@ const options = z.object({
   origins,
   visibility: optionalVisibility,
 })
-type Options = ValueOf<typeof options>
-
-const request = options.extend({ cid, name })
-const content = request.extend({ allocations: field.list(peerId, LOG_LIMITS.maxMembers) })
-const wholePin = content.extend({ timestampMs: timeMs })
-
-/** A pin without its date. */
-export const { encode: encodePinContent, decode: decodePinContent } = createCodec('pin', pb.Pin, content)
-/** Encodes the CID and the options of a pin. */
-export const encodePinRequest = createCodec('pin', pb.Pin, request).encode
-
-const pinRequest = field.mapped(request.extend({ timestampMs: timeMs }), {
-  encode: (request: PinRequest) => ({ ...request, timestampMs: request.timestampMs ?? 0 }),
-  decode: withoutZeroDate,
+const requestOptions = options.extend({
+  owner,
+  keep: field.int(),
+  source: field.text({ max: REQUEST_LIMITS.maxSourceBytes }),
+  isPartial: z.boolean(),
+  successor: optional(pinRequestId),
 })
+type Options = ValueOf<typeof requestOptions>
 
-function withoutZeroDate({ timestampMs, ...request }: PinRequest & { readonly timestampMs: number }): PinRequest {
-  return timestampMs === 0 ? request : { ...request, timestampMs }
-}
+export const allocations = field.list(peerId, LOG_LIMITS.maxMembers)
+export const size = optional(field.int({ max: 2 ** 48 }))
+/** A request without its CID, as in the row of its pin. */
+export const rowRequest = requestOptions.extend({ name, createdMs: timeMs, version: field.int() })
+export const loggedRequest = rowRequest.extend({ cid, allocations, bytes: size })
+const wholePin = options.extend({ cid, name, allocations, timestampMs: timeMs, bytes: size })
+
+export const { encode: encodeRequest } = createCodec('pin', pb.Pin, rowRequest)
+export const { encode: encodePin, decode: decodePin } = createCodec('pin', pb.Pin, wholePin)
 
 const { maxPins } = PIN_MANY_LIMITS
 const pinList = z
   .object({
-    options: field.list(options, maxPins),
+    options: field.list(requestOptions, maxPins),
     cids,
     names: field.list(name, maxPins),
-    allocatedPeers: field.list(peerId, LOG_LIMITS.maxMembers),
+    allocatedPeers: allocations,
     allocations: field.list(field.bytes({ max: LOG_LIMITS.maxMembers / 8 }), maxPins),
     runs: field.list(field.int({ min: 1, max: maxPins }), maxPins),
     dates: field.list(timeMs, maxPins),
+    sizes: field.list(field.int({ max: 2 ** 48 + 1 }), maxPins),
+    versions: field.list(field.int(), maxPins),
   })
   .check((context) => {
     const { cids, options, runs } = context.value
     if (cids.length === 0) field.refuse(context, 'none', 'cids')
-    for (const column of ['allocations', 'names', 'dates'] as const) {
+    for (const column of ['allocations', 'names', 'dates', 'sizes', 'versions'] as const) {
       const { length } = context.value[column]
       if (length !== 0 && length !== cids.length) field.refuse(context, `${length} for ${cids.length} CIDs`, column)
     }
@@ -96,49 +116,84 @@ function withBits(allocatedPeers: readonly PeerId[], bits: Uint8Array | undefine
   return bits === undefined ? [] : allocatedPeers.filter((_, at) => (((bits[at >>> 3] ?? 0) >>> (at & 7)) & 1) === 1)
 }
 
+function haveSameRequestOptions(a: LoggedRequest, b: LoggedRequest): boolean {
+  const fields = ['owner', 'keep', 'source', 'isPartial', 'successor'] as const
+  return haveSameOptions(a, b) && fields.every((each) => a[each] === b[each])
+}
+
+/** A column is left out if all its values are 0 or empty. */
+function column<Value>(values: readonly Value[]): readonly Value[] {
+  return values.some(Boolean) ? values : []
+}
+
 export const manyPins = field.mapped(pinList, {
-  encode: (pins: readonly Pin[]) => {
-    const names = pins.every((pin) => pin.name === '') ? [] : pins.map((pin) => pin.name)
+  encode: (pins: readonly LoggedRequest[]) => {
     const allocatedPeers = [...new Set(pins.flatMap((pin) => pin.allocations))].sort()
-    const allocations = allocatedPeers.length === 0 ? [] : pins.map((pin) => bitsOf(pin.allocations, allocatedPeers))
     const options: Options[] = []
     const runs: number[] = []
     for (const [at, pin] of pins.entries()) {
       const before = pins[at - 1]
-      if (before !== undefined && haveSameOptions(before, pin)) runs[runs.length - 1] = (runs.at(-1) ?? 0) + 1
+      if (before !== undefined && haveSameRequestOptions(before, pin)) runs[runs.length - 1] = (runs.at(-1) ?? 0) + 1
       else {
         options.push(pin)
         runs.push(1)
       }
     }
-    const dates = pins.every((pin) => pin.timestampMs === 0) ? [] : pins.map((pin) => pin.timestampMs)
-    return { options, cids: pins.map((pin) => pin.cid), names, allocatedPeers, allocations, runs, dates }
+    return {
+      options,
+      runs,
+      cids: pins.map((pin) => pin.cid),
+      names: column(pins.map((pin) => pin.name)),
+      allocatedPeers,
+      allocations: allocatedPeers.length === 0 ? [] : pins.map((pin) => bitsOf(pin.allocations, allocatedPeers)),
+      dates: column(pins.map((pin) => pin.createdMs)),
+      sizes: column(pins.map(({ bytes = -1 }) => bytes + 1)),
+      versions: column(pins.map((pin) => pin.version)),
+    }
   },
-  decode: ({ options, cids, names, allocatedPeers, allocations, runs, dates }) => {
+  decode: ({ options, cids, names, allocatedPeers, allocations, runs, dates, sizes, versions }) => {
     const optionsOf = options.flatMap((each, at) => Array.from({ length: runs[at] ?? 0 }, () => each))
     return cids.map((cid, at) => ({
       ...(optionsOf[at] as Options),
       cid,
       name: names[at] ?? '',
       allocations: withBits(allocatedPeers, allocations[at]),
-      timestampMs: dates[at] ?? 0,
+      createdMs: dates[at] ?? 0,
+      version: versions[at] ?? 0,
+      bytes: sizes[at] ? sizes[at] - 1 : undefined,
     }))
   },
 })
 
-/** Requests have no allocations: the leader chooses them. */
-const manyRequests = field.mapped(manyPins, {
-  encode: (pins: readonly PinRequest[]) =>
-    pins.map((pin) => ({ ...pin, allocations: [], timestampMs: pin.timestampMs ?? 0 })),
-  decode: (pins) => pins.map(({ allocations: _none, ...request }) => withoutZeroDate(request)),
+export const removal = z.object({
+  cid,
+  owner: optional(owner),
+  requestId: optional(pinRequestId),
+  ifRequestExists: optional(pinRequestId),
 })
+/** Selects requests for one CID. See `UnpinWriteOptions`. */
+export type Removal = ValueOf<typeof removal>
+export const removals = field.list(removal, maxPins)
+
+/** @throws {InvalidRequestError} */
+export function toRemoval(removed: CID | PinRequestId, { owner }: Pick<Removal, 'owner'>): Removal {
+  if (typeof removed !== 'string') return { cid: removed, owner }
+  const cid = cidOfRequestId(removed)
+  if (cid === null) throw new InvalidRequestError(`${JSON.stringify(removed.slice(0, 80))} is not the id of a request`)
+  return { cid, owner, requestId: removed }
+}
+
+const update = z.object({ cid, bytes: size, allocations })
+export type LoggedUpdate = ValueOf<typeof update>
+export const updates = field.list(update, maxPins)
 
 /** What a client asks for. */
 export const pinsetRequest = field.oneof({
-  pin: ['pin', pinRequest],
-  unpin: ['cid', cid],
-  'pin-many': ['pins', manyRequests],
-  'unpin-many': z.object({ cids }),
+  pin: ['pin', loggedRequest],
+  unpin: ['removal', removal],
+  'pin-many': ['pins', manyPins],
+  'unpin-many': z.object({ removals }),
+  'update-many': z.object({ updates }),
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>
@@ -148,7 +203,12 @@ export type KeyedOutcome = PinOutcome | UnpinOutcome
 export type OperationOutcome = KeyedOutcome | PinManyOutcome
 
 export const outcome = field.oneof({
-  pinned: z.object({ pin: wholePin, modifiedIndex: field.int({ min: 1 }), changed: z.boolean() }),
+  pinned: z.object({
+    pin: wholePin,
+    request: rowRequest.extend({ cid }),
+    modifiedIndex: field.int({ min: 1 }),
+    changed: z.boolean(),
+  }),
   refused: ['reason', field.text({ max: 1024 })],
   conflict: ['modifiedIndex', index],
   expired: field.empty,

@@ -8,29 +8,19 @@ import {
   PIN_MANY_LIMITS,
   type PinManyOptions,
   RefusedError,
-  type WriteOptions,
+  type PinWriteOptions,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import type { MembershipChange } from '../membership/membership-change.ts'
+import { cidsOf, type Envelope } from './entry-codec.ts'
 import { bytesKey, parseIdempotencyKey, type RequestId } from './fields.ts'
 import { encodePinsetRequest, type PinsetRequest } from './pin-codec.ts'
 
 /** A pin or unpin before the leader has added allocations and time. */
-export interface ProposedOperation {
-  readonly requestId: RequestId
-  readonly idempotencyKey: Uint8Array | null
-  readonly ifModifiedIndex: number | null
-  /** The user who asked for the operation. Empty: not known. */
-  readonly actor: string
-  /** The id of the only request of the Pinning Service API that changes. Empty: the pin itself changes. */
-  readonly serviceRequest: string
-  /** See `WriteOptions.isUpload`. */
-  readonly isUpload: boolean
+export interface ProposedOperation extends Omit<Envelope, 'timeMs'> {
   readonly request: PinsetRequest
-  /** Only the peer that received the request computes it. Another release, or a decoded copy of the request, could give another one. */
-  readonly fingerprint: Uint8Array
 }
 
 /**
@@ -73,23 +63,23 @@ export function errorToResponse(error: Error): LeaderResponse {
 /** Check a client's request and compute its fingerprint. @throws {InvalidRequestError} an option is invalid. */
 export function askedOf(
   request: ProposedOperation['request'],
-  options: WriteOptions & PinManyOptions,
+  options: PinWriteOptions & PinManyOptions,
 ): Omit<ProposedOperation, 'requestId'> {
-  const { idempotencyKey, serviceRequest = '', isUpload = false } = options
+  const { idempotencyKey, isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
   }
-  if (request.kind === 'pin-many') checkMany(request.pins.map(({ cid }) => cid))
-  if (request.kind === 'unpin-many') checkMany(request.cids)
+  checkMany(cidsOf(request))
   return {
     idempotencyKey: idempotencyKey === undefined ? null : parseIdempotencyKey(idempotencyKey),
     ifModifiedIndex,
     actor: options.actor ?? '',
-    serviceRequest,
+    ifNameUnchangedSince,
+    isNew,
     isUpload,
     request,
-    fingerprint: fingerprintOf({ request, ifModifiedIndex, serviceRequest }),
+    fingerprint: fingerprintOf({ request, ifModifiedIndex, isNew }),
   }
 }
 
@@ -102,13 +92,16 @@ function checkMany(cids: readonly CID[]): void {
   }
 }
 
-/** SHA-256 of the client's request, without what the leader adds. All attempts of one request have the same fingerprint. */
+/**
+ * SHA-256 of the client's request, without what the leader adds. Only the peer that received the request computes it: another release, or a decoded
+ * copy of the request, could give another one.
+ */
 export function fingerprintOf({
   request,
   ifModifiedIndex,
-  serviceRequest,
-}: Pick<ProposedOperation, 'request' | 'ifModifiedIndex' | 'serviceRequest'>): Uint8Array {
-  const head = JSON.stringify([ifModifiedIndex, serviceRequest])
+  isNew,
+}: Pick<ProposedOperation, 'request' | 'ifModifiedIndex' | 'isNew'>): Uint8Array {
+  const head = JSON.stringify([ifModifiedIndex, isNew])
   const bytes = Buffer.concat([Buffer.from(`${head.length}:${head}`), encodePinsetRequest(request)])
   // With the output `buffer`, Node.js allocates memory outside of the heap, which takes longer than the hash.
   return new Uint8Array(Buffer.from(hash('sha256', bytes, 'binary'), 'binary'))

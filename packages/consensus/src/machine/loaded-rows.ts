@@ -4,14 +4,19 @@
  * Applying entries is synchronous: all rows that it reads must be loaded before. `missingRows` finds out which rows these are.
  */
 import type { Row, RowKey, StateMeta, StateStore } from '@pinset/interface'
+import { cidOfRequestId } from '@pinset/model'
 import { invariant } from '@pinset/raft'
+import type { CID } from 'multiformats/cid'
 
 import { cidsOf, type DecodedEntry, type Operation } from '../codec/entry-codec.ts'
 import { bytesEqual, bytesKey } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
 import { StateDigest } from './digests.ts'
+import { ownerRowKey } from './owner-table.ts'
 import {
   type CommittedClock,
+  decodePinRow,
+  nameRowKey,
   decodeExpiryQueue,
   decodeExpiryRow,
   decodeOriginRow,
@@ -159,7 +164,9 @@ export function* missingRows(
       expirable += expirableRows(0)
     }
   }
-  for (;;) {
+  for (let round = 0; ; round++) {
+    // The first round has loaded the pins.
+    if (round === 1) wantOwners(loaded, want)
     for (const use of origins.values()) wantRemovedPins(use, want)
     if (expirable > 0) wantExpired(clock, expirable, want)
     if (missing.size === 0) return
@@ -184,12 +191,27 @@ interface OriginUse {
 function wantOperation(operation: Operation, origins: Map<string, OriginUse>, want: Want): void {
   const { requestId, idempotencyKey } = operation.envelope
   for (const cid of cidsOf(operation)) want(pinRowKey(cid))
+  if (operation.kind === 'pin' && operation.pin.name !== '') want(nameRowKey(operation.pin))
+  if (operation.kind === 'unpin' && operation.removal.ifRequestExists !== undefined)
+    want(pinRowKey(cidOfRequestId(operation.removal.ifRequestExists) as CID))
+  const pins = operation.kind === 'pin' ? [operation.pin] : operation.kind === 'pin-many' ? operation.pins : []
+  for (const owner of new Set(pins.map((pin) => pin.owner))) want(ownerRowKey(owner))
   if (idempotencyKey !== null) want(idempotencyRowKey(idempotencyKey))
   const text = `${requestId.peerId} ${requestId.storageId}`
   const use = origins.get(text) ?? { key: originRowKey(requestId), lowWater: 0, serials: new Set() }
   origins.set(text, use)
   use.lowWater = Math.max(use.lowWater, requestId.lowWater)
   use.serials.add(requestId.serial)
+}
+
+/** A change of a pin may change the usage of all its owners. */
+function wantOwners(loaded: LoadedRows, want: Want): void {
+  const owners = new Set<string>()
+  for (const { key, value } of loaded.values()) {
+    if (key.table === 'pin' && value !== undefined)
+      for (const { owner } of decodePinRow(value).requests) owners.add(owner)
+  }
+  for (const owner of owners) want(ownerRowKey(owner))
 }
 
 function wantRemovedPins({ key, lowWater, serials }: OriginUse, want: Want): void {

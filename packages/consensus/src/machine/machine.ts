@@ -4,7 +4,7 @@
  * The result depends only on the state and the entries. So all peers have the same state at the same index, whatever number of entries each
  * of them applies at a time. The machine has no I/O, clock or randomness, and throws only when the state is damaged.
  */
-import type { Pin, PinsetChange, StateMeta, StateWrite } from '@pinset/interface'
+import type { Pin, PinRecord, PinsetChange, StateMeta, StateWrite } from '@pinset/interface'
 import { invariant } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
@@ -16,7 +16,9 @@ import { extendChain } from './digests.ts'
 import { IdempotencyTable } from './idempotency-table.ts'
 import { expirableRows, type LoadedRows, ChangingRows } from './loaded-rows.ts'
 import { OriginTable } from './origin-table.ts'
-import { countAllocations, indexChanges } from './pin-index.ts'
+import { OwnerTable } from './owner-table.ts'
+import { countPins, indexChanges } from './pin-index.ts'
+import { PinTable } from './pin-table.ts'
 import { type AppliedOperation } from './rows.ts'
 
 export interface AppliedEntry {
@@ -61,8 +63,9 @@ export function applyEntries(meta: StateMeta, entries: readonly DecodedEntry[], 
   const origins = new OriginTable(rows)
   const idempotency = new IdempotencyTable(rows, meta.committedTimeMs)
   const members = membershipOrNone(meta.membership)
-  const { pinCount } = meta
-  const run: MachineRun = { rows, origins, idempotency, members, pinCount, changes: new Map(), history: [], actor: '' }
+  const owners = new OwnerTable(rows)
+  const pins = new PinTable(rows, owners)
+  const run: MachineRun = { rows, origins, idempotency, owners, pins, members }
   const next: { -readonly [Key in keyof StateMeta]: StateMeta[Key] } = { ...meta }
   const applied: AppliedEntry[] = []
   for (const { entry, content } of entries) {
@@ -90,26 +93,31 @@ export function applyEntries(meta: StateMeta, entries: readonly DecodedEntry[], 
     applied.push({ term, index, operations, membership: content.kind === 'membership' ? content.membership : null })
   }
   origins.flush()
+  owners.flush()
   idempotency.flush()
   const { puts, deletes, digest } = rows.finish(meta.digest)
   const { committedTimeMs } = idempotency
-  const changes = [...run.changes.values()]
+  const changes = [...pins.changes.values()]
+  // A new size alone is no event.
+  const written = changes.filter(({ before, after }) => before?.modifiedIndex !== after?.modifiedIndex)
   return {
     write: {
       puts,
       deletes,
       index: indexChanges(meta, changes),
-      meta: { ...next, ...countAllocations(meta, changes), digest, committedTimeMs, pinCount: run.pinCount },
+      meta: { ...next, ...countPins(meta, changes), digest, committedTimeMs },
     },
     entries: applied,
-    pinned: changes.map(({ after }) => after).filter((pin) => pin !== null),
-    moved: changes.flatMap(({ before, after }) => (after !== null && isMoved(before, after) ? after : [])),
-    unpinned: changes.filter(({ after }) => after === null).map(({ cid }) => cid),
-    history: run.history,
+    pinned: written.flatMap(({ after }) => after?.pin ?? []),
+    moved: written.flatMap(({ before, after }) => (after !== undefined && isMoved(before, after) ? after.pin : [])),
+    unpinned: written.flatMap(({ before, after }) =>
+      after === undefined && before !== undefined ? before.pin.cid : [],
+    ),
+    history: pins.history,
     idempotencyKeys: entries.some(({ content }) => content.kind !== 'noop') ? idempotency.count : null,
   }
 }
 
-function isMoved(before: Pin | null, after: Pin): boolean {
-  return before !== null && before.allocations.join() !== after.allocations.join()
+function isMoved(before: PinRecord | undefined, after: PinRecord): boolean {
+  return before !== undefined && before.pin.allocations.join() !== after.pin.allocations.join()
 }

@@ -10,16 +10,9 @@ import type { Pin, RowKey } from '@pinset/interface'
 
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
-import { encodePinContent } from '../codec/pin-codec.ts'
+import { encodePin } from '../codec/pin-codec.ts'
 import type { ChangingRows } from './loaded-rows.ts'
-import {
-  type FinishedRequest,
-  decodeOriginRow,
-  encodeOriginRow,
-  encodePinRow,
-  originRowKey,
-  removedPinRowKey,
-} from './rows.ts'
+import { type FinishedRequest, decodeOriginRow, encodeOriginRow, originRowKey, removedPinRowKey } from './rows.ts'
 
 interface Origin {
   readonly key: RowKey
@@ -33,7 +26,7 @@ export type Admittance =
   | { readonly kind: 'new' }
   /** The request is not above the low-water mark. */
   | { readonly kind: 'forgotten' }
-  /** `removed`: the row of the pin that an `unpinned` request removed. */
+  /** `removed`: the encoded pin that an `unpinned` request removed. */
   | { readonly kind: 'answered'; readonly request: FinishedRequest; readonly removed: Uint8Array | undefined }
   /** The table keeps as many responses of this origin as it may. */
   | { readonly kind: 'full' }
@@ -63,10 +56,7 @@ export class OriginTable {
     const origin = this.#origin(requestId)
     origin.open.set(requestId.serial, request)
     origin.changed = true
-    if (removed === null) return
-    const { timestampMs } = removed
-    const row = { content: encodePinContent(removed), timestampMs, modifiedIndex: request.revision }
-    this.#rows.insert(removedPinRowKey(origin.key, requestId.serial), encodePinRow(row))
+    if (removed !== null) this.#rows.insert(removedPinRowKey(origin.key, requestId.serial), encodePin(removed))
   }
 
   /** Write the changed rows to the state. */

@@ -1,5 +1,5 @@
 /**
- * Indexes of the pinset: by due time, by name, and by the requests of the Pinning Service API. Each peer computes them from the pins, so they are not
+ * Indexes of the requests: by due time, name, owner and successor. Each peer computes them from the pins, so they are not
  * part of the digest and of snapshots. A peer builds them again when a newer version needs other keys.
  *
  * There is no index by allocation. One more key costs 9 µs on each peer, and every pin would need several.
@@ -9,102 +9,111 @@ import {
   type IndexKey,
   type IndexRange,
   type PeerId,
-  type Pin,
-  type PinSelection,
-  type RequestsOptions,
+  type PinRecord,
+  type RequestSelection,
   STATE_INDEXES,
   type StateMeta,
   type StateStore,
 } from '@pinset/interface'
-import { requestsIn } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { cidFromBytes } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { bytesKey } from '../codec/fields.ts'
 import { decodePinRecord } from './rows.ts'
 
 /** Increase this number when the keys change. */
-const INDEX_VERSION = 2
+const INDEX_VERSION = 3
 /** Exists when the indexes are complete. */
 export const VERSION_KEY: IndexKey = Object.freeze({ index: 'version', key: Uint8Array.of(INDEX_VERSION) })
 
-export type IndexedSelection = Extract<PinSelection, { readonly by: 'name' | 'due' }>
-
-/** A pin before and after a list of entries. Null: there is no pin. */
+/** A pin before and after a change. Undefined: there is no pin. */
 export interface PinChange {
-  readonly before: Pin | null
-  readonly after: Pin | null
+  readonly before: PinRecord | undefined
+  readonly after: PinRecord | undefined
 }
 
-/** The keys of a pin begin with this text. No name contains the character 0. */
-function namePrefix(name: string): Uint8Array {
-  return Buffer.from(`${name}\0`)
+const LATEST_MS = Number.MAX_SAFE_INTEGER
+const TIME_BYTES = 8
+
+/**
+ * Joins the parts of a key. A text ends with the character 0, which no name contains. The keys are:
+ *
+ * - `due`: expiry, CID
+ * - `owner`: owner, age, name, CID
+ * - `name`: name, owner, age, CID
+ * - `successor`: successor, then as `name`
+ *
+ * The age is `LATEST_MS` less the creation time, so the newest request comes first.
+ */
+function keyOf(...parts: readonly (string | number | Uint8Array)[]): Uint8Array {
+  const lengthOf = (part: (typeof parts)[number]): number =>
+    typeof part === 'string' ? Buffer.byteLength(part) + 1 : typeof part === 'number' ? TIME_BYTES : part.length
+  const key = Buffer.allocUnsafe(parts.reduce<number>((sum, part) => sum + lengthOf(part), 0))
+  let at = 0
+  for (const part of parts) {
+    if (typeof part === 'string') at += key.write(`${part}\0`, at)
+    else if (typeof part === 'number') at = key.writeDoubleBE(part, at)
+    else {
+      key.set(part, at)
+      at += part.length
+    }
+  }
+  return key
 }
 
-/** Sorts the keys by time. */
-function timePrefix(timeMs: number): Uint8Array {
-  const bytes = new Uint8Array(8)
-  new DataView(bytes.buffer).setBigUint64(0, BigInt(timeMs))
-  return bytes
-}
-
-const REQUEST_ID_BYTES = 16
-
-/** The keys of one user begin with the name of the user. Then comes the complement of the id, so the newest request is the first. */
-function requestPrefix(owner: string, id = ''): Uint8Array {
-  return Buffer.concat([namePrefix(owner), complement(Buffer.from(id, 'hex'))])
-}
-
-function complement(bytes: Uint8Array): Uint8Array {
-  return bytes.map((byte) => byte ^ 0xff)
-}
-
-export function requestRangeOf({ owner, id, before, after, signal }: RequestsOptions): IndexRange {
+export function requestRangeOf(select: RequestSelection): IndexRange {
+  if (select.by === 'successor')
+    return { index: 'successor', prefix: select.successor === undefined ? keyOf() : keyOf(select.successor) }
+  if (select.by === 'name') {
+    const { name, owner } = select
+    return {
+      index: 'name',
+      prefix: name === undefined ? keyOf() : owner === undefined ? keyOf(name) : keyOf(name, owner),
+    }
+  }
+  const { owner, beforeMs, afterMs } = select
+  const ageOf = (timeMs: number): number => LATEST_MS - Math.min(Math.max(timeMs, 0), LATEST_MS)
   return {
-    index: 'service-request',
-    prefix: requestPrefix(owner, id),
-    // The keys of this id have a name after the id. Names are UTF-8, which does not contain the byte 255.
-    ...(before === undefined ? {} : { after: Buffer.concat([requestPrefix(owner, before), Uint8Array.of(0xff)]) }),
-    ...(after === undefined ? {} : { before: requestPrefix(owner, after) }),
-    signal,
+    index: 'owner',
+    prefix: keyOf(owner),
+    // No name begins with the byte 255.
+    ...(beforeMs !== undefined && { after: keyOf(owner, ageOf(beforeMs), Uint8Array.of(255)) }),
+    ...(afterMs !== undefined && { before: keyOf(owner, ageOf(afterMs)) }),
   }
 }
 
-/** The properties are read from the key when they are needed, because somebody who counts many requests may need none. */
-export function requestOfKey(key: Uint8Array): IndexedRequest {
-  const idAt = key.indexOf(0) + 1
-  const nameAt = idAt + REQUEST_ID_BYTES
-  return {
-    get id() {
-      return Buffer.from(complement(key.subarray(idAt, nameAt))).toString('hex')
-    },
-    get name() {
-      return Buffer.from(key.subarray(nameAt, key.indexOf(0, nameAt))).toString('utf8')
-    },
-    get cid() {
-      return CID.decode(key.subarray(key.indexOf(0, nameAt) + 1))
-    },
-  }
+export function requestOfKey(bytes: Uint8Array, by: RequestSelection['by']): IndexedRequest {
+  const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  let at = 0
+  const text = (): string => key.toString('utf8', at, (at = key.indexOf(0, at) + 1) - 1)
+  const successor = by === 'successor' ? { successor: text() } : {}
+  const first = by === 'owner' ? undefined : text()
+  const owner = text()
+  const createdMs = LATEST_MS - key.readDoubleBE(at)
+  at += TIME_BYTES
+  const name = first ?? text()
+  return { ...successor, name, owner, createdMs, cid: cidFromBytes(key.subarray(at)) }
 }
 
-/** The keys of the selected pins. @param after - only pins after this CID. */
-export function indexRangeOf(select: IndexedSelection, after: CID | undefined): IndexRange {
-  if (select.by === 'due') return { index: 'due', before: timePrefix(select.beforeMs) }
-  const prefix = namePrefix(select.name)
-  return { index: 'name', prefix, ...(after === undefined ? {} : { after: Buffer.concat([prefix, after.bytes]) }) }
+export function dueRangeOf(beforeMs: number): IndexRange {
+  return { index: 'due', before: keyOf(beforeMs) }
 }
 
-export function cidOfKey(key: Uint8Array, { by }: IndexedSelection): CID {
-  return CID.decode(key.subarray(by === 'due' ? 8 : key.indexOf(0) + 1))
+export function cidOfDueKey(key: Uint8Array): CID {
+  return cidFromBytes(key.subarray(TIME_BYTES))
 }
 
-export function indexKeysOf({ cid, name, expireAtMs, metadata }: Pin): readonly IndexKey[] {
+export function indexKeysOf({ pin: { cid }, requests }: PinRecord): readonly IndexKey[] {
   const keys: IndexKey[] = []
-  if (expireAtMs !== null) keys.push({ index: 'due', key: Buffer.concat([timePrefix(expireAtMs), cid.bytes]) })
-  if (name !== '') keys.push({ index: 'name', key: Buffer.concat([namePrefix(name), cid.bytes]) })
-  for (const { id, owner, name } of requestsIn(metadata)) {
-    const key = Buffer.concat([requestPrefix(owner, id), namePrefix(name), cid.bytes])
-    keys.push({ index: 'service-request', key })
+  let dueMs = Infinity
+  for (const { owner, name, createdMs, expireAtMs, successor } of requests) {
+    const age = LATEST_MS - createdMs
+    keys.push({ index: 'owner', key: keyOf(owner, age, name, cid.bytes) })
+    if (name !== '') keys.push({ index: 'name', key: keyOf(name, owner, age, cid.bytes) })
+    if (successor !== undefined) keys.push({ index: 'successor', key: keyOf(successor, name, owner, age, cid.bytes) })
+    dueMs = Math.min(dueMs, expireAtMs ?? Infinity)
   }
+  if (dueMs < Infinity) keys.push({ index: 'due', key: keyOf(dueMs, cid.bytes) })
   return keys
 }
 
@@ -116,11 +125,10 @@ export function indexChanges(
   const puts: IndexKey[] = appliedIndex === 0 ? [VERSION_KEY] : []
   const deletes: IndexKey[] = []
   for (const { before, after } of changes) {
-    const now = after === null ? [] : indexKeysOf(after)
-    puts.push(...now)
-    if (before === null) continue
-    const kept = new Set(now.map(textOf))
-    for (const key of indexKeysOf(before)) if (!kept.has(textOf(key))) deletes.push(key)
+    const now = after === undefined ? [] : indexKeysOf(after)
+    const old = new Map(before && indexKeysOf(before).map((key) => [textOf(key), key]))
+    for (const key of now) if (old.size === 0 || !old.delete(textOf(key))) puts.push(key)
+    deletes.push(...old.values())
   }
   return { puts, deletes }
 }
@@ -129,11 +137,11 @@ function textOf({ index, key }: IndexKey): string {
   return `${index} ${bytesKey(key)}`
 }
 
-/** How many pins each peer has to hold, not counting pins that all peers hold. */
-export function countAllocations(
-  { allocatedPins, allocatedPeers }: StateMeta,
+/** The number of pins, and how many of them each peer has to hold, not counting pins that all peers hold. */
+export function countPins(
+  { pinCount, allocatedPins, allocatedPeers }: StateMeta,
   changes: readonly PinChange[],
-): Pick<StateMeta, 'allocatedPins' | 'allocatedPeers'> {
+): Pick<StateMeta, 'pinCount' | 'allocatedPins' | 'allocatedPeers'> {
   const counts = new Map(allocatedPeers.map(({ peerId, pins }) => [peerId, pins]))
   let sum = allocatedPins
   const count = (allocations: readonly PeerId[] = [], by: 1 | -1): void => {
@@ -141,12 +149,13 @@ export function countAllocations(
     for (const peer of allocations) counts.set(peer, (counts.get(peer) ?? 0) + by)
   }
   for (const { before, after } of changes) {
-    count(before?.allocations, -1)
-    count(after?.allocations, 1)
+    pinCount += Number(after !== undefined) - Number(before !== undefined)
+    count(before?.pin.allocations, -1)
+    count(after?.pin.allocations, 1)
   }
-  if (sum === allocatedPins && sum === 0) return { allocatedPins, allocatedPeers }
+  if (sum === allocatedPins && sum === 0) return { pinCount, allocatedPins, allocatedPeers }
   const sorted = [...counts].filter(([, pins]) => pins > 0).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  return { allocatedPins: sum, allocatedPeers: sorted.map(([peerId, pins]) => ({ peerId, pins })) }
+  return { pinCount, allocatedPins: sum, allocatedPeers: sorted.map(([peerId, pins]) => ({ peerId, pins })) }
 }
 
 /** Build the indexes if they are missing or have another version. Nobody else may write to the state meanwhile. */
@@ -170,7 +179,7 @@ export async function buildIndexes(state: StateStore): Promise<void> {
   }
   for await (const rows of snapshot.rows({ table: 'pin' })) {
     await write(
-      rows.flatMap(({ value }) => indexKeysOf(decodePinRecord(value).pin)),
+      rows.flatMap(({ value }) => indexKeysOf(decodePinRecord(value))),
       [],
     )
   }

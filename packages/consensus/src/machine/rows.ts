@@ -1,22 +1,26 @@
-import { CorruptError, type Pin, type PinRecord, type RowKey } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
-import type { CID } from 'multiformats/cid'
-import * as z from 'zod'
-
 /**
  * The rows of the state: their keys and values.
  *
- * - `pin`: CID → content, time and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
+ * - `pin`: CID → requests, allocations, size and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
+ * - `owner`: owner → usage and quota.
+ * - `name`: hash of owner and name → the last entry that wrote a version.
  * - `origin`: peer and database → the low-water mark and the responses above it.
  * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
  * - `idempotency`: idempotency key → fingerprint and outcome.
  * - `expiry`: a queue of idempotency keys, in the order in which they expire. The row `00` contains both ends of the queue.
  */
+import { CorruptError, MAX_ROW_BYTES, type PinRecord, QUOTA_REFUSALS, type RowKey } from '@pinset/interface'
+import type { PeerId, StoredRequest } from '@pinset/interface'
+import { mergeRequests } from '@pinset/model'
+import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import type { CID } from 'multiformats/cid'
+import { crc32 } from 'node:zlib'
+import * as z from 'zod'
+
 import type { Operation } from '../codec/entry-codec.ts'
-import { hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
+import { cid, hash, idempotencyKey, index, timeMs } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
-import type { OperationOutcome } from '../codec/pin-codec.ts'
-import { decodePinContent, outcome } from '../codec/pin-codec.ts'
+import { allocations, type OperationOutcome, outcome, rowRequest, size } from '../codec/pin-codec.ts'
 
 const encoder = new TextEncoder()
 
@@ -24,27 +28,55 @@ function writeUint64(bytes: Uint8Array, at: number, value: number): void {
   new DataView(bytes.buffer, bytes.byteOffset).setBigUint64(at, BigInt(value))
 }
 
+/** state.proto describes the fields. */
+export interface PinRow {
+  readonly requests: readonly StoredRequest[]
+  readonly allocations: readonly PeerId[]
+  readonly bytes?: number | undefined
+  readonly modifiedIndex: number
+}
+
+const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
   'pin row',
   pb.PinRow,
-  z.object({ content: field.bytes(), timestampMs: timeMs, modifiedIndex: field.int({ min: 1 }) }),
+  z.object({ cid, requests, allocations, bytes: size, modifiedIndex: field.int({ min: 1 }) }),
 )
-export type PinRow = ValueOf<typeof pinRow>
-export const { encode: encodePinRow, decode: decodePinRow } = pinRow
+
+export function encodePinRow(row: PinRow): Uint8Array {
+  return pinRow.encode({ ...row, cid: (row.requests[0] as StoredRequest).cid })
+}
+
+/** @throws {CorruptError} */
+export function decodePinRow(value: Uint8Array): PinRow {
+  const { cid, requests, allocations, bytes, modifiedIndex } = pinRow.decode(value)
+  return { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
+}
 
 /** The key of the row of a pin: the bytes of its CID. So CIDv0 and CIDv1 of the same content are different pins. */
 export function pinRowKey(cid: CID): RowKey {
   return { table: 'pin', key: cid.bytes }
 }
 
-export function pinOfRow(row: PinRow): Pin {
-  return { ...decodePinContent(row.content), timestampMs: row.timestampMs }
+export function recordOfRow(row: PinRow): PinRecord {
+  return { pin: mergeRequests(row.requests, row), requests: row.requests, modifiedIndex: row.modifiedIndex }
 }
 
 /** @throws {CorruptError} */
 export function decodePinRecord(value: Uint8Array): PinRecord {
-  const row = decodePinRow(value)
-  return { pin: pinOfRow(row), modifiedIndex: row.modifiedIndex }
+  return recordOfRow(decodePinRow(value))
+}
+
+export const { encode: encodeNameRow, decode: decodeNameRow } = createCodec(
+  'name row',
+  pb.NameRow,
+  z.object({ modifiedIndex: index }),
+)
+
+/** A row for each name would have to be deleted with its last version. A fixed number of shared rows needs no such care. */
+export function nameRowKey({ owner, name }: Pick<StoredRequest, 'owner' | 'name'>): RowKey {
+  const sum = crc32(`${owner}\0${name}`)
+  return { table: 'name', key: Uint8Array.of(sum >>> 8, sum) }
 }
 
 /**
@@ -62,9 +94,10 @@ export const REFUSALS = Object.freeze({
     'the request id was used for another request; the peer that received the request must use each serial once',
   serialForgotten:
     'the cluster has already forgotten this request id; the peer that received the request must use each serial once',
-  tooManyRequests:
-    'the pin has no room for all of its metadata and requests of the Pinning Service; delete some requests, or use less metadata',
+  tooManyRequests: 'this CID has too many pin requests; remove old versions of it, or use less metadata',
   changedMeanwhile: 'somebody else has changed this pin meanwhile',
+  pinQuota: QUOTA_REFUSALS.pins,
+  byteQuota: QUOTA_REFUSALS.bytes,
 })
 
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {

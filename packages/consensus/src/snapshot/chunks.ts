@@ -5,6 +5,7 @@
  */
 import {
   CorruptError,
+  MAX_ROW_BYTES,
   type Row,
   type RowKey,
   STATE_TABLES,
@@ -29,7 +30,7 @@ export const SNAPSHOT_LIMITS = Object.freeze({
   /** The next row begins a new chunk when the chunk would become larger than this. */
   cutChunkBytes: 128 * 1024,
   maxKeyBytes: 1024,
-  maxValueBytes: 64 * 1024,
+  maxValueBytes: MAX_ROW_BYTES,
   maxSnapshotIdBytes: 512,
 })
 

@@ -148,7 +148,7 @@ export class SnapshotReception {
 
   async #write({ receiver, verifier }: Reception, chunk: Uint8Array): Promise<void> {
     const rows = verifier.accept(chunk)
-    const pins = rows.filter(({ table }) => table === 'pin').map(({ value }) => decodePinRecord(value).pin)
+    const pins = rows.filter(({ table }) => table === 'pin').map(({ value }) => decodePinRecord(value))
     if (rows.length > 0) await receiver.write(rows, pins.flatMap(indexKeysOf))
   }
 

@@ -3,27 +3,26 @@ import {
   InvalidRequestError,
   NotFoundError,
   type Pin,
-  type PinRequest,
+  type PinRecord,
   type ReplicationFactors,
 } from '@pinset/interface'
-import { ownMetadata } from '@pinset/model'
+import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import type { LoggedRequest } from '../codec/pin-codec.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
 
 export interface CompletionContext {
   readonly nowMs: number
-  /** See `WriteOptions.isUpload`. @default false */
-  readonly isUpload?: boolean
   /** The factors of a pin that has none of its own. */
   readonly defaults: ReplicationFactors
   /** The present pin of a CID that `pinsToRead` has named. */
-  readonly find: (cid: CID) => Pin | undefined
+  readonly find: (cid: CID) => PinRecord | undefined
   readonly allocate: PinsetConsensusComponents['allocate']
 }
 
 /** The CIDs whose present pins `completePin` needs. Empty for a pin that all peers hold. */
-export function pinsToRead(request: PinRequest, defaults: ReplicationFactors): readonly CID[] {
+export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors): readonly CID[] {
   const { cid, pinUpdate } = request
   if (pinUpdate !== null) return [cid, pinUpdate]
   return isEverywhere(factorsOf(request, defaults)) ? [] : [cid]
@@ -34,9 +33,11 @@ export function pinsToRead(request: PinRequest, defaults: ReplicationFactors): r
  * @throws {NotFoundError} the pin to update does not exist.
  * @throws {RefusedError} too few peers can hold the pin.
  */
-export function completePin(given: PinRequest, context: CompletionContext): Pin {
+export function completePin(given: LoggedRequest, context: CompletionContext): LoggedRequest {
   const { nowMs, defaults, find, allocate } = context
-  const updated = given.pinUpdate === null ? undefined : find(given.pinUpdate)
+  const old = given.pinUpdate === null ? undefined : find(given.pinUpdate)
+  // An administrator may update the pin of any owner.
+  const updated = (ownedBy(old, given.owner) ?? (given.owner === '' ? old : undefined))?.pin
   if (given.pinUpdate !== null && updated === undefined) {
     throw new NotFoundError(
       `${given.pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`,
@@ -46,29 +47,24 @@ export function completePin(given: PinRequest, context: CompletionContext): Pin 
   checkExpiry(request, find(request.cid), nowMs)
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
-  const pin = { ...request, replicationFactorMin, replicationFactorMax, timestampMs: dateOf(request, context) }
+  const pin = { ...request, replicationFactorMin, replicationFactorMax }
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
-  const present = [find(request.cid), updated].flatMap((known) => known?.allocations ?? [])
+  const present = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
   const { cid, userAllocations } = request
   return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, present: [...new Set(present)] }) }
 }
 
-/** A new version becomes the newest one, also if its content was pinned before. 0: an existing pin keeps its date. */
-function dateOf({ cid, pinUpdate, timestampMs }: PinRequest, { nowMs, isUpload = false }: CompletionContext): number {
-  const isNewVersion = isUpload || (pinUpdate !== null && !pinUpdate.equals(cid))
-  return timestampMs || (isNewVersion ? nowMs : 0)
-}
-
-/** The clock of a client may be wrong. A pin that only moves to other peers may have an old time. */
-function checkExpiry({ expireAtMs }: PinRequest, present: Pin | undefined, nowMs: number): void {
-  if (expireAtMs === null || expireAtMs > nowMs || expireAtMs === present?.expireAtMs) return
+/** The clock of a client may be wrong. A request that only gets other options may have an old time. */
+function checkExpiry({ expireAtMs }: LoggedRequest, present: PinRecord | undefined, nowMs: number): void {
+  if (expireAtMs === null || expireAtMs > nowMs || present?.requests.some((each) => each.expireAtMs === expireAtMs))
+    return
   throw new InvalidRequestError(
     `the pin would be removed at once: by the clocks of the cluster, ${new Date(expireAtMs).toISOString()} has passed. Check the clock of your machine`,
   )
 }
 
 /** A new version of a pin has the options of the old one, except those that the request names. It expires only if the request says so. */
-function inherit(request: PinRequest, old: PinRequest, present: Pin | undefined): PinRequest {
+function inherit(request: LoggedRequest, old: Pin, present: PinRecord | undefined): LoggedRequest {
   const given = request.replicationFactorMin === 0 && request.replicationFactorMax === 0 ? old : request
   return {
     ...request,
@@ -79,7 +75,7 @@ function inherit(request: PinRequest, old: PinRequest, present: Pin | undefined)
     replicationFactorMin: given.replicationFactorMin,
     replicationFactorMax: given.replicationFactorMax,
     name: request.name || old.name,
-    metadata: Object.keys(request.metadata).length > 0 ? request.metadata : ownMetadata(old.metadata),
+    metadata: Object.keys(request.metadata).length > 0 ? request.metadata : old.metadata,
     origins: request.origins.length > 0 ? request.origins : old.origins,
     userAllocations: request.userAllocations.length > 0 ? request.userAllocations : old.userAllocations,
   }
@@ -87,7 +83,7 @@ function inherit(request: PinRequest, old: PinRequest, present: Pin | undefined)
 
 /** 0 means the default of the cluster. If a default does not fit the other factor, both are the same. */
 function factorsOf(
-  { replicationFactorMin, replicationFactorMax }: PinRequest,
+  { replicationFactorMin, replicationFactorMax }: LoggedRequest,
   defaults: ReplicationFactors,
 ): ReplicationFactors {
   let { min, max } = defaults

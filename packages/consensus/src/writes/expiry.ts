@@ -1,5 +1,6 @@
-/** A leader task of the leader: unpins each pin once its time has passed. */
-import type { Consensus, LeaderTask, PinRecord } from '@pinset/interface'
+/** A leader task: removes each pin request once its time has passed. */
+import type { Consensus, LeaderTask, PinRecord, StoredRequest } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 
 import type { MemberClocks } from '../membership/member-clocks.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
@@ -14,23 +15,25 @@ export function expiry(
   clocks: Pick<MemberClocks, 'passedMs'>,
   { clock, logger }: Pick<PinsetConsensusComponents, 'clock' | 'logger'>,
 ): LeaderTask {
-  const duePins = async (signal: AbortSignal): Promise<readonly PinRecord[]> => {
+  const duePins = async (beforeMs: number, signal: AbortSignal): Promise<readonly PinRecord[]> => {
     const due: PinRecord[] = []
-    const beforeMs = Math.max(0, clocks.passedMs())
     await using view = await consensus.state({ signal })
     for await (const record of view.pins({ select: { by: 'due', beforeMs }, limit: MAX_PINS, signal })) due.push(record)
     return due
   }
   return async ({ signal }) => {
     for (;;) {
-      const due = await duePins(signal)
+      const beforeMs = Math.max(0, clocks.passedMs())
+      const due = await duePins(beforeMs, signal)
       // Somebody may have changed the pin in the meantime. Then it stays.
-      const unpins = due.map(({ pin, modifiedIndex }) =>
-        consensus.logUnpin(pin.cid, { ifModifiedIndex: modifiedIndex, signal }),
-      )
+      const unpins = due.map(({ pin, requests, modifiedIndex }) => {
+        const expired = requests.find(({ expireAtMs }) => expireAtMs !== null && expireAtMs < beforeMs)
+        const requestId = requestIdOf(expired as StoredRequest)
+        return consensus.logUnpin(pin.cid, { requestId, ifModifiedIndex: modifiedIndex, signal })
+      })
       const removed = (await Promise.all(unpins)).filter(({ outcome }) => outcome.kind === 'unpinned').length
       if (removed > 0) logger.info('Removed expired pins', { pins: removed })
-      if (due.length < MAX_PINS) await delay(clock, INTERVAL_MS, signal)
+      if (removed === 0) await delay(clock, INTERVAL_MS, signal)
     }
   }
 }

@@ -4,7 +4,7 @@
  * It proposes an entry when no write is under way, or when the entry is full. An entry contains at most one operation for each CID. The index of the
  * entry is the revision of the pin, so a conditional write must find only one state of the pin at each revision.
  */
-import { type Member, OverloadedError, type Pin, type PinRequest, RefusedError } from '@pinset/interface'
+import { type Member, OverloadedError, type PinRecord, RefusedError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 import {
@@ -13,7 +13,6 @@ import {
   encodeOperation,
   type Envelope,
   type Operation,
-  pinOperation,
   rememberOperations,
 } from '../codec/entry-codec.ts'
 import { bytesKey } from '../codec/fields.ts'
@@ -42,7 +41,7 @@ interface Taken {
   readonly respond: (response: LeaderResponse) => void
 }
 
-const NO_PINS: ReadonlyMap<string, Pin> = new Map()
+const NO_PINS: ReadonlyMap<string, PinRecord> = new Map()
 const MAX_REQUESTS_PER_READ = 256
 /** Some hundred operations: a peer applies them in a few milliseconds. One larger operation has an entry for itself. */
 const MAX_ENTRY_BYTES = 32 * 1024
@@ -99,7 +98,7 @@ export class Proposer {
   }
 
   #pinsToRead({ request }: ProposedOperation): readonly CID[] {
-    if (request.kind === 'unpin' || request.kind === 'unpin-many') return []
+    if (request.kind !== 'pin' && request.kind !== 'pin-many') return []
     const { replication } = this.#replica.peerset.newest.membership
     if (request.kind === 'pin') return pinsToRead(request.pin, replication)
     return request.pins.flatMap((pin) => pinsToRead(pin, replication))
@@ -119,7 +118,7 @@ export class Proposer {
     this.#isReading = false
   }
 
-  async #presentPins(requests: readonly Incomplete[]): Promise<ReadonlyMap<string, Pin>> {
+  async #presentPins(requests: readonly Incomplete[]): Promise<ReadonlyMap<string, PinRecord>> {
     const { conditions, clock, limits, storage } = this.#replica
     const cids = requests.flatMap((request) => request.cids)
     // An updated pin must be found, even if it was recorded a moment ago. For allocations, older pins are good enough.
@@ -134,12 +133,16 @@ export class Proposer {
     const values = await readRows(storage, cids.map(pinRowKey))
     return new Map(
       values.flatMap((value, at) =>
-        value === undefined ? [] : [[bytesKey((cids[at] as CID).bytes), decodePinRecord(value).pin]],
+        value === undefined ? [] : [[bytesKey((cids[at] as CID).bytes), decodePinRecord(value)]],
       ),
     )
   }
 
-  #accept(asked: ProposedOperation, pins: ReadonlyMap<string, Pin>, respond: (response: LeaderResponse) => void): void {
+  #accept(
+    asked: ProposedOperation,
+    pins: ReadonlyMap<string, PinRecord>,
+    respond: (response: LeaderResponse) => void,
+  ): void {
     const { isLeader, driver } = this.#replica
     if (!isLeader || this.#closed !== '') {
       respond({ kind: 'not-now', detail: this.#closed || 'this peer does not lead' })
@@ -157,7 +160,7 @@ export class Proposer {
     driver.wake()
   }
 
-  #operationOf({ request, ...asked }: ProposedOperation, pins: ReadonlyMap<string, Pin>): Operation {
+  #operationOf({ request, ...asked }: ProposedOperation, pins: ReadonlyMap<string, PinRecord>): Operation {
     const { membership } = this.#replica.peerset.newest
     const { members } = membership
     const nowMs = this.#clocks.nowMs()
@@ -170,30 +173,13 @@ export class Proposer {
     const version = agreedVersion(members)
     const completion: CompletionContext = {
       nowMs,
-      isUpload: asked.isUpload,
       defaults: membership.replication,
       find: (cid) => pins.get(bytesKey(cid.bytes)),
       allocate: this.#allocate,
     }
-    switch (request.kind) {
-      case 'pin':
-        return pinOperation(
-          envelope,
-          completePin(withPresentFactors(asked, request.pin, completion), completion),
-          version,
-        )
-      case 'unpin':
-        return { kind: 'unpin', version, envelope, cid: request.cid }
-      case 'unpin-many':
-        return { kind: 'unpin-many', version, envelope, cids: request.cids }
-      case 'pin-many':
-        return {
-          kind: 'pin-many',
-          version,
-          envelope,
-          pins: request.pins.map((pin) => completePin(pin, completion)),
-        }
-    }
+    if (request.kind === 'pin') return { ...request, version, envelope, pin: completePin(request.pin, completion) }
+    if (request.kind !== 'pin-many') return { ...request, version, envelope }
+    return { ...request, version, envelope, pins: request.pins.map((pin) => completePin(pin, completion)) }
   }
 
   /** Propose what waits, at the beginning of a turn of the driver. */
@@ -256,16 +242,4 @@ export function admitProposal(
     )
   }
   return null
-}
-
-/** A request of the Pinning Service leaves the allocations of an existing pin as they are. So it must not need more peers than this pin has. */
-function withPresentFactors(
-  { serviceRequest }: Pick<ProposedOperation, 'serviceRequest'>,
-  pin: PinRequest,
-  { find }: CompletionContext,
-): PinRequest {
-  const present = serviceRequest === '' ? undefined : find(pin.cid)
-  if (present === undefined) return pin
-  const { replicationFactorMin, replicationFactorMax } = present
-  return { ...pin, replicationFactorMin, replicationFactorMax }
 }

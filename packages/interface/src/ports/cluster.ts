@@ -5,8 +5,10 @@ import type { AddSource } from '../add-source.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, UnpinOptions, WriteOptions } from '../options.ts'
+import type { PinWriteOptions } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
-import type { PinOptions, PinRequest } from '../pin.ts'
+import type { PinRequest } from '../pin-request.ts'
+import type { PinOptions } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
@@ -262,7 +264,7 @@ export interface ClusterPins {
   /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
   checkPinOptions(options: PinOptions): void
   /**
-   * Pins a CID, or replaces the options of its pin. Resolves when a majority has the pin on disk. The peers fetch the
+   * Records a pin request, as `Consensus.logPin` does. Resolves when a majority has the pin on disk. The peers fetch the
    * content afterwards.
    *
    * Check `outcome.kind`: only `pinned` means that the CID is pinned as requested.
@@ -274,7 +276,7 @@ export interface ClusterPins {
    * if (outcome.kind !== 'pinned') throw new Error(`not pinned: ${outcome.kind}`)
    * ```
    */
-  pin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
+  pin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
    * refused and the others are recorded. If a CID comes twice, the last request wins. Nothing is written for a pin that already has these options and this

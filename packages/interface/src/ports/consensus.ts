@@ -2,11 +2,13 @@
 import type { CID } from 'multiformats/cid'
 
 import type { PinsetChange } from '../events.ts'
-import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, WriteOptions } from '../options.ts'
+import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable } from '../options.ts'
+import type { PinWriteOptions, UnpinWriteOptions } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
-import type { Pin, PinRecord, PinRequest } from '../pin.ts'
-import type { IndexedRequest, RequestsOptions } from '../service-requests.ts'
+import type { IndexedRequest, OwnerUsage, PinRequest, PinRequestId } from '../pin-request.ts'
+import type { RequestSelection, StoredRequest } from '../pin-request.ts'
+import type { Pin, PinRecord, PinUpdate } from '../pin.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Visibility } from '../visibility.ts'
 
@@ -28,14 +30,21 @@ export interface RefusedOutcome {
   readonly reason: string
 }
 
-/** What a committed pin operation did. Only `pinned` is a success. `changed` is false if an equal pin existed. */
+/** What a committed pin operation did. Only `pinned` is a success. `changed` is false if an equal request existed. */
 export type PinOutcome =
-  | { readonly kind: 'pinned'; readonly pin: Pin; readonly modifiedIndex: number; readonly changed: boolean }
+  | {
+      readonly kind: 'pinned'
+      /** The pin as the owner of the request sees it: without the names and options of other owners. */
+      readonly pin: Pin
+      readonly request: StoredRequest
+      readonly modifiedIndex: number
+      readonly changed: boolean
+    }
   | RefusedOutcome
   | ConflictOutcome
   | ExpiredOutcome
 
-/** What a committed unpin operation did. Only `unpinned` has changed the pinset; `pin` is the removed pin. */
+/** What a committed unpin operation did. Only `unpinned` has changed the pinset; `pin` has the options of the removed requests. */
 export type UnpinOutcome =
   | { readonly kind: 'unpinned'; readonly pin: Pin }
   | { readonly kind: 'not-pinned' }
@@ -69,9 +78,10 @@ export type PinSelection =
   | { readonly by: 'allocation'; readonly peerId: PeerId }
   /** Pins that may contain this ASCII text, in small or capital letters. Leaves out most others, and reads the whole pinset. */
   | { readonly by: 'text'; readonly text: string }
-  /** Pins with this name. Uses an index, so it reads no other pins. */
+  /** Pins that have a request with this name, or of this owner. Uses an index. */
   | { readonly by: 'name'; readonly name: string }
-  /** Pins that expire before this time, the earliest first. Uses an index too. `after` has no effect. */
+  | { readonly by: 'owner'; readonly owner: string }
+  /** Pins that have a request which expires before this time, the earliest first. Uses an index too. `after` has no effect. */
   | { readonly by: 'due'; readonly beforeMs: number }
 
 /** The options of `PinsetView.pins`. */
@@ -93,8 +103,14 @@ export interface PinsetView extends AsyncDisposable {
   held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number }
   /** Pins in the order of their CID bytes. */
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
-  /** The requests of the Pinning Service API that this user has made, the newest first. Reads only an index. */
-  requests(options: RequestsOptions): AsyncIterable<IndexedRequest>
+  /** The records of these CIDs, in order. Undefined: not pinned. */
+  find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]>
+  /** Reads only an index. `find` gives the options. */
+  requests(select: RequestSelection, options?: AbortOptions): AsyncIterable<IndexedRequest>
+  /** An unknown owner uses nothing and has no quota. */
+  usage(owner: string): Promise<OwnerUsage>
+  /** All owners that have requests or a quota, sorted by name. */
+  usages(options?: AbortOptions): AsyncIterable<OwnerUsage>
   /** Releases the view. `await using` calls this, too. */
   close(): Promise<void>
 }
@@ -241,7 +257,10 @@ export interface Consensus extends Startable {
   readonly events: Emitter<ConsensusEvents>
 
   /**
-   * Records a pin in the replicated pinset. Resolves when it is applied on this peer. An equal pin changes nothing.
+   * Records a pin request. Resolves when it is applied on this peer.
+   *
+   * With `createdMs`, it replaces exactly that request. Without, it changes the options of the owner's newest request with this name and CID, and
+   * cancels its successor. If there is no such request, it adds one. A quota gives the outcome `refused`.
    *
    * @param request - already validated. The leader adds allocations and time.
    * @param options.signal - ends the waiting, not the operation, which may still be committed.
@@ -251,7 +270,7 @@ export interface Consensus extends Startable {
    * @throws {RefusedError} when this peer was removed. Nothing was proposed.
    * @throws {CommitOutcomeUnknownError} when the pin was proposed, but the result is unknown. Repeat the call with the same idempotency key.
    */
-  logPin(request: PinRequest, options?: WriteOptions): Promise<Committed<PinOutcome>>
+  logPin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Records many pins of different CIDs as one operation, with much less work than single calls. If one of them cannot be recorded, throws the same
    * errors as `logPin`, and records none.
@@ -259,10 +278,21 @@ export interface Consensus extends Startable {
    * @param pins - within `PIN_MANY_LIMITS`.
    */
   logPins(pins: readonly PinRequest[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
-  /** Removes a pin from the replicated pinset. Throws the same errors as `logPin`. */
-  logUnpin(cid: CID, options?: WriteOptions): Promise<Committed<UnpinOutcome>>
-  /** Removes many pins as one operation. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws the same errors. */
-  logUnpins(cids: readonly CID[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  /** Removes requests for a CID. The pin ends with its last request. Throws the same errors as `logPin`. */
+  logUnpin(cid: CID, options?: UnpinWriteOptions): Promise<Committed<UnpinOutcome>>
+  /**
+   * Removes single requests, or all requests for a CID, as one operation. Ignores what does not exist. A CID may come only once, and 100 ids fit.
+   * Has the same limits as `logPins`, and throws the same errors.
+   */
+  logUnpins(
+    removed: readonly (CID | PinRequestId)[],
+    options?: PinManyOptions & Pick<UnpinWriteOptions, 'owner'>,
+  ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
+  /** Records sizes and new allocations. Ignores CIDs that are not pinned. Has the same limits as `logPins`, and throws the same errors. */
+  logUpdates(
+    updates: readonly PinUpdate[],
+    options?: PinManyOptions,
+  ): Promise<Committed<PinManyOutcome | RefusedOutcome>>
   /**
    * Adds the peer at this address as a learner. It may become a voter when it has caught up. It is safe to repeat the call.
    *

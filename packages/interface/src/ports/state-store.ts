@@ -7,7 +7,7 @@ import type { AbortOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
-export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry'] as const
+export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name'] as const
 /** The name of a table of the replicated state. */
 export type StateTable = (typeof STATE_TABLES)[number]
 
@@ -20,15 +20,18 @@ export interface RowKey {
 
 /** A row of the replicated state. Only `consensus` can read its bytes. */
 export interface Row extends RowKey {
-  /** At most 64 KiB. */
+  /** At most `MAX_ROW_BYTES`. */
   readonly value: Uint8Array
 }
+
+/** The limit for the value of a row. It fits into one chunk of a snapshot. */
+export const MAX_ROW_BYTES = 192 * 1024
 
 /**
  * Sorted lists of keys beside the tables, to find rows quickly. Each peer computes them by itself. They are not part of the state digest and of
  * snapshots.
  */
-export const STATE_INDEXES = ['version', 'due', 'name', 'service-request'] as const
+export const STATE_INDEXES = ['version', 'due', 'name', 'owner', 'successor'] as const
 /** The name of a secondary index. */
 export type StateIndex = (typeof STATE_INDEXES)[number]
 

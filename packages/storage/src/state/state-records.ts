@@ -14,6 +14,7 @@ import {
   CorruptError,
   type IndexKey,
   type IndexRange,
+  MAX_ROW_BYTES,
   type Row,
   type RowKey,
   type RowRange,
@@ -33,7 +34,6 @@ import { decodePayload, mustReadPayload, payloadOf, toRecord } from '../record/r
 export const META_KEY = Uint8Array.of(0x01)
 const ROW_PREFIX = 0x10
 const MAX_ROW_KEY_BYTES = 1024
-const MAX_ROW_VALUE_BYTES = 64 * 1024
 
 /** The first byte of the keys of each table. It must never change. */
 const TABLE_PREFIXES = new Map<StateTable, number>(STATE_TABLES.map((table, at) => [table, ROW_PREFIX + at]))
@@ -86,8 +86,8 @@ export function rowKeyToKey({ table, key: rowKey }: RowKey): Uint8Array {
 
 export function rowToPut(row: Row): BatchOperation {
   invariant(
-    row.value.length <= MAX_ROW_VALUE_BYTES,
-    () => `a row must have at most ${MAX_ROW_VALUE_BYTES} bytes, not ${row.value.length}`,
+    row.value.length <= MAX_ROW_BYTES,
+    () => `a row must have at most ${MAX_ROW_BYTES} bytes, not ${row.value.length}`,
   )
   const key = rowKeyToKey(row)
   return { kind: 'put', key, value: toRecord(key, row.value) }

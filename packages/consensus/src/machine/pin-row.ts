@@ -1,0 +1,102 @@
+/** Computes the next row of a pin. */
+import type { Membership, PeerId, StoredRequest } from '@pinset/interface'
+import { mergeRequests, requestIdOf } from '@pinset/model'
+
+import type { LoggedRequest, LoggedUpdate, Removal } from '../codec/pin-codec.ts'
+import type { PinRow } from './rows.ts'
+
+/** The request that `given` replaces: the one with its creation time, or without a time the newest one with its owner and name. */
+export function replacedBy(given: LoggedRequest, row: PinRow | undefined): StoredRequest | undefined {
+  const named = row?.requests.filter(({ owner, name }) => owner === given.owner && name === given.name) ?? []
+  if (given.createdMs !== 0) return named.find(({ createdMs }) => createdMs === given.createdMs)
+  return named.toSorted((a, b) => a.createdMs - b.createdMs).at(-1)
+}
+
+/** The request to store. Without a visibility, it has that of the pin, so it never publishes anything. */
+export function requestToStore(
+  given: LoggedRequest,
+  createdMs: number,
+  row: PinRow | undefined,
+  replaced: StoredRequest | undefined,
+): StoredRequest {
+  const { allocations: _allocations, bytes: _bytes, ...request } = given
+  const visibility = given.visibility ?? (replaced ?? (row && mergeRequests(row.requests, row)))?.visibility
+  // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
+  const kept = given.createdMs === 0 ? replaced : undefined
+  return {
+    ...request,
+    createdMs,
+    visibility,
+    ...(kept && {
+      version: given.version || kept.version,
+      keep: given.keep || kept.keep,
+      source: given.source || kept.source,
+      isPartial: given.isPartial || kept.isPartial,
+    }),
+  }
+}
+
+/** The row with `request` in the place of `replaced`. */
+export function withRequest(
+  row: PinRow | undefined,
+  request: StoredRequest,
+  replaced: StoredRequest | undefined,
+  given: Pick<LoggedRequest, 'allocations' | 'bytes'>,
+): Omit<PinRow, 'modifiedIndex'> {
+  const chosen = given.allocations.toSorted()
+  if (row === undefined) return { requests: [request], allocations: chosen, bytes: given.bytes }
+  const others = row.requests.filter((each) => each !== replaced)
+  const requests = [...others, request]
+  const needed = mostPeers(others)
+  // The leader has chosen peers for this request alone. The stronger request has the first choice.
+  const isStrongest = request.replicationFactorMax > needed
+  const peers = needed === 0 ? chosen : isStrongest ? [...chosen, ...row.allocations] : [...row.allocations, ...chosen]
+  const bytes = sizeAfter(row, requests) ?? (request.mode === modeOf(requests) ? given.bytes : undefined)
+  return { requests, allocations: [...new Set(peers)].slice(0, mostPeers(requests)).sort(), bytes }
+}
+
+export function selectedBy({ owner, requestId }: Removal, row: PinRow | undefined): readonly StoredRequest[] {
+  const owned = row?.requests.filter((request) => owner === undefined || request.owner === owner) ?? []
+  return requestId === undefined ? owned : owned.filter((request) => requestIdOf(request) === requestId)
+}
+
+/** Undefined: no request is left. */
+export function withoutRequests(
+  row: PinRow,
+  removed: readonly StoredRequest[],
+): Omit<PinRow, 'modifiedIndex'> | undefined {
+  const requests = row.requests.filter((each) => !removed.includes(each))
+  if (requests.length === 0) return undefined
+  const isPreferred = (peer: PeerId): number => Number(requests.some((each) => each.userAllocations.includes(peer)))
+  const peers = row.allocations.toSorted((a, b) => isPreferred(b) - isPreferred(a))
+  return { requests, allocations: peers.slice(0, mostPeers(requests)).sort(), bytes: sizeAfter(row, requests) }
+}
+
+/** With new allocations, the requests prefer the successors of replaced peers. */
+export function withUpdate(
+  row: PinRow,
+  { allocations, bytes = row.bytes }: LoggedUpdate,
+  { replaced, members }: Pick<Membership, 'replaced' | 'members'>,
+): PinRow {
+  if (allocations.length === 0) return { ...row, bytes }
+  const successorOf = (peer: PeerId): PeerId =>
+    members.some(({ peerId }) => peerId === peer)
+      ? peer
+      : (replaced.findLast(({ peerId }) => peerId === peer)?.successor ?? peer)
+  const requests = row.requests.map((each) => ({ ...each, userAllocations: each.userAllocations.map(successorOf) }))
+  return { ...row, requests, bytes, allocations: allocations.slice(0, mostPeers(requests)).sort() }
+}
+
+/** Requests for all peers do not count: the others need their allocations when these are removed. */
+function mostPeers(requests: readonly StoredRequest[]): number {
+  return requests.reduce((most, { replicationFactorMax }) => Math.max(most, replicationFactorMax), 0)
+}
+
+function modeOf(requests: readonly StoredRequest[]): StoredRequest['mode'] {
+  return requests.some(({ mode }) => mode === 'recursive') ? 'recursive' : 'direct'
+}
+
+/** A direct pin has another size than a recursive one. */
+function sizeAfter(row: PinRow, requests: readonly StoredRequest[]): number | undefined {
+  return modeOf(row.requests) === modeOf(requests) ? row.bytes : undefined
+}

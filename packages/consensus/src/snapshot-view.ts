@@ -1,0 +1,180 @@
+import {
+  type AbortOptions,
+  type IndexedRequest,
+  type OwnerUsage,
+  type PeerId,
+  type PinRecord,
+  type PinSelection,
+  type PinsetView,
+  type PinsOptions,
+  type RequestSelection,
+  type StateSnapshot,
+  StoppedError,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { bytesKey } from './codec/fields.ts'
+import { decodeUsage, ownerRowKey } from './machine/owner-table.ts'
+import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
+import { decodePinRecord, pinRowKey } from './machine/rows.ts'
+
+/** The CIDs of a name or an owner are sorted in memory. For more requests than this, the view reads the whole pinset instead. */
+const MAX_SORTED = 20_000
+const ROWS_PER_READ = 256
+
+/** The pinset at one revision, from one snapshot of the database. Rows are read in chunks, so memory does not grow with the pinset. */
+export class SnapshotView implements PinsetView {
+  readonly #snapshot: StateSnapshot
+  readonly #onClose: () => void
+  #closed = false
+
+  constructor(snapshot: StateSnapshot, onClose: () => void) {
+    this.#snapshot = snapshot
+    this.#onClose = onClose
+  }
+
+  get revision(): number {
+    return this.#snapshot.meta.appliedIndex
+  }
+
+  get count(): number {
+    return this.#snapshot.meta.pinCount
+  }
+
+  get allocatedPeers(): readonly PeerId[] {
+    return this.#snapshot.meta.allocatedPeers.map(({ peerId }) => peerId)
+  }
+
+  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } {
+    const { allocatedPins, allocatedPeers, pinCount } = this.#snapshot.meta
+    const allocated = allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0
+    return { allocated, everywhere: pinCount - allocatedPins }
+  }
+
+  async *pins({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<PinRecord> {
+    this.#checkOpen()
+    const chunks =
+      select?.by === 'due'
+        ? this.#dueRows(select.beforeMs, limit, signal)
+        : select?.by === 'name' || select?.by === 'owner'
+          ? this.#indexedRows(select, after, signal)
+          : this.#rows(after, select === undefined ? limit : Infinity, signal)
+    const mayFit = rowFilter(select)
+    let left = limit
+    for await (const values of chunks) {
+      for (const value of values) {
+        if (left <= 0) return
+        signal?.throwIfAborted()
+        if (!mayFit(Buffer.from(value.buffer, value.byteOffset, value.length))) continue
+        const record = decodePinRecord(value)
+        if (!isSelected(record, select)) continue
+        yield record
+        left -= 1
+      }
+      this.#checkOpen()
+    }
+  }
+
+  async find(cids: readonly CID[]): Promise<readonly (PinRecord | undefined)[]> {
+    this.#checkOpen()
+    return (await this.#snapshot.getMany(cids.map(pinRowKey))).map((value) => value && decodePinRecord(value))
+  }
+
+  async *requests(select: RequestSelection, { signal }: AbortOptions = {}): AsyncGenerator<IndexedRequest> {
+    this.#checkOpen()
+    const owner = select.by === 'successor' ? undefined : select.owner
+    for await (const keys of this.#snapshot.indexKeys({ ...requestRangeOf(select), signal })) {
+      for (const key of keys) {
+        const request = requestOfKey(key, select.by)
+        if (owner === undefined || request.owner === owner) yield request
+      }
+      this.#checkOpen()
+    }
+  }
+
+  async usage(owner: string): Promise<OwnerUsage> {
+    this.#checkOpen()
+    const row = ownerRowKey(owner)
+    return decodeUsage(row.key, (await this.#snapshot.getMany([row]))[0])
+  }
+
+  async *usages({ signal }: AbortOptions = {}): AsyncGenerator<OwnerUsage> {
+    this.#checkOpen()
+    for await (const rows of this.#snapshot.rows({ table: 'owner', signal })) {
+      const usages = rows.map(({ key, value }) => decodeUsage(key, value))
+      yield* usages.filter(({ pins, maxPins, maxBytes }) => pins > 0 || maxPins !== null || maxBytes !== null)
+      this.#checkOpen()
+    }
+  }
+
+  async *#rows(
+    after: CID | undefined,
+    limit: number,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<readonly Uint8Array[]> {
+    if (limit <= 0) return
+    const range = {
+      table: 'pin' as const,
+      ...(after === undefined ? {} : { after: pinRowKey(after) }),
+      ...(limit === Infinity ? {} : { limit }),
+      signal,
+    }
+    for await (const rows of this.#snapshot.rows(range)) yield rows.map(({ value }) => value)
+  }
+
+  async *#dueRows(beforeMs: number, limit: number, signal?: AbortSignal): AsyncGenerator<readonly Uint8Array[]> {
+    const range = { ...dueRangeOf(beforeMs), signal, ...(limit === Infinity ? {} : { limit }) }
+    for await (const keys of this.#snapshot.indexKeys(range)) yield await this.#values(keys.map(cidOfDueKey))
+  }
+
+  async *#indexedRows(
+    select: RequestSelection,
+    after: CID | undefined,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<readonly Uint8Array[]> {
+    const cids = new Map<string, CID>()
+    for await (const { cid } of this.requests(select, { signal })) {
+      if (cids.set(bytesKey(cid.bytes), cid).size > MAX_SORTED) return yield* this.#rows(after, Infinity, signal)
+    }
+    const start = after === undefined ? '' : bytesKey(after.bytes)
+    const keys = [...cids.keys()].filter((key) => key > start).sort()
+    for (let at = 0; at < keys.length; at += ROWS_PER_READ)
+      yield await this.#values(keys.slice(at, at + ROWS_PER_READ).map((key) => cids.get(key) as CID))
+  }
+
+  async #values(cids: readonly CID[]): Promise<readonly Uint8Array[]> {
+    return (await this.#snapshot.getMany(cids.map(pinRowKey))).filter((value) => value !== undefined)
+  }
+
+  async close(): Promise<void> {
+    if (!this.#closed) {
+      this.#closed = true
+      this.#onClose()
+      await this.#snapshot.close()
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  #checkOpen(): void {
+    if (this.#closed) throw new StoppedError('this view of the pinset is closed')
+  }
+}
+
+function isSelected({ pin, requests }: PinRecord, select: PinSelection | undefined): boolean {
+  if (select?.by === 'allocation') return pin.allocations.includes(select.peerId)
+  if (select?.by === 'name') return requests.some(({ name }) => name === select.name)
+  return select?.by !== 'owner' || requests.some(({ owner }) => owner === select.owner)
+}
+
+/** Rows contain names and peer ids as text. Searching this text is much faster than decoding each row. */
+function rowFilter(select: PinSelection | undefined): (row: Buffer) => boolean {
+  if (select?.by === 'allocation') return (row) => row.includes(select.peerId)
+  if (select?.by === 'name') return (row) => row.includes(select.name)
+  if (select?.by === 'owner') return (row) => row.includes(select.owner)
+  if (select?.by !== 'text') return () => true
+  const text = select.text.toLowerCase()
+  return (row) => row.toString('latin1').toLowerCase().includes(text)
+}

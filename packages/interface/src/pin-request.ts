@@ -1,0 +1,87 @@
+/** Pin requests: the reasons why a CID is kept. */
+import type { CID } from 'multiformats/cid'
+
+import type { PinOptions } from './pin.ts'
+
+/** The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and import. */
+export type PinRequestId = string
+
+/** Asks the cluster to keep a CID. The requests of one owner and name are the *versions* of this name, in the order of `createdMs`. */
+export interface PinRequest extends PinOptions {
+  readonly cid: CID
+  /** The name of a user. Missing or empty: the administrators. */
+  readonly owner?: string | undefined
+  /** Unix milliseconds. Missing or 0: a new request gets the time of the leader. */
+  readonly createdMs?: number | undefined
+  /** The number of this version. Missing or 0: it follows the previous version. */
+  readonly version?: number | undefined
+  /** How many versions of this name are kept. Missing or 0: all. */
+  readonly keep?: number | undefined
+  /** The machine and the path from which the content was added, such as `nas:/home/alice/photos`. */
+  readonly source?: string | undefined
+  /** Some files could not be read when the content was added. */
+  readonly isPartial?: boolean | undefined
+  /** The cluster removes this request when the content of that one is verified. */
+  readonly successor?: PinRequestId | undefined
+  /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
+  readonly bytes?: number | undefined
+}
+
+/** A request in the replicated pinset. Its replication factors are never 0. */
+export interface StoredRequest extends PinRequest {
+  readonly owner: string
+  /**
+   * Never changes. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
+   * list of pins, or from more than 1,000 requests per second for a long time.
+   */
+  readonly createdMs: number
+  readonly version: number
+  readonly keep: number
+  readonly source: string
+  readonly isPartial: boolean
+  readonly bytes?: undefined
+}
+
+/** What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor. */
+export type IndexedRequest = Pick<StoredRequest, 'cid' | 'owner' | 'name' | 'createdMs' | 'successor'>
+
+/** Selects requests through an index. */
+export type RequestSelection =
+  /** The newest first. Both limits are exclusive. */
+  | {
+      readonly by: 'owner'
+      readonly owner: string
+      readonly beforeMs?: number | undefined
+      readonly afterMs?: number | undefined
+    }
+  /** Requests that have a name. Sorted by name, then by owner, then the newest first. An owner without a name reads the whole index. */
+  | { readonly by: 'name'; readonly name?: string | undefined; readonly owner?: string | undefined }
+  /** Requests that wait for this successor, or for any. Sorted by successor. */
+  | { readonly by: 'successor'; readonly successor?: PinRequestId | undefined }
+
+/** What the requests of one owner use, and may use. */
+export interface OwnerUsage {
+  readonly owner: string
+  /** The number of requests. */
+  readonly pins: number
+  /** The sum of the known sizes. Each CID counts once; blocks that several CIDs share count for each of them. */
+  readonly bytes: number
+  /** Null: no limit. */
+  readonly maxPins: number | null
+  readonly maxBytes: number | null
+}
+
+/** The reasons of a `RefusedOutcome` that a quota has caused. */
+export const QUOTA_REFUSALS = Object.freeze({
+  pins: 'the owner has as many pins as the quota allows; remove pins, or ask an administrator for a higher quota',
+  bytes: 'the pin does not fit into the quota of its owner; remove pins, or ask an administrator for a higher quota',
+})
+
+/** All requests for one CID share a row of the state. */
+export const REQUEST_LIMITS = Object.freeze({
+  maxSourceBytes: 1024,
+  /** About 2,500 requests without metadata. */
+  maxBytesPerCid: 184 * 1024,
+  /** So one user cannot fill the row. The administrators have no such limit. */
+  maxBytesPerCidAndOwner: 32 * 1024,
+})

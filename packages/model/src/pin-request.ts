@@ -1,0 +1,101 @@
+/** Identifies pin requests, and merges the requests for one CID into its pin. */
+import { sha256 } from '@noble/hashes/sha2.js'
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js'
+import {
+  type IndexedRequest,
+  type Pin,
+  PIN_LIMITS,
+  type PinOptions,
+  type PinRecord,
+  type PinRequestId,
+  type StoredRequest,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { cidText, parseCid } from './cid.ts'
+
+const REQUEST_ID = /^(\w{1,256})-[0-9a-f]{16}$/u
+
+/** The id depends only on the CID, the owner, the name and the creation time. */
+export function requestIdOf({ cid, owner, name, createdMs }: IndexedRequest): PinRequestId {
+  const digest = sha256(utf8ToBytes(`${owner}\0${name}\0${createdMs}`))
+  return `${cidText(cid)}-${bytesToHex(digest.subarray(0, 8))}`
+}
+
+/** Null if the text is not the id of a request. */
+export function cidOfRequestId(id: string): CID | null {
+  const text = REQUEST_ID.exec(id)?.[1]
+  try {
+    return text === undefined ? null : parseCid(text)
+  } catch {
+    return null
+  }
+}
+
+/**
+ * The pin that these requests for one CID want: the strongest of their options.
+ *
+ * @param requests - at least one, in the order of their last writes.
+ * @param placed - where the content is, and its size.
+ */
+export function mergeRequests(requests: readonly StoredRequest[], placed: Pick<Pin, 'allocations' | 'bytes'>): Pin {
+  const first = requests[0] as StoredRequest
+  const options = requests.slice(1).reduce(stronger, first)
+  return {
+    cid: first.cid,
+    name: options.name,
+    mode: options.mode,
+    replicationFactorMin: options.replicationFactorMin,
+    replicationFactorMax: options.replicationFactorMax,
+    userAllocations: options.userAllocations,
+    expireAtMs: options.expireAtMs,
+    metadata: options.metadata,
+    pinUpdate: options.pinUpdate,
+    origins: options.origins,
+    ...(options.visibility !== undefined && { visibility: options.visibility }),
+    allocations: options.replicationFactorMax === -1 ? [] : placed.allocations,
+    timestampMs: requests.reduce((latestMs, { createdMs }) => Math.max(latestMs, createdMs), 0),
+    ...(placed.bytes !== undefined && { bytes: placed.bytes }),
+  }
+}
+
+function stronger(earlier: PinOptions, later: PinOptions): PinOptions {
+  const factor = (a: number, b: number): number => (a === -1 || b === -1 ? -1 : Math.max(a, b))
+  const [a, b] = [earlier.expireAtMs, later.expireAtMs]
+  return {
+    name: later.name || earlier.name,
+    mode: earlier.mode === 'recursive' ? 'recursive' : later.mode,
+    replicationFactorMin: factor(earlier.replicationFactorMin, later.replicationFactorMin),
+    replicationFactorMax: factor(earlier.replicationFactorMax, later.replicationFactorMax),
+    userAllocations: union(later.userAllocations, earlier.userAllocations, PIN_LIMITS.maxUserAllocations),
+    expireAtMs: a === null || b === null ? null : Math.max(a, b),
+    metadata: Object.keys(later.metadata).length > 0 ? later.metadata : earlier.metadata,
+    pinUpdate: later.pinUpdate,
+    origins: union(later.origins, earlier.origins, PIN_LIMITS.maxOrigins),
+    visibility: later.visibility === 'private' ? earlier.visibility : later.visibility,
+  }
+}
+
+function union<Item>(a: readonly Item[], b: readonly Item[], max: number): readonly Item[] {
+  return b.length === 0 ? a : [...new Set([...a, ...b])].slice(0, max)
+}
+
+/**
+ * The record without the names and options of other owners. Allocations and visibility stay, because they say where the content is and who can get it.
+ *
+ * @returns undefined if this owner has no request for the CID.
+ */
+export function ownedBy(record: PinRecord | undefined, owner: string): PinRecord | undefined {
+  const requests = record?.requests.filter((request) => request.owner === owner) ?? []
+  if (record === undefined || requests.length === 0) return undefined
+  if (requests.length === record.requests.length) return record
+  const { allocations, bytes, mode, visibility } = record.pin
+  const { visibility: _own, ...own } = mergeRequests(requests, { allocations })
+  const pin = {
+    ...own,
+    ...(visibility !== undefined && { visibility }),
+    // The size is that of all blocks, and a direct request wants only the first.
+    ...(bytes !== undefined && own.mode === mode && { bytes }),
+  }
+  return { pin, requests, modifiedIndex: record.modifiedIndex }
+}
