@@ -120,7 +120,7 @@ export interface ClusterCalls {
   /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
   setVisibility(cid: CidInput, visibility: Visibility, options?: AbortOptions): Promise<Pin>
   /** The user whose token this client has, and what this user may do. */
-  me(options?: AbortOptions): Promise<Pick<User, 'name' | 'scope'>>
+  me(options?: AbortOptions): Promise<Pick<User, 'name' | 'scope' | 'owner'>>
   /**
    * Lets this voter lead, or the voter with the newest log if `to` is null. Needs the scope `admin`.
    *

@@ -74,7 +74,7 @@ const USER_FIELDS = { name: text, scope, owner: text, created: unixTime, expire_
 /** A user, without the token. */
 export const USER = format<User>(renamed(USER_FIELDS, TIME_NAMES), 'User')
 /** The user who makes the request. */
-export const ME = format<Pick<User, 'name' | 'scope'>>(z.object({ name: text, scope }))
+export const ME = format<Pick<User, 'name' | 'scope' | 'owner'>>(z.object({ name: text, scope, owner: text }))
 /** The body of `POST /users`. */
 export const NEW_USER = format<NewUser>(
   renamed({ name: text, scope, owner: z.optional(text), expire_at: z.prefault(time, ZERO_TIME) }, TIME_NAMES),

@@ -18,7 +18,7 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
     return { kind: 'json', headers: revisionHeader(added), value: added }
   },
 
-  me: ({ actor, scope }) => ({ kind: 'json', value: { name: actor || LOCAL_USER, scope } }),
+  me: ({ actor, scope, owner }) => ({ kind: 'json', value: { name: actor || LOCAL_USER, scope, owner } }),
 
   async rmUser({ params, signal }, { cluster }) {
     return { kind: 'empty', headers: revisionHeader(await cluster.users.remove(params.name, { signal })) }
