@@ -1,11 +1,9 @@
 import {
-  type Committed,
+  type Consensus,
   DOES_NOT_FIT,
   OverloadedError,
   type PeerId,
   type Pin,
-  type PinOutcome,
-  type PinRequest,
   silentLogger,
   NO_MEMBERS,
 } from '@pinset/interface'
@@ -25,26 +23,10 @@ const member = memberOf('a')
 class BusyConsensus extends FakeConsensus {
   #writes = 0
 
-  override async logPin(request: PinRequest): Promise<Committed<PinOutcome>> {
+  override async logUpdates(...write: Parameters<Consensus['logUpdates']>): ReturnType<Consensus['logUpdates']> {
     this.#writes += 1
     if (this.#writes % 2 === 1) throw new OverloadedError('too many writes')
-    const pin = { ...request, allocations: [member.peerId], timestampMs: 1 }
-    this.put(pin)
-    return { outcome: { kind: 'pinned', pin, modifiedIndex: 1, changed: true }, revision: 1 }
-  }
-}
-
-/** Asks the allocator for the allocated peers, like the leader. */
-class AllocatingConsensus extends FakeConsensus {
-  allocate: Allocator['allocate'] = () => []
-
-  override async logPin(request: PinRequest): Promise<Committed<PinOutcome>> {
-    const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations } = request
-    const { records } = await this.find([cid])
-    const present = records[0]?.pin.allocations ?? []
-    const pin = { ...request, allocations: this.allocate({ cid, min, max, userAllocations, present }), timestampMs: 1 }
-    this.put(pin)
-    return { outcome: { kind: 'pinned', pin, modifiedIndex: 1, changed: true }, revision: 1 }
+    return await super.logUpdates(...write)
   }
 }
 
@@ -95,7 +77,7 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new AllocatingConsensus()
+    const consensus = new FakeConsensus()
     const [old, next, others] = [memberOf('old').peerId, memberOf('next'), [member, memberOf('b'), memberOf('c')]]
     const replaced = [{ peerId: old, successor: next.peerId }]
     let at = { index: 1, membership: { ...NO_MEMBERS, members: others, returning: [next], replaced } }
@@ -105,7 +87,6 @@ describe('Allocator', () => {
     const options = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [old] }
     for (let n = 0; n < 8; n++) consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
     const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
-    consensus.allocate = (request) => allocator.allocate(request)
     lead(allocator, onTestFinished)
     const namedSoon = async (): Promise<readonly PeerId[]> => {
       for (let second = 0; second < 5; second++) {
@@ -144,7 +125,7 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new AllocatingConsensus()
+    const consensus = new FakeConsensus()
     const gone = memberOf('gone')
     consensus.members.push(member, gone)
     const rpc = new FakeRpc()
@@ -152,7 +133,6 @@ describe('Allocator', () => {
     const pin = pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [gone.peerId] })
     consensus.put(pin)
     const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 3_950 })
-    consensus.allocate = (request) => allocator.allocate(request)
     lead(allocator, onTestFinished)
     const pass = async (ms: number): Promise<void> => {
       clock.advance(ms)
@@ -172,7 +152,7 @@ describe('Allocator', () => {
     onTestFinished,
   }) => {
     const clock = new VirtualClock()
-    const consensus = new AllocatingConsensus()
+    const consensus = new FakeConsensus()
     const [leaving, added] = [memberOf('leaving'), memberOf('added')]
     consensus.members.push(member, leaving)
     const allocations = [member.peerId, leaving.peerId]
@@ -180,7 +160,6 @@ describe('Allocator', () => {
     const rpc = new FakeRpc()
     for (const { peerId } of [member, leaving, added]) rpc.respond(peerId, INFO, () => toResponse())
     const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
-    consensus.allocate = (request) => allocator.allocate(request)
     lead(allocator, onTestFinished)
     const leave = async (): Promise<{ readonly pins: number; readonly problem: string }> => {
       for (let second = 0; second < 5; second++) {
@@ -212,7 +191,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     onTestFinished: TestContext['onTestFinished'],
   ): { allocator: Allocator; history: string[]; pass: (seconds: number) => Promise<void> } {
     const clock = new VirtualClock()
-    const consensus = new AllocatingConsensus()
+    const consensus = new FakeConsensus()
     const rpc = new FakeRpc()
     consensus.members.push(source, first, second)
     consensus.put(pin)
@@ -236,7 +215,6 @@ describe('Allocator: a peer that cannot complete a pin', () => {
       rpc.respond(peerId, STATUS, () => [{ ...empty, ...(allocations.includes(peerId) && infoOf(peerId)) }])
     }
     const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
-    consensus.allocate = (request) => allocator.allocate(request)
     lead(allocator, onTestFinished)
     const pass = async (seconds: number): Promise<void> => {
       for (let count = 0; count < seconds; count++) {

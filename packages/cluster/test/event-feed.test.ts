@@ -88,7 +88,7 @@ describe('EventFeed: changes of the pinset', () => {
     consensus.put(two)
     consensus.remove(one.cid)
     const reader = await new Reader({ after: 1 }).begun()
-    expect(await reader.take(2)).toEqual([
+    expect(await reader.take(2)).toMatchObject([
       { kind: 'pin', revision: 2, pin: two, isNew: true },
       { kind: 'unpin', revision: 3, cid: one.cid, name: '' },
     ])

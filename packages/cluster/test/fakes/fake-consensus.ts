@@ -20,13 +20,29 @@ import {
   type RefusedOutcome,
   type SettingsChange,
   type StoredUser,
+  type StoredRequest,
   type UnpinOutcome,
+  type UnpinWriteOptions,
   NO_MEMBERS,
 } from '@pinset/interface'
+import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+import {
+  replacedBy,
+  requestToStore,
+  selectedBy,
+  withoutRequests,
+  withRequest,
+  withUpdate,
+} from '../../../consensus/src/machine/pin-row.ts'
+import type { PinRow } from '../../../consensus/src/machine/rows.ts'
+import { type Quota, viewOf } from './fake-view.ts'
+import { requestOf } from './samples.ts'
 
 export class FakeConsensus implements Consensus {
   readonly #pins = new Map<string, PinRecord>()
+  readonly #quotas = new Map<string, Quota>()
   readonly #listeners = new Map<string, Set<(event: never) => void>>()
   readonly members: Member[] = []
   readonly storedUsers: StoredUser[] = []
@@ -55,10 +71,10 @@ export class FakeConsensus implements Consensus {
     return [...this.#listeners.values()].reduce((sum, listeners) => sum + listeners.size, 0)
   }
 
-  /** Changes the pinset without an event, as if the event was lost. */
-  putSilently(pin: Pin): void {
+  /** Changes the pinset without an event, as if the event was lost. @param requests - by default, one of the administrators. */
+  putSilently(pin: Pin, requests: readonly StoredRequest[] = [requestOf(pin)]): void {
     this.#revision += 1
-    this.#pins.set(pin.cid.toString(), { pin, modifiedIndex: this.#revision })
+    this.#pins.set(pin.cid.toString(), { pin, requests, modifiedIndex: this.#revision })
   }
 
   removeSilently(cid: CID): void {
@@ -70,22 +86,27 @@ export class FakeConsensus implements Consensus {
     return [...this.#pins.values()].map(({ pin }) => pin)
   }
 
-  put(pin: Pin, { isUpload = false } = {}): void {
+  /** Replaces the whole record of a CID. */
+  put(
+    pin: Pin,
+    { isUpload = false, owner = '', requests = [requestOf(pin, owner)] as readonly StoredRequest[] } = {},
+  ): void {
     const before = this.#pins.get(pin.cid.toString())?.pin.allocations
-    this.putSilently(pin)
+    this.putSilently(pin, requests)
     const moved = before === undefined || before.join() === pin.allocations.join() ? [] : [pin]
     const revision = this.#revision
+    const change = { revision, pin, requests, owners: ownersOf(requests), isNew: before === undefined }
     this.emit('pin:apply', {
       revision,
       pinned: [pin],
       moved,
       unpinned: [],
-      changes: [{ kind: 'pin', revision, pin, isNew: before === undefined, ...(isUpload && { isUpload }) }],
+      changes: [{ kind: 'pin', ...change, ...(isUpload && { isUpload }) }],
     })
   }
 
   remove(cid: CID): void {
-    const name = this.#pins.get(cid.toString())?.pin.name ?? ''
+    const record = this.#pins.get(cid.toString())
     this.removeSilently(cid)
     const revision = this.#revision
     this.emit('pin:apply', {
@@ -93,8 +114,16 @@ export class FakeConsensus implements Consensus {
       pinned: [],
       moved: [],
       unpinned: [cid],
-      changes: [{ kind: 'unpin', revision, cid, name }],
+      changes: [
+        { kind: 'unpin', revision, cid, name: record?.pin.name ?? '', owners: ownersOf(record?.requests ?? []) },
+      ],
     })
+  }
+
+  /** Views show the quota. Writes are not refused. */
+  setQuota(owner: string, quota: Quota): void {
+    this.#revision += 1
+    this.#quotas.set(owner, quota)
   }
 
   async transferLeadership(to: PeerId | null): Promise<PeerId | null> {
@@ -117,38 +146,20 @@ export class FakeConsensus implements Consensus {
       if (open) this.openViews -= 1
       open = false
     }
-    return {
-      revision,
-      count: pins.size,
-      allocatedPeers: [...new Set([...pins.values()].flatMap(({ pin }) => pin.allocations))].sort(),
-      held: (peerId) => {
-        const all = [...pins.values()].map(({ pin }) => pin.allocations)
-        const allocated = all.filter((allocations) => allocations.includes(peerId)).length
-        return { allocated, everywhere: all.filter(({ length }) => length === 0).length }
-      },
-      async *pins({ after, limit = Number.POSITIVE_INFINITY } = {}) {
-        const sorted = [...pins.values()].toSorted((a, b) => Buffer.compare(a.pin.cid.bytes, b.pin.cid.bytes))
-        let count = 0
-        for (const record of sorted) {
-          if (after !== undefined && Buffer.compare(record.pin.cid.bytes, after.bytes) <= 0) continue
-          if (count >= limit) return
-          count += 1
-          yield record
-        }
-      },
-      async *requests() {},
-      close,
-      [Symbol.asyncDispose]: close,
-    }
+    return viewOf(pins, { revision, quotas: new Map(this.#quotas), close })
   }
 
-  async logPin(request: PinRequest): Promise<Committed<PinOutcome>> {
-    const pin: Pin = { ...request, allocations: [], timestampMs: 1 }
-    this.put(pin)
-    return {
-      outcome: { kind: 'pinned', pin, modifiedIndex: this.#revision, changed: true },
-      revision: this.#revision,
-    }
+  /** All peers hold a new pin. Its time is its revision. */
+  async logPin(asked: PinRequest, { isNew = false, isUpload = false } = {}): Promise<Committed<PinOutcome>> {
+    const { owner = '', createdMs = 0, version = 0, keep = 0, source = '', isPartial = false } = asked
+    const given = { ...asked, owner, createdMs, version, keep, source, isPartial, allocations: [] }
+    const row = this.#row(given.cid)
+    const replaced = isNew ? undefined : replacedBy(given, row)
+    const request = requestToStore(given, replaced?.createdMs ?? (createdMs || this.#revision + 1), row, replaced)
+    const { requests, ...placed } = withRequest(row, request, replaced, given)
+    this.put(mergeRequests(requests, placed), { requests, isUpload })
+    const { pin, modifiedIndex } = ownedBy(this.#pins.get(given.cid.toString()), owner) as PinRecord
+    return { outcome: { kind: 'pinned', pin, request, modifiedIndex, changed: true }, revision: this.#revision }
   }
 
   async logPins(
@@ -160,18 +171,41 @@ export class FakeConsensus implements Consensus {
     return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
   }
 
-  async logUnpin(cid: CID): Promise<Committed<UnpinOutcome>> {
-    const record = this.#pins.get(cid.toString())
-    if (record === undefined) return { outcome: { kind: 'not-pinned' }, revision: this.#revision }
-    this.remove(cid)
-    return { outcome: { kind: 'unpinned', pin: record.pin }, revision: this.#revision }
+  async logUnpin(cid: CID, { owner, requestId }: UnpinWriteOptions = {}): Promise<Committed<UnpinOutcome>> {
+    const row = this.#row(cid)
+    const removed = selectedBy({ cid, owner, requestId }, row)
+    if (row === undefined || removed.length === 0) return { outcome: { kind: 'not-pinned' }, revision: this.#revision }
+    const rest = withoutRequests(row, removed)
+    if (rest === undefined) this.remove(cid)
+    else this.put(mergeRequests(rest.requests, rest), rest)
+    return { outcome: { kind: 'unpinned', pin: mergeRequests(removed, row) }, revision: this.#revision }
   }
 
-  async logUnpins(cids: readonly CID[], options?: PinManyOptions): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
-    const requests = cids.map((cid) => ({ cid }))
-    const { wanted, refused } = this.#unlessChanged(requests, options)
-    for (const { cid } of wanted) await this.logUnpin(cid)
+  async logUnpins(...[removed, options]: Parameters<Consensus['logUnpins']>): ReturnType<Consensus['logUnpins']> {
+    const removals = removed.map((each) =>
+      typeof each === 'string' ? { cid: cidOfRequestId(each) as CID, requestId: each } : { cid: each },
+    )
+    const { wanted, refused } = this.#unlessChanged(removals, options)
+    for (const { cid, ...selector } of wanted) await this.logUnpin(cid, { ...selector, owner: options?.owner })
     return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
+  }
+
+  async logUpdates(...[updates, options]: Parameters<Consensus['logUpdates']>): ReturnType<Consensus['logUpdates']> {
+    const { wanted, refused } = this.#unlessChanged(updates, options)
+    for (const { cid, bytes, allocations = [] } of wanted) {
+      const row = this.#row(cid)
+      if (row === undefined) continue
+      const next = withUpdate(row, { cid, bytes, allocations }, this.peers().membership)
+      const pin = mergeRequests(next.requests, next)
+      if (next.allocations.join() !== row.allocations.join()) this.put(pin, next)
+      else this.#pins.set(cid.toString(), { pin, requests: row.requests, modifiedIndex: row.modifiedIndex })
+    }
+    return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
+  }
+
+  #row(cid: CID): PinRow | undefined {
+    const record = this.#pins.get(cid.toString())
+    return record && { ...record, allocations: record.pin.allocations, bytes: record.pin.bytes }
   }
 
   #unlessChanged<Request extends { readonly cid: CID }>(
@@ -245,4 +279,8 @@ export class FakeConsensus implements Consensus {
     }
     return { ...status, appliedIndex: this.#revision, relation: 'member' } as ClusterStatus
   }
+}
+
+function ownersOf(requests: readonly StoredRequest[]): readonly string[] {
+  return [...new Set(requests.map(({ owner }) => owner))]
 }

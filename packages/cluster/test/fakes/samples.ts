@@ -1,5 +1,5 @@
 /** CIDs, pins and members for tests. */
-import { DEFAULT_PIN_OPTIONS, type Member, type PeerId, type Pin } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, type Member, type PeerId, type Pin, type StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
@@ -12,6 +12,14 @@ export function cidOf(text: string): CID {
 
 export function pinOf(text: string, options: Partial<Pin> = {}): Pin {
   return { ...DEFAULT_PIN_OPTIONS, cid: cidOf(text), allocations: [], timestampMs: 1_000, ...options }
+}
+
+/** The only request of a pin. */
+export function requestOf(
+  { allocations: _allocations, bytes: _bytes, timestampMs, ...options }: Pin,
+  owner = '',
+): StoredRequest {
+  return { ...options, owner, createdMs: timestampMs, version: 0, keep: 0, source: '', isPartial: false }
 }
 
 export function memberOf(name: string): Member {
