@@ -8,12 +8,9 @@ import {
   type Cluster,
   type ClusterEvent,
   type ClusterStatus,
-  type Committed,
   type CopyCounts,
-  type FoundPins,
   type GlobalPinInfo,
   InvalidRequestError,
-  type ListedPin,
   NotFoundError,
   type PeerGarbage,
   type MemberSettingsChange,
@@ -22,66 +19,43 @@ import {
   type PeerInfo,
   type PeerLinks,
   type PeerVerification,
-  type Pin,
   type PinCounts,
-  type PinListOptions,
-  type PinManyOutcome,
-  type PinManyProgress,
-  type PinOutcome,
-  type PinRecord,
-  type PinRequest,
   type PinsetAgreement,
-  type PinsetView,
   type PinStatus,
   type ReadOptions,
   type RebalancePlan,
   type RemovalProgress,
   type RemoveOptions,
   type ReplicationFactors,
-  RevisionTimeoutError,
   type StatusFilter,
   type Traffic,
-  type UnpinOutcome,
   type WatchOptions,
-  type WriteOptions,
   type Visibility,
 } from '@pinset/interface'
-import { addRequest, isAllocatedTo, removeRequest } from '@pinset/model'
+import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { pinMany } from '../../cluster/src/pins/pin-many.ts'
-import { FakeContent } from './fake-content.ts'
 import { FakeInvitations } from './fake-invitations.ts'
 import { cidOf, clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
+import { FakePinset } from './fake-pinset.ts'
 import { FakeUsers } from './fake-users.ts'
-import { viewOf } from './fake-view.ts'
 
 export { cidOf, cidText, PEERS } from './fake-peers.ts'
 
-export class FakeCluster extends FakeContent implements Cluster {
-  readonly records = new Map<string, PinRecord>()
+export class FakeCluster extends FakePinset implements Cluster {
   readonly users = new FakeUsers(
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),
   )
   readonly invitations = new FakeInvitations((method, details) => this.enter(method, details))
   readonly statuses = new Map<string, PinStatus[]>()
-  /** The next write returns this outcome and changes nothing. */
-  outcome: PinOutcome | UnpinOutcome | null = null
-  revision = 0
-  openViews = 0
-  /** Entries of the index of requests that were read. */
-  readRequests = 0
   /** What `rmPeer` tells before it removes the peer. */
   removal: readonly RemovalProgress[] = []
-  peerIds: PeerId[] = [...PEERS]
   /** Members that do not answer. */
   peersDown: readonly PeerId[] = []
   /** Numbers of pins that the first peer still fetches: one for each status request. */
   readonly fetching: number[] = []
   clusterStatusChanges: Partial<ClusterStatus> = {}
-  readonly happened: ClusterEvent[] = []
-  #next = Promise.withResolvers<void>()
 
   version(): string {
     return '0.1.0-fake'
@@ -181,104 +155,6 @@ export class FakeCluster extends FakeContent implements Cluster {
     if (failure !== undefined) throw failure
   }
 
-  async pin(request: PinRequest, options: WriteOptions = {}): Promise<Committed<PinOutcome>> {
-    await this.enter('pin', { request, ...options }, options.signal)
-    const forced = this.#forced()
-    if (forced !== null) return this.#committed(forced as PinOutcome)
-    const present = this.records.get(request.cid.toString())
-    const modifiedIndex = present?.modifiedIndex ?? 0
-    if ((options.ifModifiedIndex ?? modifiedIndex) !== modifiedIndex)
-      return this.#committed({ kind: 'conflict', modifiedIndex })
-    if (request.name.length > 255) throw new InvalidRequestError('the name is longer than 255 bytes')
-    this.revision += 1
-    const everywhere = request.replicationFactorMax === 0 || request.replicationFactorMax === -1
-    const given: Pin = {
-      ...request,
-      replicationFactorMin: request.replicationFactorMin || -1,
-      replicationFactorMax: request.replicationFactorMax || -1,
-      allocations: everywhere ? [] : this.peerIds.slice(0, request.replicationFactorMax),
-      timestampMs: request.timestampMs ?? Date.UTC(2026, 0, 1),
-    }
-    const isNew = present === undefined
-    const pin = isNew || options.serviceRequest === undefined ? given : addRequest(given, present.pin)
-    this.records.set(request.cid.toString(), { pin, modifiedIndex: this.revision })
-    this.happen({ kind: 'pin', revision: this.revision, pin, isNew })
-    return this.#committed({ kind: 'pinned', pin, modifiedIndex: this.revision, changed: true })
-  }
-
-  async *pinMany<Request extends ListedPin>(
-    requests: AsyncIterable<Request>,
-    options: PinListOptions = {},
-  ): AsyncGenerator<PinManyProgress<Request>> {
-    await this.enter('pinMany', options, options.signal)
-    yield* pinMany(
-      {
-        find: (...query) => this.find(...query),
-        state: (...query) => this.state(...query),
-        status: () => this.clusterStatus(),
-        logPins: (pins, { ifUnchangedSince, ...write } = {}) =>
-          this.#eachUnchanged(pins, ifUnchangedSince, (pin) => this.pin(pin, write)),
-        logUnpins: (cids, { ifUnchangedSince, ...write } = {}) =>
-          this.#eachUnchanged(
-            cids.map((cid) => ({ cid })),
-            ifUnchangedSince,
-            ({ cid }) => this.unpin(cid, write),
-          ),
-      },
-      requests,
-      options,
-    )
-  }
-
-  async #eachUnchanged<Request extends { readonly cid: CID }>(
-    requests: readonly Request[],
-    since = Infinity,
-    write: (request: Request) => Promise<unknown>,
-  ): Promise<Committed<PinManyOutcome>> {
-    const refused: PinManyOutcome['refused'][number][] = []
-    for (const request of requests) {
-      const modifiedIndex = this.records.get(request.cid.toString())?.modifiedIndex ?? 0
-      if (modifiedIndex > since) refused.push({ cid: request.cid, reason: 'changed meanwhile' })
-      else await write(request)
-    }
-    return this.#committed({ kind: 'pinned-many', refused })
-  }
-
-  async unpin(cid: CID, options: WriteOptions = {}): Promise<Committed<UnpinOutcome>> {
-    await this.enter('unpin', { cid, ...options }, options.signal)
-    const forced = this.#forced()
-    if (forced !== null) return this.#committed(forced as UnpinOutcome)
-    const record = this.records.get(cid.toString())
-    if (record === undefined) return this.#committed({ kind: 'not-pinned' })
-    const { serviceRequest } = options
-    const rest = serviceRequest === undefined ? null : removeRequest(record.pin, serviceRequest, Date.now())
-    this.revision += 1
-    if (rest === null) {
-      this.records.delete(cid.toString())
-      this.happen({ kind: 'unpin', revision: this.revision, cid, name: record.pin.name })
-    } else this.records.set(cid.toString(), { pin: rest, modifiedIndex: this.revision })
-    return this.#committed({ kind: 'unpinned', pin: record.pin })
-  }
-
-  async find(cids: readonly CID[], options: ReadOptions = {}): Promise<FoundPins> {
-    await this.enter('find', options, options.signal)
-    return { revision: this.revision, records: cids.map((cid) => this.records.get(cid.toString())) }
-  }
-
-  async state(options: ReadOptions = {}): Promise<PinsetView> {
-    await this.enter('state', options, options.signal)
-    if ((options.minRevision ?? 0) > this.revision) {
-      throw new RevisionTimeoutError(`revision ${options.minRevision} is not applied here yet`, this.revision)
-    }
-    this.openViews += 1
-    return viewOf([...this.records.values()], {
-      revision: this.revision,
-      failAfterItems: this.failAfterItems,
-      onRequest: () => (this.readRequests += 1),
-      onClose: () => (this.openViews -= 1),
-    })
-  }
-
   async status(cid: CID, options: ReadOptions & { local?: boolean } = {}): Promise<GlobalPinInfo> {
     await this.enter('status', { cid, ...options }, options.signal)
     return this.#global(cid, options.local ?? false)
@@ -361,13 +237,6 @@ export class FakeCluster extends FakeContent implements Cluster {
     return '# TYPE pinset_term gauge\npinset_term 3\n'
   }
 
-  /** Reports an event to all readers of `watch`. Writes do this by themselves. */
-  happen(event: ClusterEvent): void {
-    this.happened.push(event)
-    this.#next.resolve()
-    this.#next = Promise.withResolvers()
-  }
-
   async *watch({ after = this.revision, signal }: WatchOptions = {}): AsyncGenerator<ClusterEvent> {
     await this.enter('watch', { after }, signal)
     const { members, leader, term } = this.clusterStatus()
@@ -378,7 +247,7 @@ export class FakeCluster extends FakeContent implements Cluster {
     for (let at = 0; ;) {
       signal?.throwIfAborted()
       const event = this.happened[at]
-      if (event === undefined) await Promise.race([this.#next.promise, aborted])
+      if (event === undefined) await Promise.race([this.nextEvent, aborted])
       else {
         at += 1
         if (!('revision' in event) || event.revision > after) yield event
@@ -388,16 +257,6 @@ export class FakeCluster extends FakeContent implements Cluster {
 
   async ready(): Promise<void> {
     await this.enter('ready', {})
-  }
-
-  #forced(): PinOutcome | UnpinOutcome | null {
-    const { outcome } = this
-    this.outcome = null
-    return outcome
-  }
-
-  #committed<Outcome>(outcome: Outcome): Committed<Outcome> {
-    return { outcome, revision: this.revision }
   }
 
   #info(peerId: PeerId): PeerInfo {

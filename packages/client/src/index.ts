@@ -10,14 +10,7 @@ export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
-export type {
-  PruneOptions,
-  RequestCalls,
-  RequestChange,
-  RequestFilters,
-  RequestResult,
-  RollbackOptions,
-} from './request-calls.ts'
+export type { PruneOptions, RequestCalls, RequestFilters, RollbackOptions } from './request-calls.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
 export {
@@ -55,6 +48,8 @@ export type {
   PinOptions,
   PinRecord,
   PinStatus,
+  RequestChange,
+  RequestResult,
   User,
   VersionOptions,
 } from '@pinset/interface'

@@ -1,6 +1,13 @@
 /** The methods of the client for pin requests, names and versions. */
 import { pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
-import type { AbortOptions, ListedRequest, PinOptions, ReadOptions, VersionOptions } from '@pinset/interface'
+import type {
+  AbortOptions,
+  ListedRequest,
+  ReadOptions,
+  RequestChange,
+  RequestResult,
+  VersionOptions,
+} from '@pinset/interface'
 
 import type { Http } from './http.ts'
 import { createOperation, type Operation } from './operation.ts'
@@ -16,16 +23,6 @@ export interface RequestFilters extends ReadOptions {
   readonly cid?: CidInput | undefined
   /** The highest number of requests. @default all */
   readonly limit?: number | undefined
-}
-
-/** The options that `changeRequest` can change. `expireAtMs: null` removes the expiry. */
-export type RequestChange = Partial<Omit<PinOptions, 'name' | 'pinUpdate'>> & Pick<VersionOptions, 'keep' | 'source'>
-
-/** A request after a write. */
-export interface RequestResult {
-  readonly request: ListedRequest
-  /** A read with this `minRevision` sees the change. */
-  readonly revision: number
 }
 
 /** The options of `prune`. */

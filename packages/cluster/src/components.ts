@@ -9,6 +9,7 @@ import type {
   Dialer,
   Invitations,
   IpfsConnector,
+  Logger,
   Rpc,
   Users,
 } from '@pinset/interface'
@@ -43,6 +44,7 @@ export interface ClusterComponents {
   /** The free space on the disk of the log. */
   readonly freeLogBytes: () => Promise<number>
   readonly rpc: Rpc
+  readonly logger: Logger
   readonly dialer: Dialer & Pick<Transport, 'linkReports' | 'dialProblem' | 'traffic'>
 }
 

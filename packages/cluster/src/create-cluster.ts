@@ -12,6 +12,7 @@ import { withLinks } from './monitor/links.ts'
 import { clusterPins } from './pins/cluster-pins.ts'
 import { handleMemberRequests } from './rpc/handlers.ts'
 import { PinStatusReader } from './status/pin-status.ts'
+import { clusterVersions } from './versions/cluster-versions.ts'
 
 /**
  * Creates the `Cluster` of a peer. Start it after the pin tracker and stop it before, because it responds to other
@@ -20,6 +21,7 @@ import { PinStatusReader } from './status/pin-status.ts'
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
   const { backups, consensus, dialer, invitations, ipfsConnections, ipfsProblems, secret, users } = components
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
+  const pins = clusterPins(components, init, statuses)
   const feed = new EventFeed(components)
   const alerts = new Alerts()
   const ends: (() => void)[] = []
@@ -37,7 +39,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       for (const end of ends.splice(0)) end()
     },
     ...clusterPeers(components, init, statuses),
-    ...clusterPins(components, init, statuses),
+    ...pins,
+    ...clusterVersions({ ...components, pin: (...write) => pins.pin(...write) }),
     invitations,
     users,
     version: () => init.version,

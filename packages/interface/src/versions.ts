@@ -1,8 +1,10 @@
 /** The requests of one owner with one name are the versions of this name. Their dates order them. */
 import type { CID } from 'multiformats/cid'
 
+import type { PinWriteOptions, WriteOptions } from './options.ts'
 import type { PeerId } from './peer.ts'
 import type { PinOptions } from './pin.ts'
+import type { Committed, PinOutcome } from './ports/consensus.ts'
 
 /** A pin request, as lists show it. */
 export interface ListedRequest extends PinOptions {
@@ -41,4 +43,103 @@ export interface VersionOptions {
   readonly isPartial?: boolean | undefined
   /** Add the version only if the newest version of the name has this CID. Null: only if the name has no version. */
   readonly ifNewest?: CID | null | undefined
+}
+
+/** A CID, and only the options that the caller has chosen. Replication factors of 0 count as not chosen. */
+export interface VersionRequest extends Partial<PinOptions>, VersionOptions {
+  readonly cid: CID
+  /** See `PinRequest.bytes`. */
+  readonly bytes?: number | undefined
+}
+
+/** The options of a write that adds a version. */
+export interface VersionWriteOptions extends Pick<
+  PinWriteOptions,
+  'actor' | 'ifModifiedIndex' | 'isUpload' | 'signal'
+> {
+  /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
+  readonly onlyAdds?: boolean | undefined
+}
+
+/** What `addVersion` did. Only `pinned` is a success. */
+export type VersionOutcome =
+  | Exclude<PinOutcome, { readonly kind: 'pinned' }>
+  | (Extract<PinOutcome, { readonly kind: 'pinned' }> & {
+      /** The number of the version. 0: the request has no name. */
+      readonly version: number
+      /** False: the newest version had this CID already. */
+      readonly isAdded: boolean
+      /** The CID was pinned before. */
+      readonly wasPinned: boolean
+    })
+  /** `ifNewest` does not match. Null: the name has no version. */
+  | { readonly kind: 'not-newest'; readonly newest: CID | null }
+
+/** The versions of one owner with one name. */
+export interface OwnedName {
+  readonly owner: string
+  readonly name: string
+}
+
+/** The options that `changeRequest` can change. `expireAtMs: null` removes the expiry. */
+export type RequestChange = Partial<Omit<PinOptions, 'name' | 'pinUpdate'>> & Pick<VersionOptions, 'keep' | 'source'>
+
+/** The options of a write that names a request by its id. */
+export interface RequestWriteOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
+  /** The requests of other owners count as missing. */
+  readonly onlyOwner?: string | undefined
+}
+
+/** A request after a write. */
+export interface RequestResult {
+  readonly request: ListedRequest
+  /** A read with this `minRevision` sees the change. */
+  readonly revision: number
+}
+
+/** Names and versions. All methods are right on a peer that lags behind, and throw the same errors as `Consensus.logPin`. */
+export interface ClusterVersions {
+  /**
+   * Makes a CID the newest version of its name. The version inherits every option that is not given, except the expiry:
+   * from the owner's request for `pinUpdate`, or else from the newest version. With `keep`, the name is then pruned.
+   *
+   * If the newest version has this CID, it gets the given options instead. So it is safe to repeat the call. Weaker
+   * options always make a new version, because the call never weakens a request. Without a name, the owner's newest
+   * unnamed request for this CID counts as the newest version.
+   *
+   * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
+   * @example
+   * ```ts
+   * const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })
+   * if (outcome.kind === 'pinned') console.log(`site@${outcome.version}`)
+   * ```
+   */
+  addVersion(request: VersionRequest, options?: VersionWriteOptions): Promise<Committed<VersionOutcome>>
+  /**
+   * Adds a new version with the content of an old one.
+   *
+   * @param target - without `version`: the last complete version with other content than the newest.
+   * @throws {NotFoundError} when there is no such version.
+   */
+  rollback(
+    target: OwnedName & Pick<VersionOptions, 'ifNewest'> & { readonly version?: number | undefined },
+    options?: Pick<WriteOptions, 'actor' | 'signal'>,
+  ): Promise<Committed<VersionOutcome>>
+  /**
+   * Gives a successor to each version that `keep` newer versions can replace, and reports it. Only a complete version
+   * with a later date, which does not expire earlier, can replace another.
+   *
+   * @throws {NotFoundError} when the name has no version.
+   */
+  prune(
+    target: OwnedName & { readonly keep: number; readonly dryRun?: boolean | undefined },
+    options?: Pick<WriteOptions, 'actor' | 'signal'>,
+  ): AsyncIterable<ListedRequest>
+  /** Changes the given options. A new `keep` of the newest version also prunes its name. @throws {NotFoundError} {RefusedError} */
+  changeRequest(id: string, change: RequestChange, options?: RequestWriteOptions): Promise<RequestResult>
+  /** Removes a request: at once, or when the request `successor` is verified. @throws {NotFoundError} {RefusedError} */
+  rmRequest(
+    id: string,
+    options?: RequestWriteOptions & { readonly successor?: string | undefined },
+  ): Promise<RequestResult>
 }

@@ -289,6 +289,7 @@ async function startAboveConsensus(
         ),
       freeLogBytes: () => freeBytesOf(directory.consensus),
       rpc: transport,
+      logger,
       dialer: transport,
     },
     { peerId, name: config.name, tags: config.tags, version: VERSION },

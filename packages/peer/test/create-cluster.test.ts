@@ -89,6 +89,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         metrics: async () => '',
         backups: { status: undefined },
         rpc,
+        logger: silentLogger,
         dialer,
       },
       init,

@@ -1,57 +1,27 @@
-/** Removes an old request when its successor is verified. The successor is in the pinset, so every leader finds it. */
-import {
-  type Committed,
-  type Consensus,
-  type IndexedRequest,
-  InvalidRequestError,
-  type LeaderTask,
-  type Logger,
-  RefusedError,
-  type UnpinOptions,
-  type UnpinOutcome,
-} from '@pinset/interface'
-import { cidOfRequestId, requestIdOf } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+/**
+ * Removes a request when its successor is verified. The successor is a part of the request, so every leader finds the work.
+ *
+ * A removal takes effect only if the successor still exists. So two requests never replace each other.
+ */
+import type { Consensus, IndexedRequest, LeaderTask, Logger, PinRequestId } from '@pinset/interface'
+import { cidOfRequestId, type FoundRequest, requestIdOf, requestWithId } from '@pinset/model'
 
-import { cidKey } from '../cid-key.ts'
 import { Pause } from '../pause.ts'
+import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import { setSuccessor } from '../versions/request-store.ts'
 import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
-/** The pause between two rounds doubles, and is short again after a new hold. */
+/** The pause between two rounds doubles, and is short again when a request gets a successor. */
 const MIN_PAUSE_MS = 100
 const MAX_PAUSE_MS = 10_000
+/** Further requests wait until some of these are removed. */
+const MAX_REQUESTS_PER_ROUND = 100_000
 
 export interface OldVersionsComponents extends VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'logPin' | 'logUnpin' | 'peers' | 'state'>
   readonly logger: Logger
 }
 
-/** See `UnpinOptions.successor`. */
-export async function unpinAfter(
-  consensus: OldVersionsComponents['consensus'],
-  cid: CID,
-  successor: CID,
-  { actor, owner, requestId, signal }: UnpinOptions,
-): Promise<Committed<UnpinOutcome>> {
-  if (cidKey(cid) === cidKey(successor)) throw new InvalidRequestError('a pin cannot be its own successor')
-  const found = await consensus.find([cid, successor], { consistency: 'linearizable', signal })
-  const [old, next] = found.records
-  let { revision } = found
-  if (old === undefined) return { outcome: { kind: 'not-pinned' }, revision }
-  for (const request of old.requests) {
-    if ((owner ?? request.owner) !== request.owner || (requestId && requestId !== requestIdOf(request))) continue
-    const after = next?.requests.findLast((each) => each.owner === request.owner && each.mode === request.mode)
-    if (after === undefined)
-      throw new RefusedError(
-        `${cid.toString()} stays, because its successor is not pinned; pin ${successor.toString()} first`,
-      )
-    const marked = { ...request, pinUpdate: null, expireAtMs: null, successor: requestIdOf(after) }
-    ;({ revision } = await consensus.logPin(marked, { actor, signal }))
-  }
-  return { outcome: { kind: 'unpinned', pin: old.pin }, revision }
-}
-
-/** Ends the holds whose successors are verified. One hold ends at a time, so two versions never replace each other. */
 export function releaseOldVersions(components: OldVersionsComponents): LeaderTask {
   const { consensus } = components
   return async ({ signal }) => {
@@ -80,27 +50,100 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
   }
 }
 
-/** When this leader first saw a hold for each successor, by CID, in Unix milliseconds. */
-type Seen = ReadonlyMap<string, number>
+/** When this leader first saw each successor, in Unix milliseconds. */
+type Seen = ReadonlyMap<PinRequestId, number>
+/** The requests that wait, by their successor. */
+type Waiting = ReadonlyMap<PinRequestId, readonly IndexedRequest[]>
 
 /** One round. @returns the successors that are not verified yet. */
 async function releaseVerified(components: OldVersionsComponents, before: Seen, signal: AbortSignal): Promise<Seen> {
-  const seen = new Map<string, number>()
-  const { consensus } = components
-  const waiting: IndexedRequest[] = []
-  {
-    await using view = await consensus.state({ signal })
-    for await (const request of view.requests({ by: 'successor' }, { signal })) waiting.push(request)
-  }
-  for (const [successor, requests] of Map.groupBy(waiting, (request) => request.successor as string)) {
-    const [next] = (await consensus.find([cidOfRequestId(successor) as CID], { signal })).records
-    if (next === undefined) continue
-    const sinceMs = before.get(successor) ?? Date.now()
-    seen.set(successor, sinceMs)
-    const [verdict] = await verifyCopies(components, [next.pin], { sinceMs: () => sinceMs, signal })
-    if (verdict?.kind !== 'verified') continue
-    for (const old of requests)
-      await consensus.logUnpin(old.cid, { requestId: requestIdOf(old), ifRequestExists: successor, signal })
+  const { consensus, logger } = components
+  const waiting = await waitingRequests(consensus, signal)
+  const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? Date.now()]))
+  for (const ids = [...waiting.keys()]; ids.length > 0;) {
+    const successors: (FoundRequest & { readonly id: PinRequestId })[] = []
+    for (const id of ids.splice(0, MAX_CIDS_PER_REQUEST)) {
+      const found = await find(consensus, id, signal)
+      if (found === undefined) await keepAll(components, id, waiting, signal)
+      else successors.push({ ...found, id })
+    }
+    const pins = successors.map(({ record }) => ({ ...record.pin }))
+    const since = new Map(pins.map((pin, at) => [pin, seen.get(successors[at]?.id ?? '') ?? Date.now()]))
+    const verdicts = await verifyCopies(components, pins, { sinceMs: (pin) => since.get(pin) ?? Date.now(), signal })
+    for (const successor of successors.filter((_, at) => verdicts[at]?.kind === 'verified')) {
+      const removed = await removeReplaced(consensus, successor, waiting, signal)
+      if (removed === 0) continue
+      seen.delete(successor.id)
+      const cid = successor.request.cid.toString()
+      logger.info('A new version is verified, so its old versions are removed', { cid, requests: removed })
+    }
   }
   return seen
+}
+
+async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: AbortSignal): Promise<Waiting> {
+  await using view = await consensus.state({ signal })
+  const requests: IndexedRequest[] = []
+  for await (const request of view.requests({ by: 'successor' }, { signal }))
+    if (requests.push(request) === MAX_REQUESTS_PER_ROUND) break
+  return Map.groupBy(requests, ({ successor = '' }) => successor)
+}
+
+async function find(
+  consensus: Pick<Consensus, 'find'>,
+  id: PinRequestId,
+  signal: AbortSignal,
+): Promise<FoundRequest | undefined> {
+  const cid = cidOfRequestId(id)
+  return cid === null ? undefined : requestWithId((await consensus.find([cid], { signal })).records[0], id)
+}
+
+/** The successor is gone, so the requests that waited for it are ordinary requests again. */
+async function keepAll(
+  { consensus, logger }: OldVersionsComponents,
+  gone: PinRequestId,
+  waiting: Waiting,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const request of waiting.get(gone) ?? []) {
+    const options = { signal, onlyIf: ({ successor }: FoundRequest['request']) => successor === gone }
+    await setSuccessor(consensus, requestIdOf(request), undefined, options).catch((error: unknown) => {
+      signal.throwIfAborted()
+      logger.debug('A request still names a successor that is gone', { cid: request.cid.toString(), error })
+    })
+  }
+}
+
+/** Removes the requests that wait for `verified`, also through other requests. The oldest goes first, so a new leader finds the rest. @returns their number. */
+async function removeReplaced(
+  consensus: OldVersionsComponents['consensus'],
+  verified: FoundRequest & { readonly id: PinRequestId },
+  waiting: Waiting,
+  signal: AbortSignal,
+): Promise<number> {
+  if (verified.request.isPartial) return 0
+  // The loop also visits the ids that it adds.
+  const ids = new Set([verified.id])
+  const replaced: FoundRequest[] = []
+  for (const successor of ids) {
+    for (const id of waiting.get(successor)?.map(requestIdOf) ?? []) {
+      const old = ids.has(id) ? undefined : await find(consensus, id, signal)
+      if (old?.request.successor !== successor) continue
+      if (verified.request.mode === 'direct' && old.request.mode === 'recursive') continue
+      ids.add(id)
+      replaced.push(old)
+    }
+  }
+  let removed = 0
+  for (const { request } of replaced.toReversed()) {
+    // Each removal changes the record of its CID, which may have more of these requests.
+    const requestId = requestIdOf(request)
+    const old = await find(consensus, requestId, signal)
+    if (old === undefined || old.request.successor !== request.successor) continue
+    const conditions = { ifRequestExists: verified.id, ifModifiedIndex: old.record.modifiedIndex }
+    const { outcome } = await consensus.logUnpin(request.cid, { requestId, ...conditions, signal })
+    if (outcome.kind !== 'unpinned') break
+    removed += 1
+  }
+  return removed
 }

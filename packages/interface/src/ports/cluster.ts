@@ -12,6 +12,7 @@ import type { PinOptions } from '../pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
+import type { ClusterVersions } from '../versions.ts'
 import type { Visibility } from '../visibility.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
 import type { AddedEntry, AddOptions, IpfsContent, IpfsGarbage, IpfsIdentity, IpfsStorage } from './ipfs-connector.ts'
@@ -348,7 +349,7 @@ export interface ClusterPins {
 }
 
 /** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */
-export interface Cluster extends ClusterPeers, ClusterPins {
+export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions {
   readonly invitations: Invitations
   readonly users: Users
   /** The version of Pinset, such as `0.1.0`. */

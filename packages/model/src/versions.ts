@@ -1,0 +1,162 @@
+/** Reads the versions of names from a view, and compares requests. */
+import type {
+  AbortOptions,
+  IndexedRequest,
+  ListedRequest,
+  PinOptions,
+  PinRecord,
+  PinsetView,
+  StoredRequest,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { requestIdOf } from './pin-request.ts'
+
+/** One read of the view has this many CIDs. */
+const PAGE_SIZE = 256
+/** A name with more versions is read twice, instead of being kept in memory. */
+const MAX_BUFFERED_VERSIONS = 1000
+
+/** A request, and the record of its CID. */
+export interface FoundRequest {
+  readonly request: StoredRequest
+  readonly record: PinRecord
+}
+
+/** Selects requests. An empty `name` selects those without a name. */
+export interface RequestFilter extends AbortOptions {
+  readonly owner?: string | undefined
+  readonly name?: string | undefined
+  readonly cid?: CID | undefined
+}
+
+/** The requests by name and owner, the newest version first. Requests without a name come last. */
+export async function* listRequests(view: PinsetView, filter: RequestFilter): AsyncGenerator<ListedRequest> {
+  const { owner, name, cid, signal } = filter
+  const isSelected = (request: StoredRequest): boolean =>
+    (owner ?? request.owner) === request.owner && (name ?? request.name) === request.name
+  let records: AsyncIterable<PinRecord> | readonly PinRecord[] = []
+  if (cid === undefined) {
+    if (name !== '') yield* namedRequests(view, filter)
+    if (!name) records = view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })
+  } else {
+    records = (await view.find([cid])).flatMap((record) => record ?? [])
+    const named = records[0]?.requests.filter((request) => request.name !== '' && isSelected(request)) ?? []
+    const names = new Map(named.map((request) => [`${request.name}\0${request.owner}`, request]))
+    for (const [, each] of [...names].sort(([a], [b]) => (a < b ? -1 : 1)))
+      for await (const version of namedRequests(view, { owner: each.owner, name: each.name, signal }))
+        if (version.cid.equals(cid)) yield version
+  }
+  for await (const record of records)
+    for (const request of record.requests)
+      if (request.name === '' && isSelected(request)) yield toListedRequest({ request, record }, 0)
+}
+
+async function* namedRequests(view: PinsetView, { owner, name, signal }: RequestFilter): AsyncGenerator<ListedRequest> {
+  let buffered: FoundRequest[] = []
+  /** The numbers that are left of a name with too many versions for the buffer, the oldest first. */
+  let numbers: number[] = []
+  const flush = (): ListedRequest[] => {
+    const versions = buffered
+    buffered = []
+    const shown = versionNumbers(versions.map(({ request }) => request.version))
+    return versions.map((found, at) => toListedRequest(found, shown[at] ?? 0))
+  }
+  for await (const found of versionsIn(view, { owner, name }, { signal })) {
+    const first = buffered[0]?.request
+    if (first !== undefined && (first.name !== found.request.name || first.owner !== found.request.owner))
+      yield* flush()
+    buffered.push(found)
+    if (buffered.length > MAX_BUFFERED_VERSIONS) {
+      const stored: number[] = []
+      for await (const { request } of versionsIn(view, found.request, { signal })) stored.push(request.version)
+      numbers = versionNumbers(stored).toReversed()
+    }
+    if (numbers.length > 0) for (const each of buffered.splice(0)) yield toListedRequest(each, numbers.pop() ?? 0)
+  }
+  yield* flush()
+}
+
+/** The versions of one name, or of all names, the newest first. */
+export async function* versionsIn(
+  view: PinsetView,
+  { owner, name }: Pick<RequestFilter, 'owner' | 'name'>,
+  { signal }: AbortOptions = {},
+): AsyncGenerator<FoundRequest> {
+  const page: IndexedRequest[] = []
+  for await (const indexed of view.requests({ by: 'name', owner, name }, { signal }))
+    if (page.push(indexed) === PAGE_SIZE) yield* await findRequests(view, page.splice(0))
+  yield* await findRequests(view, page)
+}
+
+/** Reads the requests of these index entries, in order. */
+export async function findRequests(view: PinsetView, entries: readonly IndexedRequest[]): Promise<FoundRequest[]> {
+  const records = entries.length === 0 ? [] : await view.find(entries.map(({ cid }) => cid))
+  return entries.flatMap(({ owner, name, createdMs }, at) => {
+    const record = records[at]
+    const request = record?.requests.find(
+      (each) => each.createdMs === createdMs && each.owner === owner && each.name === name,
+    )
+    return record === undefined || request === undefined ? [] : { request, record }
+  })
+}
+
+/** The request with this id in the record of its CID. @param onlyOwner - the requests of other owners count as missing. */
+export function requestWithId(record: PinRecord | undefined, id: string, onlyOwner?: string): FoundRequest | undefined {
+  const request = record?.requests.find((each) => (onlyOwner ?? each.owner) === each.owner && requestIdOf(each) === id)
+  return record === undefined || request === undefined ? undefined : { request, record }
+}
+
+/** The newest of the requests for one CID that fit. */
+export function newestRequest(
+  record: PinRecord | undefined,
+  fits: (request: StoredRequest) => boolean,
+): StoredRequest | undefined {
+  return record?.requests.filter(fits).sort((a, b) => b.createdMs - a.createdMs)[0]
+}
+
+/** The numbers that people see: each is the stored number, but higher than that of the version before. Both lists have the newest first. */
+export function versionNumbers(stored: readonly number[]): number[] {
+  let last = 0
+  return stored
+    .toReversed()
+    .map((number) => (last = Math.max(number, last + 1)))
+    .reverse()
+}
+
+/** A request as lists show it. */
+export function toListedRequest(
+  { request, record: { pin } }: { readonly request: StoredRequest; readonly record: Pick<PinRecord, 'pin'> },
+  version: number,
+): ListedRequest {
+  const { successor = null } = request
+  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations }
+  return { ...request, id: requestIdOf(request), version, successor, ...ofContent }
+}
+
+/** Whether `next` keeps fewer blocks than `present`, or keeps them for a shorter time. */
+export function keepsLess(next: PinOptions, present: PinOptions): boolean {
+  const expiresEarlier = (next.expireAtMs ?? Infinity) < (present.expireAtMs ?? Infinity)
+  return expiresEarlier || (next.mode === 'direct' && present.mode === 'recursive')
+}
+
+/** Whether `next` keeps less than `present`, or fewer copies. The replication factors must not be 0. */
+export function isWeaker(next: PinOptions, present: PinOptions): boolean {
+  const copies = (factor: number): number => (factor === -1 ? Infinity : factor)
+  return (
+    keepsLess(next, present) ||
+    copies(next.replicationFactorMin) < copies(present.replicationFactorMin) ||
+    copies(next.replicationFactorMax) < copies(present.replicationFactorMax)
+  )
+}
+
+/** `present` with the given options. A replication factor of 0 counts as not given. If the other factor does not fit a given one, both are the same. */
+export function withOptions<Present extends PinOptions>(present: Present, given: Partial<PinOptions>): Present {
+  const defined = Object.entries<unknown>(given).filter(([, value]) => value !== undefined)
+  let min = given.replicationFactorMin || present.replicationFactorMin
+  let max = given.replicationFactorMax || present.replicationFactorMax
+  const fits = min === 0 || max === 0 || ((min === -1) === (max === -1) && min <= max)
+  if (!fits && !given.replicationFactorMin) min = max
+  else if (!fits && !given.replicationFactorMax) max = min
+  return { ...present, ...Object.fromEntries(defined), replicationFactorMin: min, replicationFactorMax: max }
+}
