@@ -8,6 +8,7 @@ import type {
   ClusterStatus,
   ContentOptions,
   CreatedInvitation,
+  ExportedRequest,
   GlobalPinInfo,
   BlocksOptions,
   HasOptions,
@@ -230,6 +231,8 @@ export interface PinCalls {
    * ```
    */
   pinMany(list: PinListSource, pinOptions?: Partial<PinOptions>, options?: PinListOptions): Operation<PinListProgress>
+  /** All requests that the caller sees, at one revision, in the order of their CIDs. `pinMany` restores them. */
+  exportRequests(options?: ReadOptions): AsyncIterable<ExportedRequest>
   /**
    * Removes the caller's requests for a CID. An administrator removes those of all owners, unless `owner` is given.
    * The content stays on the disks until a garbage collection. A write; needs the scope `pin`.

@@ -134,17 +134,20 @@ function pinCalls(http: Http): PinCalls {
         ...committed(headers),
       }
     },
-    pinMany: (list, pinOptions = {}, { unchangedSince, replace, dryRun, signal } = {}) =>
+    pinMany: (list, pinOptions = {}, { unchangedSince, replace, dryRun, adopt, owner, signal } = {}) =>
       createOperation(async function* () {
         const { stream, failure } = streamOf(encodedList(list))
         try {
-          const own = { 'unchanged-since': unchangedSince, replace, 'dry-run': dryRun }
+          const own = { 'unchanged-since': unchangedSince, replace, 'dry-run': dryRun, adopt, owner }
           const query = { ...pinOptionsToQuery(pinOptions), ...own }
           yield* http.lines(REST.pinMany, { query, body: stream, signal })
         } catch (error) {
           throw failure() ?? error
         }
       }),
+    async *exportRequests(options = {}) {
+      yield* http.lines(REST.exportRequests, { query: readQuery(options), signal: options.signal })
+    },
     async unpin(what, options = {}) {
       const endpoints = { cid: REST.unpin, ipfs: REST.unpinIpfsPath, ipns: REST.unpinIpnsPath }
       const { value: pin, headers } = await write(

@@ -145,8 +145,12 @@ export type PinListSource =
 export interface PinListOptions extends AbortOptions {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number
-  /** Unpin what is not in the list, unless somebody has changed it meanwhile. If a CID comes twice, only the first line counts. */
+  /** Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. */
   readonly replace?: boolean
   /** Only report what would change. */
   readonly dryRun?: boolean
+  /** Keep the pins where the IPFS nodes have them, and take over the unnamed pins of the Kubos. Needs the scope `admin`. */
+  readonly adopt?: boolean
+  /** The owner of all requests, whatever the list says. Empty: the administrators. Only an administrator may name another user. */
+  readonly owner?: string | undefined
 }

@@ -62,10 +62,32 @@ export const OPTION_NAMES = {
   timestamp: 'timestampMs',
 } as const
 
-/** A pin without its allocated peers. It may have no date. */
+/** The fields of a request that IPFS Cluster does not have. */
+export const REQUEST_FIELDS = {
+  owner: optional(text),
+  version: optional(integer),
+  keep: optional(integer),
+  source: optional(text),
+  partial: optional(z.boolean()),
+  successor: optional(text),
+}
+/** The names of the fields of a request in the program. */
+export const REQUEST_NAMES = { ...OPTION_NAMES, timestamp: 'createdMs', partial: 'isPartial' } as const
+
+/** A request in a list of pins. It may have no date. */
 export const PIN_REQUEST: Json<PinRequest> = {
-  ...format(renamed({ ...OPTION_FIELDS, timestamp: optional(unixTime) }, { ...OPTION_NAMES, timestamp: 'createdMs' })),
-  write: (request) => requestToJson(request, request.createdMs),
+  ...format(renamed({ ...OPTION_FIELDS, ...REQUEST_FIELDS, timestamp: optional(unixTime) }, REQUEST_NAMES)),
+  write(request) {
+    const { owner, version, keep, source, isPartial: partial, successor } = request
+    return Object.assign(requestToJson(request, request.createdMs), {
+      owner,
+      version,
+      keep,
+      source,
+      partial,
+      successor,
+    })
+  },
 }
 
 const PIN_SCHEMA = convert(

@@ -1,41 +1,95 @@
-/** Reads the lines of a list of pins: a CID, or JSON as in `GET /allocations` and in an export of IPFS Cluster. */
+/** The lines of a list of pins: a CID, JSON as in `GET /allocations` and in an export of IPFS Cluster, or a request of Pinset's own export. */
 import {
   DEFAULT_PIN_OPTIONS,
+  type ExportedRequest,
   InvalidRequestError,
   type ListedPin,
   messageOf,
   type PinOptions,
+  type PinRecord,
   type PinRequest,
 } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
-import { format, type Json } from './format.ts'
-import { PIN, PIN_REQUEST } from './formats.ts'
+import { integer, peerIds, text, unixTime } from './fields.ts'
+import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
+import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS, REQUEST_NAMES } from './formats.ts'
 import { cidFromText } from './values.ts'
+
+/** A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0, false or empty, except `owner`. */
+export const EXPORTED_REQUEST: Json<ExportedRequest> = {
+  ...format(
+    renamed(
+      {
+        ...OPTION_FIELDS,
+        timestamp: unixTime,
+        allocations: peerIds,
+        owner: text,
+        version: omitEmpty(integer, 0),
+        keep: omitEmpty(integer, 0),
+        source: omitEmpty(text, ''),
+        partial: omitEmpty(z.boolean(), false),
+        successor: optional(text),
+      },
+      REQUEST_NAMES,
+      { shard_size: 0, type: 'pin', reference: null },
+    ),
+    'ExportedRequest',
+  ),
+  write(request) {
+    const json = PIN.write({ ...request, timestampMs: request.createdMs }) as Record<string, unknown>
+    json['owner'] = request.owner
+    if (request.version !== 0) json['version'] = request.version
+    if (request.keep !== 0) json['keep'] = request.keep
+    if (request.source !== '') json['source'] = request.source
+    if (request.isPartial) json['partial'] = true
+    if (request.successor !== undefined) json['successor'] = request.successor
+    return json
+  },
+}
+
+/** The lines of an export for one pin. Their order decides which name the pin has. */
+export function exportedRequests({ requests, pin: { allocations } }: PinRecord): readonly ExportedRequest[] {
+  return requests.map((request) => ({ ...request, allocations }))
+}
+
+/** Says whose requests the lines are. */
+export interface ListOwners {
+  /** For lines that name no owner. */
+  readonly fallback: string
+  /** For all lines. */
+  readonly forced?: string | undefined
+}
 
 /**
  * @param options - apply to all pins, also to those that have others in their line. Metadata is added.
  * @returns a function that reads one line. It returns null if the line needs no pin, because the pin has expired or belongs to a shard.
  * @throws {InvalidRequestError} from the function, when the line is wrong.
  */
-export function listedPinReader(options: Partial<PinOptions>): (text: string) => ListedPin | null {
-  const defaults = fieldsOf(DEFAULT_PIN_OPTIONS)
+export function listedPinReader(options: Partial<PinOptions>, owners: ListOwners): (line: string) => ListedPin | null {
+  const { fallback, forced } = owners
+  const defaults = { ...fieldsOf(DEFAULT_PIN_OPTIONS), timestamp: undefined, owner: fallback }
   const hasOptions = Object.keys(options).length > 0
-  return (text) => {
-    if (!text.startsWith('{'))
-      return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(text), onlyIfAbsent: !hasOptions }
-    const given = requestFromJson(text, defaults)
-    const request =
-      given === null || !hasOptions
-        ? given
-        : { ...given, ...options, metadata: { ...given.metadata, ...options.metadata } }
-    const expireAtMs = request?.expireAtMs ?? Infinity
-    if (request === null || expireAtMs <= Date.now()) return null
+  return (line) => {
+    if (!line.startsWith('{')) {
+      const owner = forced ?? fallback
+      return { ...DEFAULT_PIN_OPTIONS, ...options, cid: cidFromText(line), owner, onlyIfAbsent: !hasOptions }
+    }
+    const given = requestFromJson(line, defaults)
+    if (given === null) return null
+    const request = hasOptions || forced !== undefined ? overridden(given, options, forced) : given
+    if ((request.expireAtMs ?? Infinity) <= Date.now()) return null
     return request.visibility === 'public' && options.visibility === undefined
       ? { ...request, staysPrivate: true }
       : request
   }
+}
+
+function overridden(given: PinRequest, options: Partial<PinOptions>, owner = given.owner): PinRequest {
+  const request = { ...given, ...options, owner, metadata: { ...given.metadata, ...options.metadata } }
+  // The id of the successor depends on its owner and name.
+  return owner === given.owner && request.name === given.name ? request : { ...request, successor: undefined }
 }
 
 /** A placeholder: each line has a CID of its own. */
@@ -49,19 +103,19 @@ function fieldsOf(options: PinOptions): PinFields {
 }
 
 /**
- * Ignores fields that are null or empty. The cluster sets the allocations. It may not know the pin that was updated.
+ * Ignores fields that are null or empty, except the owner. The cluster sets the allocations and the size. It may not know the pin that was updated.
  *
  * IPFS Cluster can split content into shards, which have pins of their own. Pinset pins the whole content instead, which is the `meta-pin`.
  *
  * @returns null for the pin of a shard.
  */
-function requestFromJson(text: string, defaults: PinFields): PinRequest | null {
-  const given = objectOf(text)
-  const json: Record<string, unknown> = { ...defaults, timestamp: undefined }
+function requestFromJson(line: string, defaults: PinFields): PinRequest | null {
+  const given = objectOf(line)
+  const json: Record<string, unknown> = { ...defaults }
   for (const name in given) {
     const value = given[name]
-    if (value === null || value === '') continue
-    if (!Object.hasOwn(defaults, name)) throw unknownField(name, defaults)
+    if (value === null || (value === '' && name !== 'owner') || name === 'bytes') continue
+    if (!Object.hasOwn(defaults, name) && !Object.hasOwn(REQUEST_FIELDS, name)) throw unknownField(name, defaults)
     json[name] = value
   }
   const { type } = json
@@ -76,19 +130,18 @@ function requestFromJson(text: string, defaults: PinFields): PinRequest | null {
 }
 
 function unknownField(name: string, defaults: PinFields): Error {
-  return new InvalidRequestError(
-    `a pin has no field ${JSON.stringify(name.slice(0, 80))}; its fields are ${Object.keys(defaults).join(', ')}`,
-  )
+  const known = Object.keys({ ...defaults, ...REQUEST_FIELDS }).join(', ')
+  return new InvalidRequestError(`a pin has no field ${JSON.stringify(name.slice(0, 80))}; its fields are ${known}`)
 }
 
-function objectOf(text: string): PinFields {
+function objectOf(line: string): PinFields {
   try {
-    const value: unknown = JSON.parse(text)
+    const value: unknown = JSON.parse(line)
     if (typeof value === 'object' && value !== null) return value as PinFields
   } catch {
     // The error is thrown below.
   }
-  throw new InvalidRequestError(`this is not JSON of a pin: ${JSON.stringify(text.slice(0, 80))}`)
+  throw new InvalidRequestError(`this is not JSON of a pin: ${JSON.stringify(line.slice(0, 80))}`)
 }
 
 /** Compiled at the first use, so that the web page needs no compiler. */

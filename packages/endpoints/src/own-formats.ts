@@ -188,7 +188,17 @@ export const PIN_LIST_PROGRESS = format<PinListProgress>(
     skipped: integer,
     revision: integer,
     refused: z.array(z.object({ line: integer, cid: optional(cid), reason: text })),
-    changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text }))),
+    changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text, owner: optional(text) }))),
+    adoption: optional(
+      z.object({
+        adopted: integer,
+        surplus: integer,
+        absent: integer,
+        copies: integer,
+        bytes: integer,
+        unmeasured: integer,
+      }),
+    ),
   }),
   'PinListProgress',
 )

@@ -1,6 +1,7 @@
 /** Pin requests: the reasons why a CID is kept. */
 import type { CID } from 'multiformats/cid'
 
+import type { PeerId } from './peer.ts'
 import type { PinOptions } from './pin.ts'
 
 /** The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and import. */
@@ -25,6 +26,8 @@ export interface PinRequest extends PinOptions {
   readonly successor?: PinRequestId | undefined
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
+  /** Peers whose IPFS nodes have the content. They get the allocations of a new pin. Unlike `userAllocations`, this is not stored. */
+  readonly holders?: readonly PeerId[] | undefined
 }
 
 /** A request in the replicated pinset. Its replication factors are never 0. */
@@ -40,6 +43,11 @@ export interface StoredRequest extends PinRequest {
   readonly source: string
   readonly isPartial: boolean
   readonly bytes?: undefined
+}
+
+/** A line of an export. An import ignores the allocations. */
+export interface ExportedRequest extends StoredRequest {
+  readonly allocations: readonly PeerId[]
 }
 
 /** What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor. */

@@ -13,7 +13,7 @@ export interface PinOptions {
   /** The number of peers that must have the content. −1: all peers. 0: the default of the cluster. */
   readonly replicationFactorMin: number
   readonly replicationFactorMax: number
-  /** At most 255 bytes of UTF-8. Empty: no name. */
+  /** At most 1,024 bytes of UTF-8. Empty: no name. */
   readonly name: string
   readonly mode: PinMode
   /** Peers that the user prefers for the allocation. */
@@ -79,10 +79,10 @@ export const DEFAULT_PIN_OPTIONS: PinOptions = Object.freeze({
 
 /** Limits for the options of a pin. An operation has at most 32 KiB in the log. */
 export const PIN_LIMITS = Object.freeze({
-  maxNameBytes: 255,
+  maxNameBytes: 1024,
   maxMetadataEntries: 64,
   maxMetadataKeyBytes: 128,
-  maxMetadataValueBytes: 1024,
+  maxMetadataValueBytes: 8192,
   maxOrigins: 20,
   maxUserAllocations: 64,
   /** A cluster has at most this many peers. */

@@ -1,7 +1,8 @@
 /** Handlers that pin, unpin and list the pinset. */
-import { chosenPinOptions, cidFromText, type PINS, pinOptionsFromQuery } from '@pinset/endpoints'
+import { chosenPinOptions, cidFromText, exportedRequests, type PINS, pinOptionsFromQuery } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
+  type ExportedRequest,
   InvalidRequestError,
   IpfsError,
   NotFoundError,
@@ -15,7 +16,7 @@ import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
-import { NOT_PINNED } from '../failure.ts'
+import { ForbiddenError, NOT_PINNED } from '../failure.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { pinList } from '../upload/pin-list.ts'
 import { changePin, withoutEffect } from './change-pin.ts'
@@ -45,7 +46,10 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     return { kind: 'json', value }
   },
 
-  pinMany({ query, raw, actor, scope, signal }, { cluster, limits }) {
+  pinMany({ query, raw, actor, scope, owner, onlyOwner, signal }, { cluster, limits }) {
+    const { adopt, replace, 'dry-run': dryRun, 'unchanged-since': unchangedSince } = query
+    if (adopt === true && scope !== 'admin')
+      throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
     const options = chosenPinOptions(query, Date.now())
     cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
     const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
@@ -55,13 +59,24 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
         cluster,
         options,
         {
-          isAdmin: scope === 'admin',
+          owners: { fallback: owner, forced: query.owner },
           body: (reading) => bodyChunks(raw, { signal: AbortSignal.any([signal, reading]), idleMs, maxBytes }),
         },
-        { actor, signal, unchangedSince: query['unchanged-since'], replace: query.replace, dryRun: query['dry-run'] },
+        { actor, signal, unchangedSince, replace, dryRun, adopt, onlyOwner },
       ),
       heartbeat: true,
     }
+  },
+
+  async exportRequests(call, { cluster }) {
+    const { onlyOwner: owner, signal } = call
+    const view = await cluster.state(readOptions(call))
+    const requests = async function* (): AsyncGenerator<ExportedRequest> {
+      await using open = view
+      for await (const record of open.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) }))
+        for (const request of exportedRequests(record)) if (request.owner === (owner ?? request.owner)) yield request
+    }
+    return { kind: 'lines', headers: revisionHeader(view), items: requests() }
   },
 
   async pins(call, { cluster }) {

@@ -5,11 +5,12 @@
  * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
  * must have a line break, because otherwise the list may be cut off.
  */
-import { listedPinReader } from '@pinset/endpoints'
+import { listedPinReader, type ListOwners } from '@pinset/endpoints'
 import {
   type Cluster,
   InvalidRequestError,
   type ListedPin,
+  LOCAL_USER,
   messageOf,
   type PinListOptions,
   type PinListProgress,
@@ -22,8 +23,7 @@ const MAX_LINE_CHARACTERS = 262_144
 const MAX_REFUSED = 1000
 
 interface ListInit {
-  /** False: refuse pins with requests of the Pinning Service, because each request names its user. */
-  readonly isAdmin: boolean
+  readonly owners: ListOwners
   /** The bytes of the list. Reading ends when the signal is aborted. */
   readonly body: (signal: AbortSignal) => AsyncIterable<Uint8Array>
 }
@@ -32,14 +32,14 @@ interface ListInit {
 export async function* pinList(
   cluster: Cluster,
   pinOptions: Partial<PinOptions>,
-  { body }: ListInit,
+  { owners, body }: ListInit,
   options: PinListOptions,
 ): AsyncGenerator<PinListProgress> {
   const reading = new AbortController()
-  const read = listedPinReader(pinOptions)
+  const read = listedPinReader(pinOptions, owners)
   let refused: PinListProgress['refused'][number][] = []
   let refusedCount = 0
-  let last = { recorded: 0, changed: 0, revision: 0 }
+  let last: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
   let skipped = 0
   let hasNews = false
   const refuse = (line: number, reason: string, cid?: CID): void => {
@@ -72,6 +72,7 @@ export async function* pinList(
           hasNews = true
           continue
         }
+        checkOwner(request, options)
       } catch (error) {
         if (options.replace === true && options.dryRun !== true)
           throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
@@ -91,8 +92,8 @@ export async function* pinList(
   try {
     for await (const progress of cluster.pinMany(requests(), options)) {
       for (const { request, reason } of progress.refused) refuse(request.line, reason, request.cid)
-      const { recorded, changed, revision, changes } = progress
-      last = { recorded, changed, revision }
+      const { recorded, changed, revision, changes, adoption } = progress
+      last = { recorded, changed, revision, ...(adoption && { adoption }) }
       yield changes === undefined ? report() : { ...report(), changes }
     }
   } catch (error) {
@@ -102,4 +103,11 @@ export async function* pinList(
     reading.abort()
   }
   if (hasNews) yield report()
+}
+
+function checkOwner({ owner }: ListedPin, { onlyOwner }: PinListOptions): void {
+  if (onlyOwner === undefined || owner === onlyOwner) return
+  throw new InvalidRequestError(
+    `only an administrator may import the pins of another owner; to make them your own, add --owner ${onlyOwner || LOCAL_USER}`,
+  )
 }

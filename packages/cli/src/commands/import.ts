@@ -1,13 +1,13 @@
 /** `pinset state import`. */
 import type { PinListOptions } from '@pinset/client'
-import { type Pin, type PinListProgress } from '@pinset/interface'
-import { countText } from '@pinset/model'
+import { type AdoptionReport, LOCAL_USER, type Pin, type PinListProgress } from '@pinset/interface'
+import { bytesText, countText } from '@pinset/model'
 import { Command } from 'commander'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
-import { example, modeOption, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
+import { example, modeOption, origins, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
 import { confirm } from '../output/confirm.ts'
 import { visible, visibleJson } from '../output/format.ts'
 
@@ -19,6 +19,9 @@ interface ImportFlags extends PinFlags {
   readonly replace?: boolean
   readonly dryRun?: boolean
   readonly yes?: boolean
+  readonly adopt?: boolean
+  readonly owner?: string
+  readonly origin?: readonly string[]
 }
 
 export function importCommand(context: Context): Command {
@@ -30,6 +33,12 @@ export function importCommand(context: Context): Command {
       .summary('Pin everything in a list, or return to an export')
       .argument('[file]', 'the list; without a file, read standard input')
       .option('--replace', 'also unpin what is not in the list, so that the pinset is as it was')
+      .option(
+        '--adopt',
+        'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
+      )
+      .option('--owner <user>', 'give all pins to this user')
+      .option('--origin <multiaddr>', 'address of an IPFS node that has the content; may be repeated', origins)
       .option('--dry-run', 'only show what would change')
       .option('-y, --yes', 'do not ask before --replace changes something'),
     'r',
@@ -40,11 +49,13 @@ export function importCommand(context: Context): Command {
     command,
     'pinset state import cids.txt --replication 2',
     'pinset state import --replace --dry-run pins.ndjson',
+    'pinset state import --adopt --dry-run pins.json',
   )
 }
 
 async function importPins(context: Context, path = '-', flags: ImportFlags): Promise<void> {
-  const { replace = false, dryRun = false, yes = false, mode } = flags
+  const { replace = false, dryRun = false, yes = false, adopt = false, mode, origin } = flags
+  const owner = flags.owner === LOCAL_USER ? '' : flags.owner
   const { stdin } = context.io
   const { signal } = context
   if (path === '-' && 'isTTY' in stdin && stdin.isTTY === true)
@@ -54,13 +65,13 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   const options = {
     ...(await pinOptionsOf(flags, client, { signal })),
     ...(mode === undefined ? {} : { mode }),
+    ...(origin === undefined ? {} : { origins: origin }),
   }
   const send = (how: PinListOptions): AsyncIterable<PinListProgress> =>
-    client.pinMany(list.chunks(), options, { ...how, signal })
+    client.pinMany(list.chunks(), options, { ...how, adopt, owner, signal })
   const hint = '; `pinset status` shows which peers have the content'
   if (!replace && !dryRun) {
-    const { recorded, changed, skipped } = await record(context, list, send({}))
-    noteSkipped(context, skipped)
+    const { recorded, changed } = await record(context, list, send({}))
     if (recorded === 0) return context.note('the list has no pins')
     if (changed === 0) return context.note('the pinset has all pins of the list already')
     const present = recorded === changed ? '' : `, had ${countText(recorded - changed, 'pin')} already`
@@ -90,26 +101,28 @@ async function compare(
   { dryRun = false }: ImportFlags,
 ): Promise<{ readonly added: number; readonly removed: number; readonly changed: number; readonly revision: number }> {
   const counts = { '+': 0, '-': 0, '~': 0 }
-  let [revision, skipped] = [0, 0]
+  let last: PinListProgress | undefined
   for await (const report of reports) {
     const [wrong] = report.refused
     if (wrong !== undefined)
       throw new CommandError(`nothing has changed, because line ${wrong.line} is wrong: ${wrong.reason}`)
-    ;({ revision, skipped } = report)
-    for (const { change, cid, name } of report.changes ?? []) {
+    last = report
+    for (const { change, cid, name, owner } of report.changes ?? []) {
       counts[change] += 1
-      const shown = { change, cid: cid.toString(), name }
+      const shown = { change, cid: cid.toString(), name, ...(owner === undefined ? {} : { owner }) }
       if (dryRun)
         await context.print(
           shown,
           (value) => value,
-          () => visible(Object.values(shown).join(' ').trimEnd()),
+          () => visible([change, shown.cid, name, owner && `(${owner})`].filter(Boolean).join(' ')),
         )
     }
     context.progress.show(`compared ${countText(report.recorded, 'pin')}${list.share}`)
   }
   context.progress.remove()
-  noteSkipped(context, skipped)
+  const { revision = 0, adoption } = last ?? {}
+  noteTotals(context, last, true)
+  if (dryRun && context.json && adoption !== undefined) await context.write(`${visibleJson({ adoption })}\n`)
   return { added: counts['+'], removed: counts['-'], changed: counts['~'], revision }
 }
 
@@ -118,8 +131,8 @@ async function record(
   context: Context,
   list: ListFile,
   reports: AsyncIterable<PinListProgress>,
-): Promise<Pick<PinListProgress, 'recorded' | 'changed' | 'skipped'>> {
-  let last = { recorded: 0, changed: 0, skipped: 0 }
+): Promise<Pick<PinListProgress, 'recorded' | 'changed'>> {
+  let last: Omit<PinListProgress, 'revision' | 'refused'> = { recorded: 0, changed: 0, skipped: 0 }
   let refused = 0
   const result = (): string => `recorded ${countText(last.recorded, 'pin')}`
   try {
@@ -139,6 +152,7 @@ async function record(
     throw error
   }
   context.progress.remove()
+  noteTotals(context, last, false)
   if (refused === 0) return last
   const named = refused <= MOST_NAMED || context.json ? '' : `; the first ${MOST_NAMED} are above, --json shows all`
   throw new CommandError(
@@ -147,6 +161,27 @@ async function record(
   )
 }
 
-function noteSkipped(context: Context, skipped: number): void {
+function noteTotals(
+  context: Context,
+  { skipped = 0, adoption }: Partial<Pick<PinListProgress, 'skipped' | 'adoption'>> = {},
+  isForecast: boolean,
+): void {
   if (skipped > 0) context.note(`left out ${countText(skipped, 'line')} with expired pins or shards`)
+  if (adoption !== undefined) for (const text of adoptionTexts(adoption, isForecast)) context.note(text)
+}
+
+function* adoptionTexts(report: AdoptionReport, isForecast: boolean): Generator<string> {
+  const { adopted, surplus, absent, copies, bytes, unmeasured } = report
+  const will = isForecast ? 'would' : 'will'
+  const copiesText = (count: number): string => countText(count, 'copy', 'copies')
+  yield `${isForecast ? 'would take' : 'took'} over ${countText(adopted, 'pin')} of the Kubos; all other pins there stay`
+  const sizes = [
+    ...(unmeasured < copies ? [`${bytesText(bytes)} for ${copiesText(copies - unmeasured)}`] : []),
+    ...(unmeasured > 0 ? [`${copiesText(unmeasured)} of unknown size`] : []),
+  ]
+  yield copies === 0 ? `no content ${will} be copied` : `the peers ${will} fetch ${sizes.join(', and ')}`
+  if (surplus > 0)
+    yield `${copiesText(surplus)} ${surplus === 1 ? 'is' : 'are'} more than the pins need, and ${will} be removed when the others are verified`
+  if (absent > 0)
+    yield `no peer has ${countText(absent, 'pin')} of the list; add the machines that have the content, or name their IPFS nodes with --origin`
 }

@@ -1,6 +1,6 @@
 /** `pinset state`. */
-import { PIN } from '@pinset/endpoints'
-import { type Pin } from '@pinset/interface'
+import { EXPORTED_REQUEST } from '@pinset/endpoints'
+import type { ExportedRequest } from '@pinset/interface'
 import { countText } from '@pinset/model'
 import { Command } from 'commander'
 import { stat } from 'node:fs/promises'
@@ -17,7 +17,7 @@ const CHUNK_CHARACTERS = 65_536
 export function stateCommand(context: Context): Command {
   const exportState = new Command('export')
     .description(
-      'Write the whole pinset to a file, one pin a line, as IPFS Cluster does. Also works while the peer is stopped. The file has no content of pins and no keys.',
+      'Write the whole pinset to a file, one line for each pin of each owner, in the format of IPFS Cluster. Also works while the peer is stopped. The file has no content of pins and no keys.',
     )
     .summary('Write the whole pinset to a file')
     .argument('[file]', 'the file; it is replaced if it exists. Without a file, print the pins')
@@ -34,7 +34,7 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   const directory = await stoppedPeer(context.options, context.io.env)
   const pins =
     directory === null
-      ? (await context.client()).pins({ signal })
+      ? (await context.client()).exportRequests({ signal })
       : (await context.io.loadPeer()).storedPins({ directory, signal })
   let count = 0
   const chunks = async function* (): AsyncGenerator<Uint8Array> {
@@ -67,11 +67,11 @@ async function isFolder(path: string): Promise<boolean> {
   )
 }
 
-async function* linesOf(pins: AsyncIterable<Pin>): AsyncGenerator<readonly string[]> {
+async function* linesOf(pins: AsyncIterable<ExportedRequest>): AsyncGenerator<readonly string[]> {
   let lines: string[] = []
   let characters = 0
   for await (const pin of pins) {
-    const line = JSON.stringify(PIN.write(pin))
+    const line = JSON.stringify(EXPORTED_REQUEST.write(pin))
     lines.push(line)
     characters += line.length
     if (characters < CHUNK_CHARACTERS) continue

@@ -56,7 +56,7 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
   const allPins = (): Promise<readonly Pin[] | null> =>
     (loading ??= peer.salvagePins({ directory, signal }).then((found) => {
       if (found?.backup !== undefined) context.note(`the names come from the backup ${found.backup}`)
-      return found?.pins ?? null
+      return found?.pins.map((request) => ({ ...request, timestampMs: request.createdMs })) ?? null
     }))
   return {
     advice: 'Run the command again with another peer or disk, and the same target. It fetches only what is missing',

@@ -73,7 +73,10 @@ export const NO_ADOPTION: AdoptionReport = { adopted: 0, surplus: 0, absent: 0, 
 
 export function sumOfReports(a: AdoptionReport, b: AdoptionReport): AdoptionReport {
   const names = Object.keys(NO_ADOPTION) as (keyof AdoptionReport)[]
-  return { ...a, ...Object.fromEntries(names.map((name) => [name, a[name] + b[name]])) }
+  return {
+    ...a,
+    ...Object.fromEntries(names.map((name) => [name, Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER)])),
+  }
 }
 
 /** A request of a list, and the members whose IPFS nodes have its pin. */

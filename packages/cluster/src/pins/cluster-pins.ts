@@ -21,6 +21,7 @@ import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
 import { countCopies } from '../status/count-copies.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
 import { unpinAfter } from '../versions/cluster-versions.ts'
+import { Adoption } from './adoption.ts'
 import { LogReserve } from './log-reserve.ts'
 import { pinMany } from './pin-many.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
@@ -62,12 +63,13 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
         state: (...query) => consensus.state(...query),
         status: () => consensus.status(),
       }
-      if (options.replace !== true && options.dryRun !== true) return yield* pinMany(writer, requests, options)
+      const list = pinMany(writer, requests, options, options.adopt === true ? new Adoption(components) : undefined)
+      if (options.replace !== true && options.dryRun !== true) return yield* list
       if (isComparing)
         throw new RefusedError('another list is compared with the pinset now; try again when it has ended')
       isComparing = true
       try {
-        yield* pinMany(writer, requests, options)
+        yield* list
       } finally {
         isComparing = false
       }

@@ -1,4 +1,4 @@
-/** Divides a list of pins into groups. Each group becomes one operation. */
+/** Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request of a CID. */
 import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
 import { haveSameOptions } from '@pinset/model'
 
@@ -6,54 +6,57 @@ import { cidKey } from '../cid-key.ts'
 import { validatePinRequest } from './validate-pin.ts'
 
 const DATE_BYTES = 8
+const VERSION_BYTES = 4
+/** Neighbours with the same CID stay together, unless the group would have more requests than this. */
+const MAX_REQUESTS = 8 * PIN_MANY_LIMITS.maxPins
 
-/** Requests that become one operation, and refused requests between them. If two requests for a CID differ, they need two groups. */
+/** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {
   readonly taken: Request[] = []
-  /** One request for each CID. */
-  readonly pins = new Map<string, Request>()
+  /** By `cidKey`, in the order of the list. Of two requests with the same owner, name and date, only the later one is here. */
+  readonly byCid = new Map<string, Request[]>()
   readonly refused: { readonly request: Request; readonly reason: string }[] = []
   #bytes = 0
 
+  /** @param requests - a part of another group. */
   static of<Request extends ListedPin>(requests: readonly Request[]): Group<Request> {
     const group = new Group<Request>()
-    for (const request of requests) group.add(request)
+    for (const request of requests) group.#take(request)
     return group
   }
 
   /** @returns false if the request needs a new group. */
   add(request: Request): boolean {
-    if (this.taken.length + this.refused.length >= PIN_MANY_LIMITS.maxPins) return false
-    const key = cidKey(request.cid)
-    const earlier = this.pins.get(key)
-    if (earlier !== undefined) {
-      const isEqual =
-        earlier.name === request.name &&
-        earlier.createdMs === request.createdMs &&
-        earlier.onlyIfAbsent === request.onlyIfAbsent &&
-        haveSameOptions(earlier, request)
-      if (isEqual) this.taken.push(request)
-      return isEqual
-    }
     const before = this.taken.at(-1)
-    const hasNewOptions = before === undefined || !haveSameOptions(before, request)
     const bytes =
-      (request.createdMs === undefined ? 0 : DATE_BYTES) +
+      (request.createdMs ? DATE_BYTES : 0) +
+      (request.version ? VERSION_BYTES : 0) +
       request.cid.bytes.length +
       Buffer.byteLength(request.name) +
-      (hasNewOptions ? JSON.stringify(request).length : 0)
-    if (before !== undefined && this.#bytes + bytes > PIN_MANY_LIMITS.maxBytes) return false
+      (before !== undefined && sharesOptions(before, request) ? 0 : JSON.stringify(request).length)
+    const isFull = this.#isFull || (before !== undefined && this.#bytes + bytes > PIN_MANY_LIMITS.maxBytes)
+    if (isFull && !(before?.cid.equals(request.cid) === true && this.taken.length < MAX_REQUESTS)) return false
     this.#bytes += bytes
-    this.taken.push(request)
-    this.pins.set(key, request)
+    this.#take(request)
     return true
   }
 
   /** @returns false if the request needs a new group. */
   refuse(request: Request, reason: string): boolean {
-    if (this.taken.length + this.refused.length >= PIN_MANY_LIMITS.maxPins) return false
+    if (this.#isFull) return false
     this.refused.push({ request, reason })
     return true
+  }
+
+  get #isFull(): boolean {
+    return this.taken.length + this.refused.length >= PIN_MANY_LIMITS.maxPins
+  }
+
+  #take(request: Request): void {
+    const key = cidKey(request.cid)
+    const others = this.byCid.get(key)?.filter((earlier) => !replaces(request, earlier))
+    this.byCid.set(key, others === undefined ? [request] : [...others, request])
+    this.taken.push(request)
   }
 }
 
@@ -70,6 +73,33 @@ export async function* groupsOf<Request extends ListedPin>(
     put()
   }
   if (group.taken.length + group.refused.length > 0) yield group
+}
+
+/** An operation names each CID only once. So the first items of all lists form one round, the second items the next, and so on. */
+export function* roundsOf<Item>(lists: readonly (readonly Item[])[]): Generator<readonly Item[]> {
+  for (let at = 0, left = lists; (left = left.filter(({ length }) => length > at)).length > 0; at += 1)
+    yield left.map((list) => list[at] as Item)
+}
+
+function replaces(later: ListedPin, earlier: ListedPin): boolean {
+  return (
+    (later.owner ?? '') === (earlier.owner ?? '') &&
+    later.name === earlier.name &&
+    later.createdMs === earlier.createdMs &&
+    later.onlyIfAbsent === earlier.onlyIfAbsent
+  )
+}
+
+/** Whether the log needs the options of these neighbours only once. */
+function sharesOptions(a: PinRequest, b: PinRequest): boolean {
+  return (
+    a.owner === b.owner &&
+    a.keep === b.keep &&
+    a.source === b.source &&
+    a.isPartial === b.isPartial &&
+    a.successor === b.successor &&
+    haveSameOptions(a, b)
+  )
 }
 
 function refusalOf(request: PinRequest): string | null {

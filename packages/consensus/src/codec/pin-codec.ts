@@ -21,7 +21,7 @@ import { cid, cids, index, optional, optionalVisibility, origins, owner, peerId,
 import { replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 
-/** A request in an operation. With `createdMs` 0, the machine chooses the time. Allocations are empty until the leader has chosen them. */
+/** A request in an operation. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
 export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
@@ -31,11 +31,11 @@ export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
 export function toLoggedRequest(request: PinRequest): LoggedRequest {
   const { owner = '', createdMs = 0, version = 0, keep = 0, source = '', isPartial = false } = request
   const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = request
-  const { metadata, pinUpdate, origins, visibility, successor, bytes } = request
+  const { metadata, pinUpdate, origins, visibility, successor, bytes, holders = [] } = request
   // oxfmt-ignore
   return {
     cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
-    visibility, owner, createdMs, version, keep, source, isPartial, successor, bytes, allocations: [],
+    visibility, owner, createdMs, version, keep, source, isPartial, successor, bytes, allocations: holders,
   }
 }
 

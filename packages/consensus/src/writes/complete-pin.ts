@@ -49,7 +49,8 @@ export function completePin(given: LoggedRequest, context: CompletionContext): L
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
   const pin = { ...request, replicationFactorMin, replicationFactorMax }
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
-  const present = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
+  const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
+  const present = allocated.length > 0 ? allocated : given.allocations
   const { cid, userAllocations } = request
   return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, present: [...new Set(present)] }) }
 }

@@ -9,6 +9,7 @@ import { bytes, get, json, lines, post, remove } from '../declare.ts'
 import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
+import { EXPORTED_REQUEST } from '../listed-pin.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
 import {
   about,
@@ -116,6 +117,11 @@ export const PINS = {
     stream: 'upload',
     query: {
       ...PIN_OPTIONS,
+      owner: VERSION_OPTIONS.owner,
+      adopt: about(
+        'For administrators: keep the pins where the IPFS nodes have them, and take over their unnamed pins',
+        FLAG,
+      ),
       'unchanged-since': about('Do not change pins that somebody has changed after this revision', REVISION),
       replace: about('Also unpin what is not in the list. Its last line needs a line break', FLAG),
       'dry-run': about('Only report what would change', FLAG),
@@ -123,6 +129,15 @@ export const PINS = {
     body: 'upload',
     uploadType: 'application/octet-stream',
     response: lines(PIN_LIST_PROGRESS),
+  }),
+  exportRequests: get({
+    path: '/state',
+    summary: 'All pin requests at one revision, as a list for `POST /pins`',
+    scope: 'read',
+    deadline: 'none',
+    stream: 'list',
+    query: READ_OPTIONS,
+    response: lines(EXPORTED_REQUEST),
   }),
   unpin: remove({
     path: '/pins/:cid',

@@ -143,6 +143,13 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   readonly replace?: boolean | undefined
   /** Only report what would change. */
   readonly dryRun?: boolean | undefined
+  /**
+   * Allocate each pin to the members whose IPFS nodes have pinned it, and take over these pins if they have no name. Then the cluster removes them
+   * like its own. All members and their nodes must respond.
+   */
+  readonly adopt?: boolean | undefined
+  /** `replace` removes only the requests of this owner. The list must have no others. */
+  readonly onlyOwner?: string | undefined
 }
 
 /** What a list with `adopt` has found on the IPFS nodes. With `dryRun`, the numbers are a forecast. */
@@ -166,6 +173,8 @@ export interface ListedChange {
   readonly change: '+' | '~' | '-'
   readonly cid: CID
   readonly name: string
+  /** Missing: the administrators. */
+  readonly owner?: string
 }
 
 /** The progress of recording a list of pins. */
@@ -180,10 +189,15 @@ export interface PinManyProgress<Request extends ListedPin = ListedPin> {
   readonly refused: readonly { readonly request: Request; readonly reason: string }[]
   /** Only with `dryRun`: the changes since the last report. */
   readonly changes?: readonly ListedChange[]
+  /** Only with `adopt`: the totals so far. */
+  readonly adoption?: AdoptionReport
 }
 
 /** The same progress in the HTTP API, where a list has one pin per line. */
-export interface PinListProgress extends Pick<PinManyProgress, 'recorded' | 'changed' | 'revision' | 'changes'> {
+export interface PinListProgress extends Pick<
+  PinManyProgress,
+  'recorded' | 'changed' | 'revision' | 'changes' | 'adoption'
+> {
   /** Number of all lines so far that need no pin: their pin has expired, or belongs to a shard of IPFS Cluster. */
   readonly skipped: number
   /** `cid` is missing if the line has no CID. */

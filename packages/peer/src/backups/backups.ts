@@ -4,7 +4,7 @@
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
 import { type Background, inBackground } from '@pinset/cluster'
-import { PIN } from '@pinset/endpoints'
+import { EXPORTED_REQUEST, exportedRequests } from '@pinset/endpoints'
 import {
   type BackupStatus,
   type Consensus,
@@ -124,8 +124,8 @@ export async function backupsIn(
 /** Gives other work of the peer a turn after each chunk. */
 async function* linesOf(view: PinsetView, signal: AbortSignal): AsyncGenerator<string> {
   let held = ''
-  for await (const { pin } of view.pins({ signal })) {
-    held += `${JSON.stringify(PIN.write(pin))}\n`
+  for await (const record of view.pins({ signal })) {
+    for (const request of exportedRequests(record)) held += `${JSON.stringify(EXPORTED_REQUEST.write(request))}\n`
     if (held.length < CHUNK_CHARACTERS) continue
     yield held
     held = ''

@@ -1,17 +1,18 @@
 /** Reads the pinset of a peer that does not run. */
 import { decodePinRecord, readWholeLog } from '@pinset/consensus'
-import type { AbortOptions, Pin, Row } from '@pinset/interface'
+import { exportedRequests } from '@pinset/endpoints'
+import type { AbortOptions, ExportedRequest, Row } from '@pinset/interface'
 import { LevelEnvironment, lockDirectory, openStorage } from '@pinset/storage'
 
 /**
- * All pins after the last entry of the log, in the order of their CIDs. The last entries may not be committed.
+ * All pin requests after the last entry of the log, in the order of their CIDs. The last entries may not be committed.
  *
  * @throws {LockedError} when the peer runs.
  */
 export async function* storedPins({
   directory,
   signal,
-}: AbortOptions & { readonly directory: string }): AsyncGenerator<Pin, void> {
+}: AbortOptions & { readonly directory: string }): AsyncGenerator<ExportedRequest, void> {
   const lock = await lockDirectory(directory)
   try {
     const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false })
@@ -22,11 +23,12 @@ export async function* storedPins({
       await using snapshot = await storage.state.snapshot()
       for await (const rows of snapshot.rows({ table: 'pin', signal })) {
         for (const row of rows) {
-          while (later[0] !== undefined && Buffer.compare(later[0].key, row.key) < 0) yield pinOf(later.shift() as Row)
-          if (!changed.has(textOf(row.key))) yield pinOf(row)
+          while (later[0] !== undefined && Buffer.compare(later[0].key, row.key) < 0)
+            yield* requestsOf(later.shift() as Row)
+          if (!changed.has(textOf(row.key))) yield* requestsOf(row)
         }
       }
-      for (const row of later) yield pinOf(row)
+      for (const row of later) yield* requestsOf(row)
     } finally {
       await storage.close()
     }
@@ -37,4 +39,4 @@ export async function* storedPins({
 
 const isPin = ({ table }: Pick<Row, 'table'>): boolean => table === 'pin'
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
-const pinOf = ({ value }: Row): Pin => decodePinRecord(value).pin
+const requestsOf = ({ value }: Row): readonly ExportedRequest[] => exportedRequests(decodePinRecord(value))

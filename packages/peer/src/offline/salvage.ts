@@ -1,6 +1,6 @@
 /** Reads the content and the pins of a peer that does not run. Writes nothing to its directory, which may be read-only. */
-import { PIN } from '@pinset/endpoints'
-import type { AbortOptions, Pin } from '@pinset/interface'
+import { EXPORTED_REQUEST } from '@pinset/endpoints'
+import type { AbortOptions, ExportedRequest } from '@pinset/interface'
 import { openReadOnlyStore } from '@pinset/ipfs-node'
 import { readLines } from '@pinset/model'
 import { createReadStream } from 'node:fs'
@@ -27,19 +27,19 @@ export async function salvageBlocks({
 }
 
 /**
- * The pins in the database of a data directory, or else in its newest readable backup. Null if there is neither.
+ * The pin requests in the database of a data directory, or else in its newest readable backup. Null if there is neither.
  *
  * @returns also the name of the backup, if the pins come from one.
  */
 export async function salvagePins({ directory, signal }: AbortOptions & { readonly directory: string }): Promise<{
-  readonly pins: readonly Pin[]
+  readonly pins: readonly ExportedRequest[]
   readonly backup?: string
 } | null> {
   const { backups } = dataDirectory(directory)
   const newestFirst = (await backupsIn(backups)).map(({ name }) => join(backups, name)).toReversed()
   for (const backup of [undefined, ...newestFirst]) {
     try {
-      const pins: Pin[] = []
+      const pins: ExportedRequest[] = []
       for await (const pin of backup === undefined ? pinsInCopy(directory, signal) : pinsInBackup(backup))
         pins.push(pin)
       if (pins.length > 0) return backup === undefined ? { pins } : { pins, backup: basename(backup) }
@@ -51,7 +51,7 @@ export async function salvagePins({ directory, signal }: AbortOptions & { readon
 }
 
 /** LevelDB writes even if it is only read, so this opens a copy. */
-async function* pinsInCopy(directory: string, signal: AbortSignal | undefined): AsyncGenerator<Pin> {
+async function* pinsInCopy(directory: string, signal: AbortSignal | undefined): AsyncGenerator<ExportedRequest> {
   const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
   try {
     for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
@@ -70,8 +70,8 @@ async function copyWritable(from: string, to: string): Promise<void> {
   for (const name of await readdir(from)) await copyWritable(join(from, name), join(to, name))
 }
 
-async function* pinsInBackup(path: string): AsyncGenerator<Pin> {
+async function* pinsInBackup(path: string): AsyncGenerator<ExportedRequest> {
   const bytes = pipeline(createReadStream(path), createGunzip(), () => {})
   const lines = readLines(bytes, { maxCharacters: MAX_LINE_CHARACTERS, toError: (problem) => new Error(problem) })
-  for await (const { text } of lines) yield PIN.read(JSON.parse(text))
+  for await (const { text } of lines) yield EXPORTED_REQUEST.read(JSON.parse(text))
 }

@@ -1,0 +1,82 @@
+/** Decides what one line of a list changes. A line that changes nothing is not written, so a repeated list writes nothing. */
+import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
+import { pinOptionsKey } from '@pinset/model'
+
+/** The clock of the leader that gave a request its date may be ahead of this peer's clock. */
+const CLOCK_TOLERANCE_MS = 10_000
+/** The date 0 would mean that the request has none. */
+const OLDEST_DATE_MS = 1
+
+export interface Comparison {
+  /** The requests of the pinset that this line stands for. */
+  readonly matches: readonly StoredRequest[]
+  /** What to write. Null: nothing. */
+  readonly wanted: PinRequest | null
+}
+
+export interface ComparisonContext {
+  /** When this peer began to read the list, in Unix milliseconds. */
+  readonly startMs: number
+  /** Of the cluster, for factors that are 0. */
+  readonly defaults: ReplicationFactors
+  /** See `PinListOptions.onlyOwner`. */
+  readonly onlyOwner: string | undefined
+}
+
+/** @param record - the pin of this CID before the list. */
+export function compareListed(
+  listed: ListedPin,
+  record: PinRecord | undefined,
+  context: ComparisonContext,
+): Comparison {
+  const requests = record?.requests ?? []
+  if (listed.onlyIfAbsent === true) return compareBare(listed, requests, context)
+  const named = requests.filter(({ owner, name }) => owner === (listed.owner ?? '') && name === listed.name)
+  const createdMs = possibleDate(listed, named, context.startMs)
+  const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
+  let wanted: PinRequest = createdMs === listed.createdMs ? listed : { ...listed, createdMs }
+  if (record === undefined) return { matches: [], wanted }
+  if (listed.visibility === undefined || listed.staysPrivate === true) {
+    const { visibility } = present ?? record.pin
+    if (visibility !== undefined) wanted = { ...wanted, visibility }
+  }
+  if (present === undefined) return { matches: [], wanted }
+  // A line without a date was not written by an export, so it knows nothing of versions.
+  if (createdMs === undefined)
+    wanted = { ...present, ...wanted, createdMs: present.createdMs, successor: wanted.successor }
+  const isSame = listed.pinUpdate === null && haveSameFields(wanted, present, context.defaults)
+  return { matches: [present], wanted: isSame ? null : wanted }
+}
+
+/** A line with only a CID asks that its owner keeps this content for ever, with any options. */
+function compareBare(listed: ListedPin, requests: readonly StoredRequest[], context: ComparisonContext): Comparison {
+  const matches = requests.filter(({ owner }) => owner === (context.onlyOwner ?? owner))
+  const own = requests.filter(({ owner }) => owner === (listed.owner ?? ''))
+  const staying = own.filter(({ successor }) => successor === undefined)
+  if (staying.some(({ mode, expireAtMs }) => mode === 'recursive' && expireAtMs === null))
+    return { matches, wanted: null }
+  const present = newest(staying)
+  return { matches, wanted: present ? { ...present, mode: 'recursive', expireAtMs: null, pinUpdate: null } : listed }
+}
+
+/** A new request with a date in the future would stay the newest version, whatever is added later. So it gets the time of the leader. */
+function possibleDate({ createdMs }: ListedPin, named: readonly StoredRequest[], startMs: number): number | undefined {
+  if (createdMs === undefined) return undefined
+  if (createdMs <= startMs + CLOCK_TOLERANCE_MS) return Math.max(createdMs, OLDEST_DATE_MS)
+  return named.some((request) => request.createdMs === createdMs) ? createdMs : undefined
+}
+
+function newest(requests: readonly StoredRequest[]): StoredRequest | undefined {
+  return requests.toSorted((a, b) => a.createdMs - b.createdMs).at(-1)
+}
+
+function haveSameFields(wanted: PinRequest, present: StoredRequest, defaults: ReplicationFactors): boolean {
+  return (
+    (wanted.version ?? 0) === present.version &&
+    (wanted.keep ?? 0) === present.keep &&
+    (wanted.source ?? '') === present.source &&
+    (wanted.isPartial ?? false) === present.isPartial &&
+    wanted.successor === present.successor &&
+    pinOptionsKey(wanted, defaults) === pinOptionsKey(present, defaults)
+  )
+}

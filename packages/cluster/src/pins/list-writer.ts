@@ -1,0 +1,276 @@
+/** Writes the groups of one list to the log. */
+import {
+  type AdoptionReport,
+  type Committed,
+  type Consensus,
+  InvalidRequestError,
+  type ListedChange,
+  type ListedPin,
+  PIN_MANY_LIMITS,
+  type PinListOptions,
+  type PinManyOutcome,
+  type PinManyProgress,
+  type PinRecord,
+  type PinRequest,
+  RefusedError,
+  type RefusedOutcome,
+  type StoredRequest,
+} from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
+
+import { cidKey } from '../cid-key.ts'
+import type { Adoption } from './adoption.ts'
+import { compareListed } from './compare-listed.ts'
+import { Group, roundsOf } from './pin-groups.ts'
+import type { Replacement } from './replacement.ts'
+
+export type ListConsensus = Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'>
+
+export interface ListWriterComponents {
+  readonly consensus: ListConsensus
+  /** Only with the option `adopt`. */
+  readonly adoption: Pick<Adoption, 'adopt' | 'report' | 'survey'> | undefined
+  /** Only with the option `replace`. */
+  readonly replacement: Replacement | undefined
+}
+
+/** The result of one group. */
+export interface GroupResult<Request extends ListedPin> {
+  readonly recorded: number
+  readonly changed: number
+  readonly revision: number
+  readonly refused: PinManyProgress<Request>['refused']
+  /** Only with `dryRun`. */
+  readonly changes?: readonly ListedChange[]
+  readonly adoption?: AdoptionReport
+  /** The error, if the rest of the list is useless. */
+  readonly failure?: unknown
+}
+
+interface Change<Request extends ListedPin> {
+  readonly request: Request
+  readonly wanted: PinRequest
+  readonly isNew: boolean
+  /** The pin before this group. */
+  readonly record: PinRecord | undefined
+}
+
+/** A request id has about 80 bytes, and comes with its CID. */
+const MAX_REMOVED_IDS = 64
+
+export class ListWriter {
+  readonly #components: ListWriterComponents
+  readonly #options: PinListOptions
+  readonly #startMs = Date.now()
+  /** The revisions of this list's writes. They do not count against `unchangedSince`. */
+  readonly #ownRevisions = new Set<number>()
+
+  constructor(components: ListWriterComponents, options: PinListOptions) {
+    this.#components = components
+    this.#options = options
+  }
+
+  /** Never rejects. */
+  async record<Request extends ListedPin>(group: Group<Request>): Promise<GroupResult<Request>> {
+    const { adoption } = this.#components
+    const { dryRun, signal } = this.#options
+    if (adoption === undefined) return await this.#record(group)
+    let result: GroupResult<Request> = { recorded: 0, changed: 0, revision: 0, refused: group.refused }
+    try {
+      const surveyed = await adoption.survey(group.taken, { signal })
+      const held = group.taken.map((request, at) => ({ ...request, holders: surveyed[at]?.holders }))
+      const written = await this.#record(Group.of(held))
+      result = { ...written, refused: [...group.refused, ...written.refused] }
+      if ('failure' in result) return result
+      const refused = new Set(written.refused.map(({ request }) => request))
+      const accepted = surveyed.filter((_, at) => !refused.has(held[at] as (typeof held)[number]))
+      const eachCid = [...new Map(accepted.map((each) => [cidKey(each.request.cid), each])).values()]
+      return { ...result, adoption: await adoption[dryRun ? 'report' : 'adopt'](eachCid, result.revision, { signal }) }
+    } catch (failure) {
+      return { ...result, failure }
+    }
+  }
+
+  /** Removes the requests that are not in the list. */
+  async *removeOthers(replacement: Replacement): AsyncGenerator<GroupResult<never>, void> {
+    const { onlyOwner: owner, signal } = this.#options
+    await using view = await this.#components.consensus.state({ signal })
+    let whole: (readonly StoredRequest[])[] = []
+    let parts: (readonly StoredRequest[])[] = []
+    for await (const record of view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })) {
+      const unlisted = replacement.unlisted(record, this.#ownRevisions.has(record.modifiedIndex))
+      if (unlisted.length > 0) (unlisted.length === record.requests.length ? whole : parts).push(unlisted)
+      if (whole.length < PIN_MANY_LIMITS.maxPins && parts.length < MAX_REMOVED_IDS) continue
+      yield await this.#remove(whole, parts, view.revision)
+      ;[whole, parts] = [[], []]
+    }
+    if (whole.length + parts.length > 0) yield await this.#remove(whole, parts, view.revision)
+  }
+
+  async #record<Request extends ListedPin>(group: Group<Request>): Promise<GroupResult<Request>> {
+    const { taken, refused } = group
+    const nothing = { recorded: 0, changed: 0, revision: 0, refused }
+    if (taken.length === 0) return nothing
+    try {
+      const { changes, revision } = await this.#compare(group)
+      const result = { ...nothing, recorded: taken.length, revision }
+      if (this.#options.dryRun !== true) return await this.#write(changes, result)
+      const all = changes.flat()
+      const sorted = [...all.filter(({ isNew }) => isNew), ...all.filter(({ isNew }) => !isNew)]
+      return {
+        ...result,
+        changed: all.length,
+        changes: sorted.map(({ isNew, wanted }) => shown(isNew ? '+' : '~', wanted)),
+      }
+    } catch (failure) {
+      return { ...nothing, failure }
+    }
+  }
+
+  /** @returns the changes of each CID. */
+  async #compare<Request extends ListedPin>(
+    group: Group<Request>,
+  ): Promise<{ readonly changes: readonly (readonly Change<Request>[])[]; readonly revision: number }> {
+    const { consensus, replacement } = this.#components
+    const { onlyOwner, signal } = this.#options
+    const lists = [...group.byCid.values()]
+    const cids = lists.map(([first]) => (first as Request).cid)
+    const { records, revision } = await consensus.find(cids, { signal })
+    const context = { startMs: this.#startMs, defaults: consensus.status().replication, onlyOwner }
+    const changes = lists.map((requests, at) => {
+      const record = records[at]
+      const own: Change<Request>[] = []
+      for (const request of requests) {
+        const { matches, wanted } = compareListed(request, record, context)
+        replacement?.keep(matches)
+        if (wanted === null) continue
+        own.push({ request, wanted, record, isNew: !matches.some(({ createdMs }) => createdMs === wanted.createdMs) })
+      }
+      if (record !== undefined && own.length > 0) replacement?.willChange(record)
+      return own
+    })
+    return { changes, revision }
+  }
+
+  /** With `unchangedSince`, the log refuses pins that somebody else has changed. If somebody has removed a pin meanwhile, it is pinned again. */
+  async #write<Request extends ListedPin>(
+    changes: readonly (readonly Change<Request>[])[],
+    compared: GroupResult<Request>,
+  ): Promise<GroupResult<Request>> {
+    const { unchangedSince } = this.#options
+    const refused = [...compared.refused]
+    let { recorded, changed, revision } = compared
+    /** The revisions at which earlier rounds have written their CIDs. */
+    const written = new Map<string, number>()
+    const conditionOf = ({ wanted, record }: Change<Request>): number | undefined => {
+      if (unchangedSince === undefined) return undefined
+      const earlier = written.get(cidKey(wanted.cid))
+      if (earlier !== undefined) return earlier
+      if (record === undefined) return 0
+      return this.#ownRevisions.has(record.modifiedIndex) ? compared.revision : unchangedSince
+    }
+    try {
+      for (const round of roundsOf(changes)) {
+        for (const [condition, part] of Map.groupBy(round, conditionOf)) {
+          for await (const result of this.#logPins(part, condition)) {
+            revision = Math.max(revision, result.revision)
+            for (const { request, wanted } of result.changes) {
+              const reason = result.reasonOf(wanted)
+              if (reason !== undefined) refused.push({ request, reason })
+              else if (condition !== undefined) written.set(cidKey(wanted.cid), result.revision)
+              if (reason === undefined) changed += 1
+              else recorded -= 1
+            }
+          }
+        }
+      }
+    } catch (failure) {
+      return { recorded: changed, changed, revision, refused, failure }
+    }
+    return { recorded, changed, revision, refused }
+  }
+
+  /** If the operation is refused as a whole, this finds the wrong requests, and records the others. */
+  async *#logPins<Request extends ListedPin>(
+    changes: readonly Change<Request>[],
+    ifUnchangedSince: number | undefined,
+  ): AsyncGenerator<Written & { readonly changes: readonly Change<Request>[] }, void> {
+    const { consensus } = this.#components
+    const { actor, signal } = this.#options
+    try {
+      const requests = changes.map(({ wanted }) => wanted)
+      yield { changes, ...this.#accepted(await consensus.logPins(requests, { actor, signal, ifUnchangedSince })) }
+    } catch (error) {
+      // A removed peer refuses everything, so the rest of the list would be useless.
+      const isRefused = error instanceof RefusedError && consensus.status().relation === 'member'
+      if (!isRefused && !(error instanceof InvalidRequestError)) throw error
+      if (changes.length === 1) return yield { changes, revision: 0, reasonOf: () => error.message }
+      const middle = Math.ceil(changes.length / 2)
+      for (const half of [changes.slice(0, middle), changes.slice(middle)]) yield* this.#logPins(half, ifUnchangedSince)
+    }
+  }
+
+  /**
+   * @param whole - all requests of some pins.
+   * @param parts - some requests of other pins.
+   * @param viewRevision - pins that have changed after it stay as they are.
+   */
+  async #remove(
+    whole: readonly (readonly StoredRequest[])[],
+    parts: readonly (readonly StoredRequest[])[],
+    viewRevision: number,
+  ): Promise<GroupResult<never>> {
+    const { actor, dryRun, signal } = this.#options
+    if (dryRun === true) {
+      const changes = [...whole, ...parts].flat().map((request) => shown('-', request))
+      return { recorded: changes.length, changed: changes.length, revision: 0, refused: [], changes }
+    }
+    let [count, revision] = [0, viewRevision]
+    const unpin = async (
+      removed: Parameters<Consensus['logUnpins']>[0],
+      ifUnchangedSince: number,
+    ): Promise<Written> => {
+      const written = this.#accepted(
+        await this.#components.consensus.logUnpins(removed, { actor, signal, ifUnchangedSince }),
+      )
+      ;({ revision } = written)
+      return written
+    }
+    const changedMeanwhile = new Set<string>()
+    for (const round of roundsOf(parts)) {
+      const left = round.filter(({ cid }) => !changedMeanwhile.has(cidKey(cid)))
+      if (left.length === 0) break
+      const { reasonOf } = await unpin(left.map(requestIdOf), revision)
+      for (const request of left) {
+        if (reasonOf(request) === undefined) count += 1
+        else changedMeanwhile.add(cidKey(request.cid))
+      }
+    }
+    if (whole.length > 0) {
+      const { reasonOf } = await unpin(
+        whole.map(([first]) => (first as StoredRequest).cid),
+        viewRevision,
+      )
+      count += whole.flat().filter((request) => reasonOf(request) === undefined).length
+    }
+    return { recorded: count, changed: count, revision, refused: [] }
+  }
+
+  #accepted({ outcome, revision }: Committed<PinManyOutcome | RefusedOutcome>): Written {
+    if (outcome.kind === 'refused') throw new RefusedError(outcome.reason)
+    if (this.#options.unchangedSince !== undefined) this.#ownRevisions.add(revision)
+    const reasons = new Map(outcome.refused.map(({ cid, reason }) => [cidKey(cid), reason]))
+    return { revision, reasonOf: ({ cid }) => (reasons.size === 0 ? undefined : reasons.get(cidKey(cid))) }
+  }
+}
+
+/** The result of one operation. */
+interface Written {
+  readonly revision: number
+  /** Undefined: the request was not refused. */
+  readonly reasonOf: (request: PinRequest) => string | undefined
+}
+
+function shown(change: ListedChange['change'], { cid, name, owner }: PinRequest): ListedChange {
+  return { change, cid, name, ...(owner ? { owner } : {}) }
+}

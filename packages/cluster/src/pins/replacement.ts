@@ -1,0 +1,67 @@
+/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
+import {
+  InvalidRequestError,
+  type ListedPin,
+  type PinRecord,
+  type PinRequest,
+  type StoredRequest,
+} from '@pinset/interface'
+
+import { cidKey } from '../cid-key.ts'
+
+/** Each request of the list needs about 150 bytes of memory. */
+const MAX_LISTED = 5_000_000
+
+export class Replacement {
+  readonly #unchangedSince: number
+  readonly #onlyOwner: string | undefined
+  readonly #listed = new Set<string>()
+  /** The old requests of the pins that the list has changed. The revision of such a pin does not show which requests are new. */
+  readonly #old = new Set<string>()
+
+  constructor(unchangedSince: number, onlyOwner: string | undefined) {
+    this.#unchangedSince = unchangedSince
+    this.#onlyOwner = onlyOwner
+  }
+
+  get isEmpty(): boolean {
+    return this.#listed.size === 0
+  }
+
+  /** Passes the list on. If a request comes twice, only the first one counts. */
+  async *read<Request extends ListedPin>(requests: AsyncIterable<Request>): AsyncGenerator<Request, void> {
+    for await (const request of requests) {
+      const key = keyOf(request)
+      if (this.#listed.has(key)) continue
+      if (this.#listed.size >= MAX_LISTED)
+        throw new InvalidRequestError(`the list has more than ${MAX_LISTED} pins; import it without --replace`)
+      this.#listed.add(key)
+      yield request
+    }
+  }
+
+  /** A line stands for these requests, though it may have another date or none. */
+  keep(requests: readonly StoredRequest[]): void {
+    for (const request of requests) this.#listed.add(keyOf(request))
+  }
+
+  /** Call this before the list changes a pin. */
+  willChange({ requests, modifiedIndex }: PinRecord): void {
+    if (modifiedIndex <= this.#unchangedSince) for (const request of requests) this.#old.add(keyOf(request))
+  }
+
+  /** @param isOwnChange - the list has made the last change of this pin. */
+  unlisted({ requests, modifiedIndex }: PinRecord, isOwnChange: boolean): readonly StoredRequest[] {
+    if (modifiedIndex > this.#unchangedSince && !isOwnChange) return []
+    return requests.filter((request) => {
+      const key = keyOf(request)
+      const isOld = modifiedIndex <= this.#unchangedSince || this.#old.has(key)
+      return isOld && !this.#listed.has(key) && request.owner === (this.#onlyOwner ?? request.owner)
+    })
+  }
+}
+
+function keyOf({ cid, owner = '', name, createdMs }: PinRequest): string {
+  // `join` makes a flat string, which needs less memory.
+  return [cidKey(cid), owner, name, createdMs].join('\0')
+}

@@ -1,0 +1,164 @@
+/** A move from IPFS Cluster. The Kubos themselves tell what they pin and store. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { bytesOf, TestCluster, until } from './harness.ts'
+
+const BYTES = 300_000
+const OLD_PEER = '12D3KooWFmSmBHfALDkBTX2HMg73ErzQ44eCGXL6Z5mAAt69e7z6'
+
+/** Adds a file of two blocks with a pin that has no name, as IPFS Cluster does. */
+async function add(kubos: readonly TestKubo[], seed: string): Promise<string> {
+  const form = new FormData()
+  form.append('file', new Blob([bytesOf(seed, BYTES)]))
+  const [response = ''] = await Promise.all(kubos.map((kubo) => kubo.call('add', form)))
+  return (JSON.parse(response) as { Hash: string }).Hash
+}
+
+/** A line of `ipfs-cluster-service state export`. */
+function lineOf(cid: string, factor: number, second: number, more: object = {}): string {
+  const line = {
+    replication_factor_min: factor,
+    replication_factor_max: factor,
+    name: '',
+    mode: 'recursive',
+    shard_size: 0,
+    user_allocations: null,
+    expire_at: '0001-01-01T00:00:00Z',
+    metadata: null,
+    pin_update: null,
+    origins: [],
+    cid,
+    type: 'pin',
+    allocations: factor === -1 ? [] : [OLD_PEER],
+    max_depth: -1,
+    reference: null,
+    timestamp: new Date(Date.UTC(2021, 0, 1, 0, 0, second)).toISOString().replace('.000', ''),
+  }
+  return `${JSON.stringify({ ...line, ...more })}\n`
+}
+
+async function contentsOf(kubo: TestKubo): Promise<{ pins: string[]; blocks: string[]; count: number }> {
+  const linesOf = async (call: string): Promise<string[]> => (await kubo.call(call)).split('\n').filter(Boolean).sort()
+  const { NumObjects: count } = JSON.parse(await kubo.call('repo/stat')) as { NumObjects: number }
+  const pins = await linesOf('pin/ls?type=recursive&names=true&stream=true')
+  return { pins, blocks: await linesOf('refs/local'), count }
+}
+
+async function isPinned(kubo: TestKubo, cid: string): Promise<boolean> {
+  return (await kubo.call('pin/ls?type=recursive')).includes(cid)
+}
+
+describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
+  it('copies nothing, makes the listed pins removable, and leaves all other pins alone (N=3)', async () => {
+    await using stack = new AsyncDisposableStack()
+    const kubos = await Promise.all([TestKubo.start(), TestKubo.start(), TestKubo.start()])
+    for (const kubo of kubos) stack.use(kubo)
+    const [a, b, c] = kubos
+    const all = (): Promise<unknown> => Promise.all(kubos.map(contentsOf))
+    const diary = await add(kubos, 'diary')
+    const named = await add([a], 'named')
+    await a.call(`pin/add?arg=${named}&name=mine`)
+    for (const kubo of kubos) await kubo.call('repo/gc')
+    const ownContents = await all()
+
+    const places = [[a], [b], [c], [a, b], [b, c], [a, c], kubos]
+    const lines = [lineOf(named, 1, 0)]
+    const cids = [named]
+    for (const [at, holders] of [...places, ...places].entries()) {
+      const cid = await add(holders, `listed ${at}`)
+      const more = at === 0 ? { name: 'n'.repeat(300), metadata: { note: 'v'.repeat(1500) } } : {}
+      lines.push(lineOf(cid, holders === kubos ? -1 : holders.length, at + 1, more))
+      cids.push(cid)
+    }
+    const before = await all()
+
+    const cluster = stack.use(new TestCluster())
+    const first = await cluster.add(['--ipfs', a.socket])
+    const invitation = (await first.must('invite')).trim()
+    const [second, third] = [
+      await cluster.add(['--join', invitation, '--ipfs', b.socket]),
+      await cluster.add(['--join', invitation, '--ipfs', c.socket]),
+    ]
+    await cluster.allVoters(3)
+    const file = join(cluster.directory, 'pins.json')
+    writeFileSync(file, lines.join(''))
+    await first.must('users', 'add', 'alice', '--scope', 'pin')
+    const takeOver = ['state', 'import', '--adopt', '--owner', 'alice', file]
+
+    await third.kill()
+    await cluster.leader([first, second])
+    expect((await first.cli(...takeOver)).stderr).toContain('needs all peers and their IPFS nodes, but peer-3')
+    expect(await first.pins()).toEqual(new Set())
+    await third.start()
+    const forecast = await until('all peers respond', async () => {
+      const { code, stderr } = await first.cli(...takeOver, '--dry-run')
+      return code === 0 && stderr
+    })
+    expect(forecast).toContain('would take over 24 pins of the Kubos')
+    expect(forecast).toContain('no content would be copied')
+
+    // Three copies of everything need 2 more of 7 files, and 1 more of 6 files.
+    const { stdout } = await first.cli(...takeOver, '--dry-run', '--replication', '3', '--json')
+    const { TotalSize } = JSON.parse(await a.call(`dag/stat?arg=${named}&progress=false`)) as { TotalSize: number }
+    expect(JSON.parse(stdout.trim().split('\n').at(-1) ?? '')).toMatchObject({
+      adoption: { copies: 20, bytes: 20 * TotalSize },
+    })
+
+    await until('the leader knows all peers', async () => (await second.cli(...takeOver)).code === 0)
+    expect((await first.cli(...takeOver)).stderr).toContain('the pinset has all pins of the list already')
+    await cluster.agree()
+    for (const cid of cids) {
+      await until(`${cid} is verified`, async () =>
+        Object.values(await first.statuses(cid)).every((status) => status === 'pinned' || status === 'remote'),
+      )
+    }
+    expect(await all(), 'no block was copied, and no pin has changed').toEqual(before)
+    const exported = (await first.must('state', 'export')).trim().split('\n')
+    const essence = (line: string): string => {
+      const { cid, name, metadata, timestamp, user_allocations } = JSON.parse(line) as Record<string, unknown>
+      return JSON.stringify([cid, name, metadata, Date.parse(String(timestamp)), user_allocations])
+    }
+    expect(exported.map(essence).sort()).toEqual(lines.map(essence).sort())
+    expect(exported.filter((line) => !line.includes('"owner":"alice"') || line.includes('"private"'))).toEqual([])
+
+    await first.must('pin', 'add', diary, '--replication', 'all', '--wait')
+    await third.kill()
+    await cluster.leader([first, second])
+    for (const cid of [...cids, diary]) expect((await first.fetch(`/pins/${cid}`, { method: 'DELETE' })).ok).toBe(true)
+    await third.start()
+    for (const cid of cids.slice(1))
+      for (const kubo of kubos) await until(`${cid} is unpinned`, async () => !(await isPinned(kubo, cid)))
+    await until('all peers have collected garbage', async () => (await first.cli('ipfs', 'gc')).code === 0)
+    expect(await all(), 'only the other pins and their blocks are left').toEqual(ownContents)
+    await until('the status names the pin that keeps the content', async () =>
+      (await first.must('status', named)).includes(`ipfs pin rm ${named}`),
+    )
+
+    const surplus = await add(kubos, 'surplus')
+    writeFileSync(file, lineOf(surplus, 2, 0))
+    expect((await first.cli(...takeOver)).stderr).toContain('1 copy is more than the pins need')
+    await until('the third copy is handed over', async () => {
+      const arePinned = await Promise.all(kubos.map((kubo) => isPinned(kubo, surplus)))
+      return arePinned.filter(Boolean).length === 2
+    })
+  })
+
+  it('fetches the content from the old Kubo into a built-in node (N=1)', async () => {
+    await using kubo = await TestKubo.start()
+    await using cluster = await TestCluster.of(1)
+    const peer = cluster.peer(1)
+    const cid = await add([kubo], 'film')
+    const file = join(cluster.directory, 'pins.json')
+    writeFileSync(file, lineOf(cid, -1, 0))
+    expect((await peer.cli('state', 'import', '--adopt', '--dry-run', file)).stderr).toContain('no peer has 1 pin')
+
+    await peer.must('state', 'import', '--origin', await kubo.address(), file)
+    await until('the content is there', async () => Object.values(await peer.statuses(cid))[0] === 'pinned')
+    await kubo.stop()
+    const bytes = new Uint8Array(await (await peer.fetch(`/ipfs/${cid}`)).arrayBuffer())
+    expect(Buffer.compare(bytes, bytesOf('film', BYTES))).toBe(0)
+  })
+})
