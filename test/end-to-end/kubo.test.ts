@@ -19,6 +19,25 @@ async function isPinned(kubo: TestKubo, cid: string): Promise<boolean> {
   return (await kubo.call('pin/ls?type=recursive')).includes(cid)
 }
 
+describe.skipIf(!hasKubo)('a peer whose Kubo needs a token (N=1)', () => {
+  it('says what to do, pins with the token from a file, and never prints it', async () => {
+    const authorization = { AuthSecret: 'bearer:sesame', AllowedPaths: ['/api/v0'] }
+    await using kubo = await TestKubo.start({ config: { 'API.Authorizations': { pinset: authorization } } })
+    await using cluster = new TestCluster()
+    const peer = await cluster.add(['--ipfs', await kubo.url()])
+    expect(await peer.must('id')).toContain('pinset config ipfs.authFile FILE')
+    const file = join(cluster.directory, 'kubo-secret')
+    writeFileSync(file, 'bearer:sesame\n')
+    await peer.must('config', 'ipfs.authFile', file)
+    await peer.stop()
+    await peer.start()
+    writeFileSync(join(cluster.directory, 'song'), 'la la')
+    const song = (await peer.must('add', join(cluster.directory, 'song'), '--wait', '--quieter')).trim()
+    expect(await kubo.run('pin', 'ls', '--api-auth=bearer:sesame')).toContain(song)
+    expect((await peer.must('config')) + peer.log).not.toContain('sesame')
+  })
+})
+
 describe.skipIf(!hasKubo)('peers with Kubo and with the IPFS node of Pinset (N=3)', () => {
   it("all peers pin what a user adds to Kubo, the user's own pins stay, and a peer starts without its Kubo", async () => {
     await using stack = new AsyncDisposableStack()

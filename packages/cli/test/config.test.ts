@@ -41,6 +41,19 @@ describe('commands/config.ts', () => {
     expect((await config(['nane'])).stderr).toBe('pinset: there is no setting "nane"; do you mean "name"?\n')
   })
 
+  it('prints no password of a URL', async () => {
+    const url = 'http://anna:sesame@127.0.0.1:5001'
+    const hidden = 'http://anna:***@127.0.0.1:5001'
+    expect((await config(['ipfs.api', url])).stdout).toBe(`ipfs.api is ${hidden}\n`)
+    expect(await readFile(path, 'utf8')).toContain(url)
+    for (const argv of [[], ['ipfs.api'], ['ipfs', '--json'], ['ipfs.routing', `${url},${url}`]])
+      expect(JSON.stringify(await config(argv))).toSatisfy(
+        (all: string) => all.includes(hidden) && !all.includes('sesame'),
+      )
+    const wrong = await config([], { env: { PINSET_IPFS_API: 'htp://anna:sesame@127.0.0.1:5001' } })
+    expect(wrong.stderr).toContain('"htp://anna:***@127.0.0.1:5001"')
+  })
+
   it('changes one setting, keeps the rest of the file, and removes the setting again', async () => {
     expect(await config(['tags', 'site=berlin,rack=2'])).toEqual({
       code: 0,

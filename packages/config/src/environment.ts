@@ -1,5 +1,6 @@
 /** Settings in environment variables: `PINSET_API_LISTEN` is `api.listen`. An empty variable counts as missing. */
 import { InvalidRequestError } from '@pinset/interface'
+import { hidePassword } from '@pinset/model'
 
 import { nearest } from './nearest.ts'
 import { ALL_SETTINGS, type NamedSetting } from './settings.ts'
@@ -30,14 +31,14 @@ export function valueInEnvironment(setting: NamedSetting, env: Environment): unk
   const value = setting.fromText(text)
   if (setting.accepts(value)) return value
   throw new InvalidRequestError(
-    `the environment variable ${setting.variable} is ${JSON.stringify(text.slice(0, 80))}, but must be ${setting.values}; write it like ${setting.variable}=${setting.example}`,
+    `the environment variable ${setting.variable} is ${JSON.stringify(hidePassword(text).slice(0, 80))}, but must be ${setting.values}; write it like ${setting.variable}=${setting.example}`,
   )
 }
 
-/** The variables that are settings of a peer. */
+/** The variables that are settings of a peer, without passwords. */
 export function settingVariables(env: Environment): Environment {
   const set = ALL_SETTINGS.filter(({ variable }) => env[variable])
-  return Object.fromEntries(set.map(({ variable }) => [variable, env[variable]]))
+  return Object.fromEntries(set.map(({ variable }) => [variable, hidePassword(env[variable] ?? '')]))
 }
 
 /** @returns a sentence for each variable that looks like a setting, and is none. */

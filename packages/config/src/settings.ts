@@ -176,9 +176,15 @@ export const CONFIG = z.strictObject({
   ipfs: group({
     api: setting(IPFS_API, {
       about:
-        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.storageMax` and `ipfs.concurrentPins`.',
+        'Use this IPFS node, such as a Kubo, instead of the built-in one. The next settings of this group then have no effect, except `ipfs.authFile`, `ipfs.storageMax` and `ipfs.concurrentPins`.',
       default: undefined,
       example: 'http://127.0.0.1:5001',
+    }),
+    authFile: setting(FILE, {
+      about:
+        'A file with the secret for `ipfs.api`, as in `API.Authorizations` of Kubo: `bearer:TOKEN` or `basic:NAME:PASSWORD`.',
+      default: undefined,
+      example: '/etc/pinset/kubo-secret',
     }),
     listen: setting(ADDRESSES, {
       about: 'Where IPFS nodes outside of the cluster reach the IPFS node of this peer. Members do not need it.',

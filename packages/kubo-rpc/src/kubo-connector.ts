@@ -48,6 +48,8 @@ import { KuboUploads } from './uploads/kubo-uploads.ts'
 export interface KuboConnectorInit {
   /** `http://HOST:PORT`, or the path of a Unix socket. */
   readonly api: string
+  /** `bearer:TOKEN`, `TOKEN` or `basic:NAME:PASSWORD`, as in Kubo's `API.Authorizations`. */
+  readonly authSecret?: string | undefined
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   readonly logger: Logger
@@ -91,6 +93,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   /** @throws {InvalidRequestError} when `api` is not an address. */
   constructor({
     api,
+    authSecret,
     logger,
     clusterId,
     onDamage,
@@ -100,7 +103,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   }: KuboConnectorInit) {
     this.#logger = logger
     this.#maxBytes = maxBytes
-    this.#rpc = new RpcClient(api)
+    this.#rpc = new RpcClient(api, authSecret)
     this.access = builtInAccess(this.#rpc, (options = {}) => this.#isBuiltIn(options), ANSWER_MS)
     this.#pins = new KuboPins(this.#rpc, { clusterId, isBuiltIn: () => this.#hasBatches, responseTimeoutMs, stallMs })
     const parts = { rpc: this.#rpc, pins: this.#pins, node: this, logger }

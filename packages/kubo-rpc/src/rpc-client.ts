@@ -15,7 +15,7 @@ import {
   NotFoundError,
   StoppedError,
 } from '@pinset/interface'
-import { readLines } from '@pinset/model'
+import { hidePassword, readLines } from '@pinset/model'
 import { once } from 'node:events'
 import { Agent, request as httpRequest } from 'node:http'
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
@@ -49,17 +49,19 @@ export class RpcClient {
   readonly #send: (options: RequestOptions) => ClientRequest
   readonly #target: RequestOptions
   readonly #agent: Agent
+  readonly #authorization: { readonly authorization?: string }
   readonly #running = new Set<(reason: unknown) => void>()
   #isClosed = false
 
   /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
-  constructor(api: string) {
+  constructor(api: string, authSecret?: string) {
     const url = parseApi(api)
     const isSecure = url?.protocol === 'https:'
     this.api = url?.origin ?? api
     this.#send = isSecure ? httpsRequest : httpRequest
     this.#agent = isSecure ? new HttpsAgent({ keepAlive: true }) : new Agent({ keepAlive: true })
     this.#target = url === undefined ? { socketPath: api, path: '/' } : urlToHttpOptions(url)
+    this.#authorization = authSecret === undefined ? {} : { authorization: authorizationOf(authSecret) }
   }
 
   /** Aborts all calls. */
@@ -101,7 +103,7 @@ export class RpcClient {
       path,
       method: 'POST',
       agent: this.#agent,
-      headers,
+      headers: { ...headers, ...this.#authorization },
       ...(signal === undefined ? {} : { signal }),
     })
     request.on('error', () => {}) // the response or `once` reports the same error
@@ -179,12 +181,21 @@ export class RpcClient {
       text += chunk as string
       if (text.length > MAX_ERROR_BYTES) break
     }
+    if (response.statusCode === 401 || response.statusCode === 403) return this.#denied(command)
     if (response.headers['content-type'] === 'application/json') {
       const { Message } = this.#parse(command, text) as { readonly Message?: unknown }
       if (typeof Message === 'string') return toError(Message)
     }
     return new IpfsError(
-      `${this.#name(command)} was answered with ${response.statusCode} ${text.trim().slice(0, 200)}. Is this the address of an IPFS node's RPC API, and does it let this peer in?`,
+      `${this.#name(command)} was answered with ${response.statusCode} ${text.trim().slice(0, 200)}. Is this the address of an IPFS node's RPC API?`,
+    )
+  }
+
+  #denied(command: string): IpfsError {
+    return new IpfsError(
+      this.#authorization.authorization === undefined && typeof this.#target.auth !== 'string'
+        ? `The IPFS node at ${this.api} needs a secret. Write an AuthSecret of its API.Authorizations to a file, run \`pinset config ipfs.authFile FILE\`, and restart this peer.`
+        : `The IPFS node at ${this.api} refuses the secret of this peer for the call ${command}. Compare the settings ipfs.authFile and ipfs.api with API.Authorizations of the node. Its AllowedPaths must contain "/api/v0".`,
     )
   }
 
@@ -222,8 +233,15 @@ function parseApi(api: string): URL | undefined {
   const url = URL.parse(api)
   if (url !== null && /^https?:$/.test(url.protocol)) return url
   throw new InvalidRequestError(
-    `${JSON.stringify(api)} is not the address of an IPFS node: give a URL such as http://127.0.0.1:5001, or the path of a Unix socket`,
+    `${JSON.stringify(hidePassword(api))} is not the address of an IPFS node: give a URL such as http://127.0.0.1:5001, or the path of a Unix socket`,
   )
+}
+
+/** The header for an `AuthSecret` of Kubo. @see https://github.com/ipfs/kubo/blob/master/docs/config.md#apiauthorizations-authsecret */
+function authorizationOf(secret: string): string {
+  const [, scheme = 'bearer', value = secret] = /^(bearer|basic):(.*)$/su.exec(secret) ?? []
+  if (scheme === 'bearer') return `Bearer ${value}`
+  return `Basic ${value.includes(':') ? Buffer.from(value).toString('base64') : value}`
 }
 
 function singleValues(headers: NodeJS.Dict<string | string[]>): Record<string, string> {

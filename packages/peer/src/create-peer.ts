@@ -42,6 +42,7 @@ import { openAddressBook } from './repo/address-book.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
 import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
+import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { stopAll } from './stop-all.ts'
@@ -230,6 +231,7 @@ async function startAboveConsensus(
   const { peerId } = identity
   const ipfs = new KuboConnector({
     api: ipfsApi,
+    authSecret: await readIpfsSecret(directory, config),
     clusterId: () => consensus.status().clusterId,
     logger,
     onDamage: (): void => void watch.check(),

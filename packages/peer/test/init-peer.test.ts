@@ -10,6 +10,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { createInvitation } from '../src/auth/invitation-text.ts'
 import { initPeer } from '../src/offline/init-peer.ts'
 import { ipfsHint } from '../src/offline/ipfs-hint.ts'
+import { dataDirectory } from '../src/repo/data-directory.ts'
 import { startPeer } from '../src/start-peer.ts'
 
 let root: string
@@ -120,9 +121,9 @@ describe('init-peer.ts', () => {
     const listen = [`/ip4/127.0.0.1/tcp/${port}`]
     const config = effectiveConfig(newConfigFile('config.json', { ipfs: { listen } }), {})
     // The hint is different if a Kubo runs on this computer.
-    expect(await ipfsHint(config)).toMatch(/uses port \d+, .* ipfs.listen|pinset init --ipfs/)
+    expect(await ipfsHint(dataDirectory(root), config)).toMatch(/uses port \d+, .* ipfs.listen|pinset init --ipfs/)
     await new Promise((resolve) => other.close(resolve))
-    expect(await ipfsHint(config)).toBeNull()
+    expect(await ipfsHint(dataDirectory(root), config)).toBeNull()
   })
 
   it('a peer uses environment variables, and does not write them to config.json', async () => {

@@ -16,6 +16,7 @@ import {
   writeConfigFile,
 } from '@pinset/config'
 import { messageOf } from '@pinset/interface'
+import { hidePassword } from '@pinset/model'
 import { Command } from 'commander'
 import { join } from 'node:path'
 
@@ -75,7 +76,7 @@ async function config(context: Context, name: string | undefined, text: string |
     await change(context, { file, env, isRunning: running !== null }, setting, text)
     return
   }
-  const values = settingValues(file, env)
+  const values = shownValues(file, env)
   if (setting !== undefined) {
     const value = values.find((each) => each.setting === setting)
     if (value !== undefined) await context.print(value, toJson, () => visible(valueToText(value.value)))
@@ -85,6 +86,13 @@ async function config(context: Context, name: string | undefined, text: string |
   if (name !== undefined && shown.length === 0) throw new CommandError(unknownSetting(name))
   await list(context, shown)
   for (const problem of unknownVariables(env)) context.note(problem)
+}
+
+/** The values without passwords, because people paste this output into bug reports. */
+function shownValues(file: ConfigFile, env: Environment): readonly SettingValue[] {
+  const hide = (value: unknown): unknown =>
+    Array.isArray(value) ? value.map(hide) : typeof value === 'string' ? hidePassword(value) : value
+  return settingValues(file, env).map((each) => ({ ...each, value: hide(each.value) }))
 }
 
 async function list(context: Context, values: readonly SettingValue[]): Promise<void> {
@@ -127,7 +135,7 @@ async function change(
   if (text !== null && !setting.accepts(value))
     throw new CommandError(`${name} must be ${values}; for example: \`pinset config ${name} ${quoted(sample)}\``)
   const changed = withSetting(file, setting, value)
-  const now = settingValues(changed, env).find((each) => each.setting === setting)
+  const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
   const migrated = migrationText(file)
   if (migrated !== null) context.note(migrated)

@@ -127,7 +127,7 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
       const movedAside = await clear(directory, { force: options.force === true, keepsContent })
       const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
       const peerId = await build(directory, made, mode)
-      const hint = await ipfsHint(made.config)
+      const hint = await ipfsHint(directory, made.config)
       return {
         peerId,
         directory: directory.path,
