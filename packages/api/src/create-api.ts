@@ -1,5 +1,5 @@
 /** The REST API. Its endpoints are declared in `@pinset/endpoints`. */
-import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, STATUS, USERS } from '@pinset/endpoints'
+import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USERS } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
@@ -10,6 +10,7 @@ import { HEALTH_HANDLERS } from './rest/health.ts'
 import { PAGE_HANDLERS } from './rest/page.ts'
 import { PEER_HANDLERS } from './rest/peers.ts'
 import { PIN_HANDLERS } from './rest/pins.ts'
+import { REQUEST_HANDLERS } from './rest/requests.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
 import { USER_HANDLERS } from './rest/users.ts'
 import { type Api, type ApiComponents, createServer } from './server/create-server.ts'
@@ -17,6 +18,7 @@ import { type Api, type ApiComponents, createServer } from './server/create-serv
 const REST_API: ApiDefinition = {
   endpoints: [
     ...endpointsOf(PINS, PIN_HANDLERS),
+    ...endpointsOf(REQUESTS, REQUEST_HANDLERS),
     ...endpointsOf(STATUS, STATUS_HANDLERS),
     ...endpointsOf(CONTENT, CONTENT_HANDLERS),
     ...endpointsOf(PEERS, PEER_HANDLERS),

@@ -50,10 +50,20 @@ export class ConflictError extends Error {
   override readonly name = 'ConflictError'
   readonly code = 'ERR_CONFLICT'
   readonly modifiedIndex: number
-  constructor(cid: CID, modifiedIndex: number) {
+  constructor(subject: CID | string, modifiedIndex: number) {
     const now = modifiedIndex === 0 ? 'it is not pinned' : `its modified index is ${modifiedIndex}`
-    super(`${cid.toString()} has changed since you read it: ${now}. Read it again, then decide`)
+    super(`${subject.toString()} has changed since you read it: ${now}. Read it again, then decide`)
     this.modifiedIndex = modifiedIndex
+  }
+}
+
+/** The condition `if-newest` does not match. This request changed nothing. */
+export class NotNewestError extends Error {
+  override readonly name = 'NotNewestError'
+  readonly code = 'ERR_CONFLICT'
+  constructor(newest: CID | null) {
+    const now = newest === null ? 'the name has no version' : `the newest version is ${newest.toString()}`
+    super(`no version was added, because ${now}. Look at the versions again, then decide`)
   }
 }
 

@@ -1,6 +1,4 @@
-import { DEFAULT_PIN_OPTIONS, InvalidRequestError, NoLeaderError } from '@pinset/interface'
-import { metadataOf } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { InvalidRequestError, NoLeaderError } from '@pinset/interface'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
@@ -33,6 +31,10 @@ describe('endpoints/content.ts', () => {
       bytes: 1,
       size: 1,
       allocations: cluster.peerIds.slice(0, 2),
+      request_id: expect.stringContaining(await cidText('G')),
+      version: 1,
+      unchanged: false,
+      was_pinned: false,
     })
     expect([...cluster.records.values()].map(({ pin }) => [pin.name, pin.replicationFactorMax])).toEqual([
       ['n', 2],
@@ -78,33 +80,11 @@ describe('endpoints/content.ts', () => {
     expect(await add('expire-in=1h')).toBeNull()
   })
 
-  it('POST /add?keep-name=true does not rename a pin with the same content', async () => {
-    await using fixture = await startApi()
-    const names = async (query: string): Promise<readonly string[]> => {
-      await send(`${fixture.url}/add?${query}`, multipart([{ path: 'a', content: 'A' }]))
-      return [...fixture.cluster.records.values()].map(({ pin }) => pin.name)
-    }
-    expect(await names('name=first&keep-name=true')).toEqual(['first'])
-    expect(await names('name=second&keep-name=true')).toEqual(['first'])
-    expect(await names('name=second')).toEqual(['second'])
-  })
-
   it('POST /add pins again when somebody else has changed the pin at the same time', async () => {
     await using fixture = await startApi()
     fixture.cluster.outcome = { kind: 'conflict', modifiedIndex: 7 }
     const response = await send(`${fixture.url}/add`, multipart([{ path: 'a', content: 'A' }]))
     expect([...fixture.cluster.records.keys()]).toEqual([lines(response)[0]?.['cid']])
-  })
-
-  it('POST /add sets an expiry if only the Pinning Service API wants the present pin', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
-    const upload = multipart([{ path: 'a', content: 'A' }])
-    const [added] = lines(await send(`${url}/add?no-pin=true`, upload))
-    const metadata = metadataOf({ id: '0'.repeat(32), owner: '', name: '', meta: {} })
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: CID.parse(String(added?.['cid'])), metadata })
-    await send(`${url}/add?expire-at=2040-01-01T00:00:00Z`, upload)
-    expect([...cluster.records.values()][0]?.pin.expireAtMs).toBe(Date.UTC(2040, 0))
   })
 
   it('POST /add?no-pin=true pins nothing', async () => {

@@ -114,7 +114,7 @@ describe('create-api.ts', () => {
   it('lists and files have limits of their own, above which they get 503', async () => {
     await using fixture = await startApi({ maxConcurrentLists: 1, maxConcurrentFiles: 1 })
     const { cluster, url } = fixture
-    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, modifiedIndex: 1 }
+    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, requests: [], modifiedIndex: 1 }
     for (let i = 0; i < 20_000; i += 1) cluster.records.set(`pin ${i}`, record)
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.on('error', () => {})
@@ -370,7 +370,7 @@ describe('send-response.ts', () => {
   it('the connection and the view are closed when a client reads nothing', async () => {
     await using fixture = await startApi({ slowReaderMs: 50 })
     const { cluster, url } = fixture
-    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, modifiedIndex: 1 }
+    const record = { pin: (await pinned(cluster, 'x'.repeat(200))).pin, requests: [], modifiedIndex: 1 }
     for (let i = 0; i < 20_000; i += 1) cluster.records.set(`pin ${i}`, record)
     const socket = connect(Number(new URL(url).port), '127.0.0.1')
     socket.on('error', () => {})

@@ -35,7 +35,7 @@ describe('GET /openapi.json', async () => {
       expect(problemsOf('getPin', { ...response, text: JSON.stringify({ ...pin, ...change }) })).toHaveLength(1)
   })
 
-  it('has the fields of a pin only once', () => {
-    expect(document.match(/"replication_factor_min":/gu)).toHaveLength(1)
+  it('has the fields of a pin, a request and an exported request only once each', () => {
+    expect(document.match(/"replication_factor_min":/gu)).toHaveLength(3)
   })
 })

@@ -48,9 +48,9 @@ describe('Pinning Service API: requests', () => {
     const film = await add({ cid, name: 'film', meta: { app: 'photos' } })
     const copy = await add({ cid, name: 'copy' })
     expect(film).toEqual({
-      requestid: expect.stringMatching(/^[0-9a-f]{32}$/u),
+      requestid: expect.stringMatching(new RegExp(`^${cid}-[0-9a-f]{16}$`, 'u')),
       status: 'pinned',
-      created: expect.stringMatching(/^20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z$/u),
+      created: expect.stringMatching(/^20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/u),
       pin: { cid, name: 'film', meta: { app: 'photos' } },
       delegates: PEERS.map((peer, at) => `/ip4/10.0.0.${at + 1}/tcp/4001/p2p/${peer}`),
       info: { status_details: 'pinned on 3 of 3 peers' },
@@ -80,15 +80,25 @@ describe('Pinning Service API: requests', () => {
     expect(cluster.records.size).toBe(1)
   })
 
-  it('can be replaced: the new pin uses the allocated peers of the old one, which ends', async () => {
+  it('can be replaced: the new pin uses the allocated peers of the old one, which waits for it', async () => {
     const old = await add({ cid, name: 'site' })
     const next = await cidText('the next version')
     const replaced = await add({ cid: next, name: 'site' }, `/pins/${old.requestid}`)
     expect(replaced.requestid).not.toBe(old.requestid)
-    expect([...cluster.records.keys()]).toEqual([next])
+    expect(cluster.records.get(cid)?.requests).toMatchObject([{ successor: replaced.requestid }])
+    expect((await call('GET', `/pins/${old.requestid}`)).status).toBe(404)
     expect(cluster.records.get(next)?.pin.pinUpdate?.toString()).toBe(cid)
     const renamed = await add({ cid: next, name: 'old site' }, `/pins/${replaced.requestid}`)
     expect(await list()).toMatchObject({ count: 1, results: [{ requestid: renamed.requestid }] })
+  })
+
+  it('are found by their CID too, as in IPFS Cluster', async () => {
+    await add({ cid, name: 'film' })
+    const copy = await add({ cid, name: 'copy' })
+    expect(json(await call('GET', `/pins/${cid}`))).toEqual(copy)
+    expect((await call('DELETE', `/pins/${cid}`)).status).toBe(202)
+    expect(cluster.records.size).toBe(0)
+    for (const id of [cid, 'film']) expect((await call('GET', `/pins/${id}`)).status).toBe(404)
   })
 
   it('belong to their user', async () => {
@@ -96,6 +106,7 @@ describe('Pinning Service API: requests', () => {
       cluster.users.byToken.set(`token of ${name}`.replaceAll(' ', '-'), {
         name,
         scope: 'pin',
+        owner: name,
         createdMs: 0,
         expireAtMs: null,
       })
@@ -115,13 +126,11 @@ describe('Pinning Service API: requests', () => {
     expect((await add({ cid, origins })).pin.origins).toEqual(origins.slice(0, 20))
   })
 
-  it('have a limit for each CID, and for their texts', async () => {
+  it('report a refusal, and a wrong CID', async () => {
     cluster.outcome = { kind: 'refused', reason: 'the pin has no room' }
     const full = await call('POST', '/pins', { cid })
     expect(full.status).toBe(409)
     expect(json(full)['error']).toMatchObject({ details: `${cid} was not changed: the pin has no room` })
-    const long = await call('POST', '/pins', { cid, meta: { text: 'x'.repeat(2000) } })
-    expect(json(long)['error']).toMatchObject({ reason: 'INVALID_REQUEST' })
     const wrong = await call('POST', '/pins', { cid: 'film' })
     expect(json(wrong)['error']).toMatchObject({ reason: 'INVALID_REQUEST', details: expect.stringContaining('cid') })
   })
@@ -145,6 +154,35 @@ describe('Pinning Service API: lists', () => {
     const [, second] = (await list()).results
     expect(names(await list({ after: second?.created ?? '' }))).toEqual(['24'])
     expect(await list({ limit: '1' })).toMatchObject({ count: 25, results: [{ pin: { name: '24' } }] })
+  })
+
+  it.each([1, 2, 3, 4, 10])('never end a page of %i inside one millisecond', async (limit) => {
+    const times = [9, 8, 8, 7, 7, 7, 7, 7, 6, 5, 5, 1, 1, 1]
+    for (const [at, createdMs] of times.entries())
+      await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`${at}`), name: `${at}`, createdMs })
+    const seen: string[] = []
+    for (let before = {}; seen.length < times.length;) {
+      const { count, results } = await list({ ...before, limit: String(limit) })
+      expect(count).toBe(times.length - seen.length)
+      if (results.length > limit) expect(new Set(results.map(({ created }) => created)).size).toBe(1)
+      seen.push(...results.map(({ pin }) => pin.name))
+      before = { before: results.at(-1)?.created }
+    }
+    expect(new Set(seen).size).toBe(times.length)
+  })
+
+  it('compare times that have nanoseconds', async () => {
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a film'), createdMs: 5 })
+    const counts = (name: string): Promise<number[]> =>
+      Promise.all(
+        ['004999999', '005000000', '005000001'].map(
+          async (fraction) => (await list({ [name]: `1970-01-01T00:00:00.${fraction}Z` })).count,
+        ),
+      )
+    expect([await counts('before'), await counts('after')]).toEqual([
+      [0, 0, 1],
+      [1, 0, 0],
+    ])
   })
 
   it.each([

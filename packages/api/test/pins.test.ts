@@ -202,16 +202,9 @@ describe('endpoints/pins.ts', () => {
       'there is no option "local"; GET /version takes none',
     )
     expect(json(await remove(`/pins/${cid}?meta-a=b`))['message']).toMatch(
-      /DELETE \/pins\/:cid takes if-modified-index, successor$/,
+      /DELETE \/pins\/:cid takes if-modified-index, owner, successor$/,
     )
     expect(cluster.records.size).toBe(1)
-  })
-
-  it('a client cannot write the metadata of Pinset itself', async () => {
-    const refused = await post(`/pins/${cid}?meta-pinset.keep=always`)
-    expect(refused.status).toBe(400)
-    expect(json(refused)['message']).toContain('only Pinset itself writes metadata that begins with pinset.')
-    expect(cluster.records.size).toBe(0)
   })
 
   // IPFS Cluster 1.1.6 (api/rest/client) sends these options with every call.

@@ -1,12 +1,16 @@
 /** A valid request for any declared endpoint, made from its declaration. */
 import { type RouteDefinition, bodySchema, type JsonSchema, parameterSchema, signedPath } from '@pinset/endpoints'
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 
 import { multipart, type RawRequest } from './api-fixture.ts'
 import { cidOf, cidText, type FakeCluster, PEERS } from './fake-cluster.ts'
 
-/** The content of the only pin and the only file. */
+/** The content of the only file. */
 const CONTENT = 'A'
+
+/** The newer of two versions. */
+const SAMPLE = { ...DEFAULT_PIN_OPTIONS, owner: '', name: 'site', createdMs: Date.UTC(2025, 0) }
 
 export interface SampleRequest extends RawRequest {
   readonly path: string
@@ -17,7 +21,8 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
   const content = Buffer.from(CONTENT)
   for await (const { cid } of cluster.createImportStream([{ path: 'a', content }])) {
     cluster.paths.set(`/ipns/${cid.toString()}`, cid)
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
+    await cluster.pin({ ...SAMPLE, cid })
+    await cluster.pin({ ...SAMPLE, cid: await cidOf('B'), createdMs: SAMPLE.createdMs - 1 })
   }
   await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
   await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, mayBeAway: false })
@@ -29,11 +34,12 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
   const cid = await cidText(CONTENT)
   const name = NAMES[endpoint.path] ?? 'alice'
   const [, , signature = ''] = signedPath('token-of-alice', await cidOf(CONTENT), Date.now() + 60_000).split('/')
-  const values: Readonly<Record<string, string>> = { cid, peer: PEERS[1], name, id: 'x', signature, '*': cid }
+  const id = requestIdOf({ ...SAMPLE, cid: await cidOf(CONTENT) })
+  const values: Readonly<Record<string, string>> = { cid, peer: PEERS[1], name, id, signature, '*': cid }
   const path = endpoint.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams()
   for (const [name, option] of Object.entries(endpoint.query))
-    if (isFull || NEEDED.has(name))
+    if (isFull || NEEDED.has(name) || (name === 'name' && path.startsWith('/names/')))
       query.set(name.replace('*', 'a'), OPTIONS[name] ?? String(valueOf(parameterSchema(option))))
   const body = bodyOf(endpoint, cid)
   return { ...body, method: endpoint.method, path: query.size === 0 ? path : `${path}?${query.toString()}` }
@@ -44,7 +50,7 @@ const NAMES: Readonly<Record<string, string>> = { '/monitor/metrics/:name': 'pin
 /** Options without which an endpoint does nothing. */
 const NEEDED = new Set(['min', 'max', 'address', 'visibility'])
 /** Options whose declaration does not say enough. */
-const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024' }
+const OPTIONS: Readonly<Record<string, string>> = { chunker: 'size-1024', name: SAMPLE.name, owner: 'local' }
 
 function bodyOf(endpoint: RouteDefinition, cid: string): RawRequest {
   const { body, path } = endpoint

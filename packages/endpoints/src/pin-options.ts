@@ -1,11 +1,5 @@
 /** Options of pins in the query of a request. IPFS Cluster has the same options. */
-import {
-  DEFAULT_PIN_OPTIONS,
-  InvalidRequestError,
-  LOCAL_USER,
-  type PinOptions,
-  type VersionOptions,
-} from '@pinset/interface'
+import { InvalidRequestError, LOCAL_USER, type PinOptions, type VersionOptions } from '@pinset/interface'
 
 import type { QueryOf } from './declare.ts'
 import {
@@ -39,11 +33,14 @@ export const PIN_OPTIONS = {
   'expire-in': about('How long the pin stays', DURATION),
   origins: about('Addresses of IPFS nodes that have the content', values(ORIGIN)),
   visibility: about(
-    'Whether IPFS nodes outside of the cluster get the content. Default: as before; for a new pin, private if the content was added',
+    'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
     VISIBILITY,
   ),
   'shard-size': about('Has no effect; for clients of IPFS Cluster', number(0, Number.MAX_SAFE_INTEGER)),
-  'pin-update': about('An older version of the content. The new pin gets its options, except the expiry', CID_TEXT),
+  'pin-update': about(
+    'An older version of the content. The new version gets its name and options, except the expiry',
+    CID_TEXT,
+  ),
   'meta-*': about('Any text for your own programs, such as `meta-owner=alice`', TEXT),
 }
 
@@ -77,11 +74,6 @@ export function versionOptionsToQuery(options: VersionOptions): QueryOf<typeof V
 }
 
 type PinQuery = QueryOf<typeof PIN_OPTIONS>
-
-/** All options of a pin: those of the query, and the defaults. The parameters and errors are those of `chosenPinOptions`. */
-export function pinOptionsFromQuery(query: PinQuery, nowMs: number): PinOptions {
-  return { ...DEFAULT_PIN_OPTIONS, ...chosenPinOptions(query, nowMs) }
-}
 
 /**
  * Only the options that the query names.

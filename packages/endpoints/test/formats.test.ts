@@ -4,6 +4,7 @@ import {
   InvalidRequestError,
   type PeerId,
   type PeerInfo,
+  DEFAULT_PIN_OPTIONS,
   type Pin,
   PIN_STATUSES,
   type PinOptions,
@@ -26,7 +27,7 @@ import {
   PIN_OPTIONS,
   PIN_REQUEST,
   PIN_STATUS,
-  pinOptionsFromQuery,
+  chosenPinOptions,
   pinOptionsToQuery,
   PROGRESS,
   STATUS_FILTER,
@@ -243,7 +244,7 @@ describe('formats.ts', () => {
 })
 
 describe('pin-options.ts', () => {
-  it('pinOptionsFromQuery() reads the output of pinOptionsToQuery(), also as text', () => {
+  it('chosenPinOptions() reads the output of pinOptionsToQuery(), also as text', () => {
     fc.assert(
       fc.property(options, (value) => {
         const given = Object.entries(pinOptionsToQuery(value)).filter(([, item]) => item !== undefined)
@@ -252,7 +253,7 @@ describe('pin-options.ts', () => {
           return [name, name === 'meta-*' ? item : parameter.read(parameter.write(item))]
         })
 
-        expect(pinOptionsFromQuery(Object.fromEntries(query), 0)).toEqual(value)
+        expect({ ...DEFAULT_PIN_OPTIONS, ...chosenPinOptions(Object.fromEntries(query), 0) }).toEqual(value)
       }),
     )
   })
@@ -261,13 +262,13 @@ describe('pin-options.ts', () => {
     const expireAtMs = Date.UTC(2030, 0, 1)
     const query = { replication: 3, 'replication-min': 1, 'expire-at': expireAtMs, 'expire-in': 3_600_000 }
 
-    expect(pinOptionsFromQuery(query, 0)).toMatchObject({
+    expect(chosenPinOptions(query, 0)).toMatchObject({
       replicationFactorMin: 3,
       replicationFactorMax: 3,
       expireAtMs,
     })
-    expect(pinOptionsFromQuery({ 'expire-in': 3_600_000 }, 1000).expireAtMs).toBe(3_601_000)
-    expect(pinOptionsFromQuery({ 'expire-at': null, 'expire-in': 3_600_000 }, 0).expireAtMs).toBeNull()
+    expect(chosenPinOptions({ 'expire-in': 3_600_000 }, 1000).expireAtMs).toBe(3_601_000)
+    expect(chosenPinOptions({ 'expire-at': null, 'expire-in': 3_600_000 }, 0).expireAtMs).toBeNull()
   })
 })
 

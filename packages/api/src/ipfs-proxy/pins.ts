@@ -5,16 +5,16 @@ import {
   InvalidRequestError,
   NotFoundError,
   type Pin,
-  type PinOptions,
   type PinRecord,
   RefusedError,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
+import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
-import { type Asking, changePin } from '../rest/change-pin.ts'
-import { cidAtPath, pinnedOrThrow, unpinnedOrThrow } from '../rest/pins.ts'
+import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
+import { cidAtPath } from '../rest/pins.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import type { PIN_COMMANDS } from './commands.ts'
 
@@ -25,7 +25,7 @@ const PIECE_CHARACTERS = 65_536
 
 export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
   async pinAdd(call, context) {
-    const { recursive = true, name } = call.query
+    const { recursive = true, name = '' } = call.query
     const mode = recursive ? 'recursive' : 'direct'
     const cids = required(await cidsOf(call, context))
     for (const cid of cids) await keepPin(context.cluster, cid, { mode, name }, call)
@@ -34,13 +34,14 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
 
   async pinRm(call, context) {
     const { cluster } = context
+    const { actor, onlyOwner: owner, signal } = call
     const cids = required(await cidsOf(call, context))
     for (const cid of cids) {
-      const record = await pinOf(cluster, cid, call.signal)
+      const record = await recordOf(cluster, cid, owner, signal)
       if (call.query.recursive === false && record?.pin.mode === 'recursive')
         throw new RefusedError(`${cid.toString()} is pinned recursively`)
       if (record === undefined) throw new NotFoundError('not pinned or pinned indirectly')
-      unpinnedOrThrow((await cluster.unpin(cid, { actor: call.actor, signal: call.signal })).outcome, cid)
+      unpinnedOrThrow((await cluster.unpin(cid, { actor, owner, signal })).outcome, cid)
     }
     return changed(cids)
   },
@@ -51,11 +52,14 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     if (from === undefined || to === undefined || more.length > 0)
       throw new InvalidRequestError('pin/update takes two arguments: the path that is pinned, and the path to pin')
     const { cluster } = context
-    const { actor, signal } = call
-    const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: to, pinUpdate: from }, { actor, signal })
-    pinnedOrThrow(outcome, to)
-    if (call.query.unpin !== false && !from.equals(to))
-      unpinnedOrThrow((await cluster.unpin(from, { actor, signal, successor: to })).outcome, from)
+    const { actor, owner, signal } = call
+    const { outcome } = await cluster.addVersion({ cid: to, owner, pinUpdate: from }, { actor, signal })
+    const { request: next } = pinnedOrThrow(outcome, to)
+    const isReplaced = call.query.unpin !== false && !from.equals(to)
+    // The old content stays under its other names.
+    for (const old of isReplaced ? ((await recordOf(cluster, from, owner, signal))?.requests ?? []) : [])
+      if (old.successor === undefined && [next.name, ''].includes(old.name))
+        await cluster.rmRequest(requestIdOf(old), { successor: requestIdOf(next), actor, signal })
     return changed(cids)
   },
 
@@ -66,14 +70,18 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
       throw new InvalidRequestError(
         'the pinset has no list of indirect pins; leave out the type, or ask for recursive or direct',
       )
-    const isListed = (pin: Pin): boolean =>
-      (type === 'all' || pin.mode === type) && (name === undefined || pin.name.includes(name))
+    const listed: Listing = ({ pin, requests }) => {
+      const request = requests.findLast((each) => each.successor === undefined && each.name.includes(name ?? ''))
+      if (request === undefined || (type !== 'all' && pin.mode !== type)) return undefined
+      return name === undefined ? pin : { ...pin, name: request.name }
+    }
     const cids = await cidsOf(call, context)
+    const { cluster } = context
     const pins =
-      cids.length > 0 ? await found(context.cluster, cids, isListed, call.signal) : pinsOf(context.cluster, call.signal)
+      cids.length > 0 ? await found(cluster, cids, listed, call.signal) : pinsOf(cluster, listed, call.signal)
     return stream
-      ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, isListed, names) }
-      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, isListed, names) }
+      ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, names) }
+      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names) }
   },
 }
 
@@ -110,70 +118,75 @@ async function linesOf(
   return lines.map((line) => line.trim()).filter((line) => line !== '')
 }
 
-async function pinOf(cluster: Cluster, cid: CID, signal: AbortSignal): Promise<PinRecord | undefined> {
-  return (await cluster.find([cid], { signal })).records[0]
-}
-
-/**
- * Pins the CID for ever, as Kubo does. An existing pin keeps its other options.
- *
- * @param options.name - undefined: an existing pin keeps its name, and a new pin gets `newName`.
- */
-export async function keepPin(
+/** @param owner - undefined: the requests of all owners. */
+async function recordOf(
   cluster: Cluster,
   cid: CID,
-  { mode, name, newName = '' }: Pick<Pin, 'mode'> & { readonly name: string | undefined; readonly newName?: string },
-  asking: Asking,
-): Promise<void> {
-  await changePin(cluster, cid, asking, (found) => {
-    if (found?.mode === 'recursive' && mode === 'direct')
-      throw new RefusedError(`${cid.toString()} already pinned recursively`)
-    const present = found ?? { ...DEFAULT_PIN_OPTIONS, name: newName }
-    const wantedName = name ?? present.name
-    const isKept = found?.mode === mode && found.name === wantedName && found.expireAtMs === null
-    if (isKept && asking.isUpload !== true) return found
-    const { metadata } = present
-    return { ...optionsOf(present), cid, mode, name: wantedName, expireAtMs: null, metadata }
-  })
+  owner: string | undefined,
+  signal: AbortSignal,
+): Promise<PinRecord | undefined> {
+  const [record] = (await cluster.find([cid], { consistency: 'linearizable', signal })).records
+  return owner === undefined ? record : ownedBy(record, owner)
 }
 
-function optionsOf({ replicationFactorMin, replicationFactorMax, userAllocations, origins }: PinOptions): PinOptions {
-  return { ...DEFAULT_PIN_OPTIONS, replicationFactorMin, replicationFactorMax, userAllocations, origins }
+/** Pins the CID for ever, as Kubo does. An existing request keeps its other options. A new request wants as many copies as the owner has. */
+async function keepPin(
+  cluster: Cluster,
+  cid: CID,
+  { mode, name }: Pick<Pin, 'mode' | 'name'>,
+  { actor, owner, signal }: Pick<Call, 'actor' | 'owner' | 'signal'>,
+): Promise<void> {
+  for (;;) {
+    const record = await recordOf(cluster, cid, owner, signal)
+    if (record?.pin.mode === 'recursive' && mode === 'direct')
+      throw new RefusedError(`${cid.toString()} already pinned recursively`)
+    const { replicationFactorMin, replicationFactorMax, userAllocations } = record?.pin ?? DEFAULT_PIN_OPTIONS
+    const present = newestRequest(record, (request) => request.name === name)
+    const base = present ?? { ...DEFAULT_PIN_OPTIONS, replicationFactorMin, replicationFactorMax, userAllocations }
+    const request = { ...base, cid, owner, name, mode, expireAtMs: null, pinUpdate: null, successor: undefined }
+    const { outcome } = await cluster.pin(request, { actor, signal, ifModifiedIndex: record?.modifiedIndex })
+    if (outcome.kind !== 'conflict') return void pinnedOrThrow(outcome, cid)
+  }
 }
+
+/** The pin that `pin/ls` shows for a record. Undefined: none. */
+type Listing = (record: PinRecord) => Pin | undefined
 
 async function found(
   cluster: Cluster,
   cids: readonly CID[],
-  isListed: (pin: Pin) => boolean,
+  listed: Listing,
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
   const { records } = await cluster.find(cids, { signal })
   return cids.map((cid, at) => {
-    const pin = records[at]?.pin
-    if (pin === undefined || !isListed(pin)) throw new NotFoundError(`path '${cid.toString()}' is not pinned`)
+    const record = records[at]
+    const pin = record && listed(record)
+    if (pin === undefined) throw new NotFoundError(`path '${cid.toString()}' is not pinned`)
     return pin
   })
 }
 
-async function* pinsOf(cluster: Cluster, signal: AbortSignal): AsyncGenerator<Pin> {
+async function* pinsOf(cluster: Cluster, listed: Listing, signal: AbortSignal): AsyncGenerator<Pin> {
   await using view = await cluster.state({ signal })
-  for await (const { pin } of view.pins({ signal })) yield pin
+  for await (const record of view.pins({ signal })) {
+    const pin = listed(record)
+    if (pin !== undefined) yield pin
+  }
 }
 
 type Pins = AsyncIterable<Pin> | Iterable<Pin>
 
-async function* lines(pins: Pins, isListed: (pin: Pin) => boolean, names: boolean): AsyncGenerator {
+async function* lines(pins: Pins, names: boolean): AsyncGenerator {
   for await (const pin of pins)
-    if (isListed(pin))
-      yield { Cid: pin.cid.toString(), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
+    yield { Cid: pin.cid.toString(), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
 }
 
 /** All pins in one JSON object. It is sent in pieces, because the pinset may be large. */
-async function* keys(pins: Pins, isListed: (pin: Pin) => boolean, names: boolean): AsyncGenerator<Uint8Array> {
+async function* keys(pins: Pins, names: boolean): AsyncGenerator<Uint8Array> {
   let text = '{"Keys":{'
   let separator = ''
   for await (const pin of pins) {
-    if (!isListed(pin)) continue
     text += `${separator}"${pin.cid.toString()}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : '' })}`
     separator = ','
     if (text.length < PIECE_CHARACTERS) continue

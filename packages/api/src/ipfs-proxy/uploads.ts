@@ -3,11 +3,13 @@ import { unixfsOptionsFromQuery } from '@pinset/endpoints'
 import {
   type AddEntry,
   type AddOptions,
+  type Cluster,
   InvalidRequestError,
   IpfsError,
   type IpfsResponse,
   type IpfsRpc,
 } from '@pinset/interface'
+import { versionsIn } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
@@ -16,9 +18,9 @@ import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.t
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
+import { createRootPinner } from '../upload/pin-roots.ts'
 import { API_PATH, REFUSED_ADD_OPTIONS, type UPLOAD_COMMANDS } from './commands.ts'
 import { toResponse, askNode } from './pass-on.ts'
-import { keepPin } from './pins.ts'
 import { withProgress } from './progress.ts'
 
 type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
@@ -54,6 +56,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
       if (!isPinned) return askNode(ipfs, call, context).then(toResponse)
       checkCanPinFiles(context.cluster)
       const roots = async function* (): AsyncGenerator {
+        const pinRoot = createRootPinner(context.cluster, call)
         let Stats: unknown
         const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
           (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
@@ -63,7 +66,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
           { format: 'car', onImported, signal: call.signal },
           nameUnnamed,
         )) {
-          await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
+          await pinRoot({ cid, owner: call.owner })
           if (silent !== true) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
         }
         if (stats === true) yield { Stats }
@@ -103,14 +106,23 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
     signal,
     ...(onProgress && { onProgress }),
   }
+  const pinRoot = createRootPinner(context.cluster, call)
   const entries = addedFrom(call, context, options, wrapWithDirectory ? entriesFromParts : nameUnnamed)
   for await (const { path, cid, dagBytes, isRoot } of entries) {
-    if (pin && isRoot && !onlyHash) {
-      const newName = path === UNNAMED ? '' : path.toWellFormed()
-      await keepPin(context.cluster, cid, { mode: 'recursive', name, newName }, { ...call, isUpload: true })
-    }
+    if (pin && isRoot && !onlyHash)
+      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) })
     yield { Name: path === UNNAMED ? cid.toString() : path, Hash: cid.toString(), Size: String(dagBytes) }
   }
+}
+
+/** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */
+async function nameFromPath(cluster: Cluster, path: string, { owner, signal }: AddCall): Promise<string> {
+  if (path === UNNAMED || path === '') return ''
+  const name = path.toWellFormed()
+  await using view = await cluster.state({ consistency: 'linearizable', signal })
+  for await (const { request } of versionsIn(view, { owner, name }, { signal }))
+    return request.source === '' && request.keep === 0 ? name : ''
+  return name
 }
 
 /** The node stores the blocks without a pin. Then the cluster pins them. */
@@ -123,11 +135,12 @@ async function put(
   const response = await askNode(ipfs, call, context, commandWith(call, { pin: 'false' }))
   if (response.status !== 200) return toResponse(response)
   const { signal } = call
+  const pinRoot = createRootPinner(context.cluster, call)
   const stored = async function* (): AsyncGenerator {
     for await (const value of valuesOf(response)) {
       const cid = CID.parse(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
       await ipfs.keep(cid, { signal })
-      await keepPin(context.cluster, cid, { mode: 'recursive', name: undefined }, { ...call, isUpload: true })
+      await pinRoot({ cid, owner: call.owner })
       yield value
     }
   }

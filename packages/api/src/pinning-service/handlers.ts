@@ -1,29 +1,30 @@
-/** Handlers of the Pinning Service API. `@pinset/interface` says how the cluster stores the requests. */
-import type { PINNING_SERVICE, RequestResult, WantedPin } from '@pinset/endpoints'
+/** Handlers of the Pinning Service API. Its requests are the pin requests of the caller's owner, without those that wait for a successor. */
+import { cidFromText, type PINNING_SERVICE, type RequestResult, type WantedPin } from '@pinset/endpoints'
 import {
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   type GlobalPinInfo,
-  type IndexedRequest,
   NotFoundError,
   PIN_LIMITS,
+  type ReadOptions,
   type StoredRequest,
 } from '@pinset/interface'
-import { cidOfRequestId, requestIdOf } from '@pinset/model'
+import { cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { Call, Handlers } from '../endpoint.ts'
-import { pinnedOrThrow, unpinnedOrThrow } from '../rest/pins.ts'
+import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import type { RequestLister } from './list-requests.ts'
 import { delegatesOf, detailsOf, pinsOf, statusOf } from './request-status.ts'
 
-/** The user who asks, and the end of the request. Users see only their own requests. Without a login, the name of the user is empty. */
-type Asking = Pick<Call, 'actor' | 'signal'>
+type Asking = Pick<Call, 'actor' | 'owner' | 'signal'>
 
 export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof PINNING_SERVICE> => ({
-  async requests(call, { cluster }) {
-    const { count, page } = await lister.list(cluster, call.actor, call.query, call.signal)
-    return { kind: 'json', value: { count, results: await resultsOf(cluster, page, call.signal) } }
+  async requests({ owner, query, signal }, { cluster }) {
+    await using view = await cluster.state({ signal })
+    const { count, page } = await lister.list(cluster, view, { owner, query, signal })
+    const requests = (await findRequests(view, page)).map(({ request }) => request)
+    return { kind: 'json', value: { count, results: await resultsOf(cluster, requests, signal) } }
   },
 
   async addRequest(call, { cluster }) {
@@ -31,88 +32,92 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
   },
 
   async request(call, { cluster }) {
-    const [result] = await resultsOf(cluster, [await find(cluster, call.params.id, call)], call.signal)
-    if (result === undefined) throw noRequest(call.params.id)
-    return { kind: 'json', value: result }
+    const [request] = await find(cluster, call.params.id, call)
+    return { kind: 'json', value: resultOf(request, await cluster.status(request.cid, { signal: call.signal })) }
   },
 
   async replaceRequest(call, { cluster }) {
-    const old = await find(cluster, call.params.id, call)
+    const [old] = await find(cluster, call.params.id, call)
     const value = await add(cluster, call.body, old.cid, call)
-    await removeFrom(cluster, old, call, old.cid.equals(call.body.cid) ? undefined : call.body.cid)
+    await cluster.rmRequest(requestIdOf(old), { successor: value.requestid, actor: call.actor, signal: call.signal })
     return { kind: 'json', status: 202, value }
   },
 
   async removeRequest(call, { cluster }) {
-    await removeFrom(cluster, await find(cluster, call.params.id, call), call)
+    const { actor, signal, params } = call
+    for (const request of await find(cluster, params.id, call)) {
+      const { outcome } = await cluster.unpin(request.cid, { requestId: requestIdOf(request), actor, signal })
+      if (outcome.kind === 'not-pinned') throw noRequest(params.id)
+      unpinnedOrThrow(outcome, request.cid)
+    }
     return { kind: 'empty', status: 202 }
   },
 })
 
-async function find(cluster: Cluster, id: string, { actor: owner, signal }: Asking): Promise<IndexedRequest> {
-  const cid = cidOfRequestId(id)
-  const [record] = cid === null ? [] : (await cluster.find([cid], { signal })).records
-  const request = record?.requests.find((each) => each.owner === owner && requestIdOf(each) === id)
-  if (request !== undefined) return request
+/** The request with this id. As in IPFS Cluster, the id may be a CID: then all requests for it, the newest first. */
+async function find(
+  cluster: Cluster,
+  id: string,
+  { owner, signal }: Asking,
+): Promise<readonly [StoredRequest, ...StoredRequest[]]> {
+  const ofId = cidOfRequestId(id)
+  const cid = ofId ?? tryCid(id)
+  const isMeant = (request: StoredRequest): boolean =>
+    request.owner === owner && request.successor === undefined && (ofId === null || requestIdOf(request) === id)
+  // Behind a load balancer, another peer may have added the request just now.
+  for (const consistency of ['local', 'linearizable'] satisfies ReadOptions['consistency'][]) {
+    const [record] = cid === null ? [] : (await cluster.find([cid], { consistency, signal })).records
+    const [newest, ...older] = record?.requests.filter(isMeant).toSorted((a, b) => b.createdMs - a.createdMs) ?? []
+    if (newest !== undefined) return [newest, ...older]
+  }
   throw noRequest(id)
 }
 
-function noRequest(id: string): NotFoundError {
-  return new NotFoundError(`there is no request ${id.slice(0, 80)}; it was deleted, or belongs to another user`)
+function tryCid(text: string): CID | null {
+  try {
+    return cidFromText(text)
+  } catch {
+    return null
+  }
 }
 
-/** @param replaced - the CID whose options the new pin gets, and whose allocated peers have the common blocks. */
+function noRequest(id: string): NotFoundError {
+  return new NotFoundError(`there is no request ${id.slice(0, 160)}; it was deleted, or belongs to another user`)
+}
+
+/** @param replaced - the CID whose options the new request gets, and whose allocated peers have the common blocks. */
 async function add(
   cluster: Cluster,
   { cid, name, origins: given, meta }: WantedPin,
   replaced: CID | null,
-  { actor, signal }: Asking,
+  { actor, owner, signal }: Asking,
 ): Promise<RequestResult> {
   // A node with many network interfaces sends more addresses than a pin can have.
   const origins = given.slice(0, PIN_LIMITS.maxOrigins)
-  const pin = { ...DEFAULT_PIN_OPTIONS, cid, name, origins, metadata: meta, owner: actor, pinUpdate: replaced }
-  const { outcome } = await cluster.pin(pin, { actor, signal, isNew: true })
-  const { request } = pinnedOrThrow(outcome, cid)
-  return resultOf(request, await cluster.status(cid, { signal }))
-}
-
-async function removeFrom(
-  cluster: Cluster,
-  request: IndexedRequest,
-  { actor, signal }: Asking,
-  successor?: CID,
-): Promise<void> {
-  const [{ cid }, id] = [request, requestIdOf(request)]
-  const { outcome } = await cluster.unpin(cid, { actor, signal, requestId: id, successor })
-  if (outcome.kind === 'not-pinned') throw noRequest(id)
-  unpinnedOrThrow(outcome, cid)
+  const wanted = { ...DEFAULT_PIN_OPTIONS, cid, owner, name, origins, metadata: meta, pinUpdate: replaced }
+  const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true })
+  return resultOf(pinnedOrThrow(outcome, cid).request, await cluster.status(cid, { signal }))
 }
 
 async function resultsOf(
   cluster: Cluster,
-  page: readonly IndexedRequest[],
+  requests: readonly StoredRequest[],
   signal: AbortSignal,
 ): Promise<readonly RequestResult[]> {
-  const pins = await pinsOf(cluster, page, signal)
-  const { records } = await cluster.find(
-    page.map(({ cid }) => cid),
-    { signal },
-  )
-  return page.flatMap((listed, at) => {
-    const info = pins.get(listed.cid.toString())
-    // Somebody may have deleted the request after it was listed.
-    const request = info && records[at]?.requests.find((each) => requestIdOf(each) === requestIdOf(listed))
-    return request === undefined ? [] : resultOf(request, info as GlobalPinInfo)
+  const pins = await pinsOf(cluster, requests, signal)
+  return requests.flatMap((request) => {
+    const info = pins.get(request.cid.toString())
+    return info === undefined ? [] : resultOf(request, info)
   })
 }
 
 function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {
-  const { name, metadata: meta } = request
+  const { cid, name, origins, metadata: meta } = request
   return {
     requestid: requestIdOf(request),
     status: statusOf(info),
     created: new Date(request.createdMs).toISOString(),
-    pin: { cid: info.cid, name, origins: info.origins, meta },
+    pin: { cid, name, origins, meta },
     delegates: delegatesOf(info),
     info: { status_details: detailsOf(info) },
   }

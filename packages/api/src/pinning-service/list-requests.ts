@@ -1,12 +1,22 @@
-/** Lists and counts requests. It reads an index, and only the pins of the response. */
+/**
+ * Lists and counts requests. It reads an index, and only the pins of the response.
+ *
+ * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one millisecond.
+ */
 import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import { type Cluster, type IndexedRequest } from '@pinset/interface'
-import { requestIdOf } from '@pinset/model'
+import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
+import { findRequests, requestIdOf } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 import { pinsOf, statusOf, unfinishedPins } from './request-status.ts'
 
 type Query = QueryOf<(typeof PINNING_SERVICE)['requests']['query']>
+
+interface Asked {
+  readonly owner: string
+  readonly query: Query
+  readonly signal: AbortSignal
+}
 
 interface RequestList {
   /** The number of all requests that fit. */
@@ -15,6 +25,8 @@ interface RequestList {
 }
 
 const DEFAULT_LIMIT = 10
+/** A page is longer than its limit if all its requests have the same time, but not longer than this. */
+const MAX_PAGE_SIZE = 10_000
 /** Members report the status of this many pins at a time. */
 const READ_TOGETHER = 128
 const MAX_COUNTS = 1000
@@ -27,36 +39,32 @@ export class RequestLister {
   /** By everything on which the number depends, except the status of pins. */
   readonly #counts = new Map<string, number>()
 
-  async list(cluster: Cluster, owner: string, query: Query, signal: AbortSignal): Promise<RequestList> {
+  async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
+    const { owner, query, signal } = asked
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = ['pinned'] } = query
-    await using view = await cluster.state({ signal })
     const unfinished = await unfinishedPins(cluster, signal)
     if (unfinished?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
-    const range = {
-      by: 'owner' as const,
-      owner,
-      ...(before === undefined ? {} : { beforeMs: Number((before + 999_999n) / 1_000_000n) }),
-      ...(after === undefined ? {} : { afterMs: Number(after / 1_000_000n) }),
-    }
-    const basis = JSON.stringify([view.revision, name, match, meta, status, cid?.map(String)])
-    const keyOf = (rest: typeof range): string => hash('sha256', `${basis}${JSON.stringify(rest)}`)
-    const known = this.#counts.get(keyOf(range))
-    const indexed = byIndex(view.requests(range, { signal }), { name, match, cid, status }, unfinished)
+    const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
+    const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
+    const known = this.#counts.get(keyOf(before))
+    const indexed = byIndex(view, asked, status, unfinished)
     const isEnough = unfinished !== null && meta === undefined
-    const requests = isEnough ? indexed : byPin(cluster, indexed, { meta, status }, signal)
+    const requests = isEnough ? indexed : byPin(cluster, view, indexed, { meta, status }, signal)
     const page: IndexedRequest[] = []
+    let next: IndexedRequest | undefined
     let count = 0
     for await (const request of requests) {
       count += 1
-      if (page.length < limit) page.push(request)
-      else if (known !== undefined) {
+      if (page.length < (request.createdMs === page[0]?.createdMs ? MAX_PAGE_SIZE : limit)) page.push(request)
+      else next ??= request
+      if (next !== undefined && known !== undefined) {
         count = Math.max(count, known)
         break
       }
     }
-    const last = page.at(-1)
-    if (last !== undefined && count > page.length)
-      this.#remember(keyOf({ ...range, beforeMs: last.createdMs }), count - page.length)
+    const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
+    if (split > 0) page.length = split
+    if (next !== undefined && split !== 0) this.#remember(keyOf(page.at(-1)?.createdMs), count - page.length)
     return { count, page }
   }
 
@@ -74,38 +82,63 @@ function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean
   return match.endsWith('partial') ? (other) => fold(other).includes(wanted) : (other) => fold(other) === wanted
 }
 
-/** The requests with the wanted name and CID, and also with the wanted status if the unfinished pins are known. */
+/** The requests with the wanted time, name and CID, and also with the wanted status if the unfinished pins are known. */
 async function* byIndex(
-  requests: AsyncIterable<IndexedRequest>,
-  query: Query & { readonly status: readonly RequestStatus[] },
+  view: PinsetView,
+  asked: Asked,
+  status: readonly RequestStatus[],
   unfinished: ReadonlyMap<string, RequestStatus> | null,
 ): AsyncGenerator<IndexedRequest> {
+  const { owner, query, signal } = asked
+  const { before = Infinity, after = -Infinity } = query
   const hasName = nameFilter(query)
-  const cids = query.cid && new Set(query.cid.map(String))
-  const readsCid = cids !== undefined || (unfinished?.size ?? 0) > 0
-  for await (const request of requests) {
-    const cid = readsCid ? request.cid.toString() : ''
-    if (cids?.has(cid) === false || !hasName(request.name)) continue
-    if (unfinished === null || query.status.includes(unfinished.get(cid) ?? 'pinned')) yield request
+  /** The ids of the requests that wait for a successor. Their times spare most requests the hash of their id. */
+  const replaced = new Set<string | number>()
+  for await (const request of view.requests({ by: 'successor' }, { signal }))
+    if (request.owner === owner) replaced.add(request.createdMs).add(requestIdOf(request))
+  for await (const request of await candidates(view, asked)) {
+    const { createdMs } = request
+    if (createdMs >= before || createdMs <= after || !hasName(request.name)) continue
+    if (replaced.has(createdMs) && replaced.has(requestIdOf(request))) continue
+    const present = unfinished?.size ? unfinished.get(request.cid.toString()) : undefined
+    if (unfinished === null || status.includes(present ?? 'pinned')) yield request
   }
+}
+
+/** Reads the smallest index that has all wanted requests, the newest first. */
+async function candidates(
+  view: PinsetView,
+  { owner, query: { cid, name, match = 'exact', before, after }, signal }: Asked,
+): Promise<AsyncIterable<IndexedRequest> | readonly IndexedRequest[]> {
+  if (cid !== undefined) {
+    const records = await view.find([...new Map(cid.map((each) => [each.toString(), each])).values()])
+    const requests = records.flatMap((record) => record?.requests ?? [])
+    return requests.filter((request) => request.owner === owner).toSorted((a, b) => b.createdMs - a.createdMs)
+  }
+  if (name !== undefined && match === 'exact' && before === undefined)
+    return view.requests({ by: 'name', owner, name }, { signal })
+  const beforeMs = before === undefined ? undefined : Math.ceil(before)
+  const afterMs = after === undefined ? undefined : Math.floor(after)
+  return view.requests({ by: 'owner', owner, beforeMs, afterMs }, { signal })
 }
 
 /** The requests with the wanted meta data and status, which only the pins and the peers know. */
 async function* byPin(
   cluster: Cluster,
+  view: PinsetView,
   requests: AsyncIterable<IndexedRequest>,
   { meta = {}, status }: Pick<Query, 'meta'> & { readonly status: readonly RequestStatus[] },
   signal: AbortSignal,
 ): AsyncGenerator<IndexedRequest> {
   const wanted = Object.entries(meta)
   const fitting = async (some: readonly IndexedRequest[]): Promise<readonly IndexedRequest[]> => {
-    const pins = [...(await pinsOf(cluster, some, signal)).values()]
-    const { records } = await cluster.find(pins.filter((pin) => status.includes(statusOf(pin))).map(({ cid }) => cid))
-    const found = records.flatMap((record) => record?.requests ?? [])
-    const ids = new Set(
-      found.filter(({ metadata }) => wanted.every(([name, value]) => metadata[name] === value)).map(requestIdOf),
-    )
-    return some.filter((request) => ids.has(requestIdOf(request)))
+    const found = (await findRequests(view, some)).map(({ request }) => request)
+    const requested = found.filter(({ metadata }) => wanted.every(([name, value]) => metadata[name] === value))
+    const pins = await pinsOf(cluster, requested, signal)
+    return requested.filter(({ cid }) => {
+      const info = pins.get(cid.toString())
+      return info !== undefined && status.includes(statusOf(info))
+    })
   }
   let some: IndexedRequest[] = []
   for await (const request of requests) {

@@ -1,27 +1,19 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
-import {
-  type AddedRoot,
-  type CONTENT,
-  pinOptionsFromQuery,
-  type QueryOf,
-  unixfsOptionsFromQuery,
-} from '@pinset/endpoints'
+import { type AddedRoot, type CONTENT, type QueryOf, unixfsOptionsFromQuery } from '@pinset/endpoints'
 import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
   CAR_TYPE,
-  type Cluster,
+  DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
   type IpfsContent,
   type IpfsLink,
   type PeerGarbage,
   type PeerVerification,
-  type PinOptions,
 } from '@pinset/interface'
 import { boundaryOf, multipartParts, type Part } from '@pinset/kubo-rpc'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
-import type { CID } from 'multiformats/cid'
 
 import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
@@ -29,8 +21,9 @@ import type { ContentPath } from '../gateway/content-path.ts'
 import { file, signedFile } from '../gateway/handlers.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
-import { pinnedOrThrow } from './pins.ts'
+import { createRootPinner } from '../upload/pin-roots.ts'
 import { checkCanPinFiles } from './readiness.ts'
+import { chosenOptions } from './requests.ts'
 
 export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
   add(call, context) {
@@ -39,22 +32,22 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     const isCar = isBareCar(call)
     if (!isCar) boundaryOf(call.headers['content-type'])
     const addOptions = addOptionsFromQuery(isCar ? { ...query, format: 'car' } : query)
-    const pinOptions = pinOptionsFromQuery(query, Date.now())
+    const pinOptions = chosenOptions(call)
     if (pinOptions.mode === 'direct')
       throw new InvalidRequestError(
         'option mode=direct is not supported here: files are always added with all of their blocks',
       )
     const noPin = query['no-pin'] === true
-    const keepName = query['keep-name'] === true
     if (!noPin) {
       checkCanPinFiles(cluster)
-      cluster.checkPinOptions(pinOptions)
+      cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
     }
     const add = async function* (): AsyncGenerator<AddedRoot> {
       const options = { ...addOptions, signal: call.signal }
+      const pinRoot = createRootPinner(cluster, call)
       for await (const entry of addedFrom(call, context, options)) {
         const isPinned = !noPin && entry.isRoot
-        const pinned = isPinned ? await pinRoot(cluster, entry.cid, pinOptions, { ...call, keepName }) : null
+        const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }) : null
         yield { ...entry, allocations: [], ...pinned }
       }
     }
@@ -153,17 +146,6 @@ async function* entriesAt(
 
 function isRoot(entry: AddedEntry, options: AddOptions): boolean {
   return options.wrapWithDirectory === true ? entry.path === '' : !entry.path.includes('/')
-}
-
-/** The same content may be pinned already, perhaps by somebody else and for ever. So the new pin does not expire before the present one. */
-async function pinRoot(
-  cluster: Cluster,
-  cid: CID,
-  options: PinOptions,
-  { keepName: _keepName, ...asking }: Pick<Call, 'actor' | 'signal'> & { readonly keepName: boolean },
-): Promise<Pick<AddedRoot, 'allocations' | 'formerName'>> {
-  const { outcome } = await cluster.pin({ ...options, cid }, { ...asking, isUpload: true, isNew: options.name !== '' })
-  return { allocations: pinnedOrThrow(outcome, cid).pin.allocations }
 }
 
 /** Refuses options that this peer does not support, or that exclude each other. */

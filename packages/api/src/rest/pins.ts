@@ -1,5 +1,5 @@
 /** Handlers that pin, unpin and list the pinset. */
-import { chosenPinOptions, cidFromText, exportedRequests, type PINS, pinOptionsFromQuery } from '@pinset/endpoints'
+import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
 import {
   DEFAULT_PIN_OPTIONS,
   type ExportedRequest,
@@ -7,20 +7,19 @@ import {
   IpfsError,
   NotFoundError,
   type Pin,
-  type PinOutcome,
   type ReadOptions,
-  type UnpinOutcome,
   type WriteOptions,
 } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { ownedBy, requestIdOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
 import { ForbiddenError, NOT_PINNED } from '../failure.ts'
+import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { pinList } from '../upload/pin-list.ts'
-import { changePin, withoutEffect } from './change-pin.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
+import { chosenOptions, selectedOwner } from './requests.ts'
 
 type PinCall = Call<string, (typeof PINS)['pin']['query']>
 type UnpinCall = Call<string, (typeof PINS)['unpin']['query']>
@@ -39,11 +38,17 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     const { visibility } = call.query
     if (visibility === undefined)
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
-    const value = await changePin(cluster, call.params.cid, call, (present) => {
-      if (present === undefined) throw new NotFoundError(NOT_PINNED)
-      return visibilityOf(present) === visibility ? present : { ...present, pinUpdate: null, visibility }
-    })
-    return { kind: 'json', value }
+    const { actor, onlyOwner, signal } = call
+    // Content is private only if all its requests are, so look again after the changes.
+    for (;;) {
+      const [found] = (await cluster.find([call.params.cid], { consistency: 'linearizable', signal })).records
+      const record = onlyOwner === undefined ? found : ownedBy(found, onlyOwner)
+      if (record === undefined) throw new NotFoundError(NOT_PINNED)
+      const others = record.requests.filter((request) => visibilityOf(request) !== visibility)
+      if (others.length === 0) return { kind: 'json', value: record.pin }
+      for (const request of others)
+        await cluster.changeRequest(requestIdOf(request), { visibility }, { actor, onlyOwner, signal })
+    }
   },
 
   pinMany({ query, raw, actor, scope, owner, onlyOwner, signal }, { cluster, limits }) {
@@ -124,33 +129,27 @@ function writeOptions({ query, headers, actor, signal }: PinCall | UnpinCall): W
   return { actor, signal, ifModifiedIndex: query['if-modified-index'], idempotencyKey: idempotencyKey?.toLowerCase() }
 }
 
-async function pin(cid: CID, call: PinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
-  const options = pinOptionsFromQuery(call.query, Date.now())
-  const committed = await context.cluster.pin({ cid, ...options }, writeOptions(call))
+async function pin(cid: CID, call: PinCall, { cluster }: EndpointContext): Promise<ApiResponse<Pin>> {
+  const { ifNewest, ...given } = chosenOptions(call)
+  const options = writeOptions(call)
+  const isVersion = call.query['new-version'] === true || ifNewest !== undefined || given.pinUpdate !== undefined
+  const committed = isVersion
+    ? await cluster.addVersion({ ...given, cid, ifNewest }, { ...options, onlyAdds: call.scope === 'add' })
+    : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
   const outcome = pinnedOrThrow(committed.outcome, cid)
-  return {
-    kind: 'json',
-    headers: { ...revisionHeader(committed), 'x-pinset-modified-index': String(outcome.modifiedIndex) },
-    value: outcome.pin,
+  const headers = {
+    ...revisionHeader(committed),
+    'x-pinset-modified-index': String(outcome.modifiedIndex),
+    'x-pinset-request': requestIdOf(outcome.request),
+    ...('version' in outcome && { 'x-pinset-version': String(outcome.version) }),
   }
+  return { kind: 'json', headers, value: outcome.pin }
 }
 
-async function unpin(cid: CID, call: UnpinCall, context: EndpointContext): Promise<ApiResponse<Pin>> {
-  const committed = await context.cluster.unpin(cid, { ...writeOptions(call), successor: call.query.successor })
-  const { pin: unpinned } = unpinnedOrThrow(committed.outcome, cid)
-  return { kind: 'json', headers: revisionHeader(committed), value: unpinned }
-}
-
-/** @throws the error for an outcome other than `pinned`. These outcomes change nothing. */
-export function pinnedOrThrow(outcome: PinOutcome, cid: CID): PinOutcome & { readonly kind: 'pinned' } {
-  if (outcome.kind !== 'pinned') throw withoutEffect(outcome, cid)
-  return outcome
-}
-
-/** @throws the error for an outcome other than `unpinned`. These outcomes change nothing. */
-export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
-  if (outcome.kind !== 'unpinned') throw withoutEffect(outcome, cid)
-  return outcome
+async function unpin(cid: CID, call: UnpinCall, { cluster }: EndpointContext): Promise<ApiResponse<Pin>> {
+  const { owner, successor } = call.query
+  const committed = await cluster.unpin(cid, { ...writeOptions(call), owner: selectedOwner(call, owner), successor })
+  return { kind: 'json', headers: revisionHeader(committed), value: unpinnedOrThrow(committed.outcome, cid).pin }
 }
 
 function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, context: EndpointContext): Promise<CID> {

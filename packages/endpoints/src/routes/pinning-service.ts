@@ -28,7 +28,7 @@ export type RequestStatus = (typeof REQUEST_STATUSES)[number]
 export interface RequestResult {
   readonly requestid: string
   readonly status: RequestStatus
-  /** A time with nanoseconds. No two requests have the same. */
+  /** A time with milliseconds. Only requests from an import, or from one upload, may have the same. */
   readonly created: string
   readonly pin: WantedPin
   /** Addresses of the IPFS nodes that will hold the pin. The client connects to them to send its content. */
@@ -58,19 +58,21 @@ const RESULT = format<RequestResult>(
   }),
 )
 
-const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,9})\d*)?(Z|[+-]\d\d:\d\d)$/u
-const LATEST = 2n ** 64n - 1n
+const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,3})(\d*))?(Z|[+-]\d\d:\d\d)$/u
 
-/** Unix nanoseconds. */
-const NANOSECONDS = parsedText(TIME_DOCS, (given) => {
-  // A client that does not escape "+" in the URL sends a space.
-  const [, seconds = '', fraction = '', zone = ''] = RFC3339.exec(given.replace(' ', '+')) ?? []
-  const timeMs = Date.parse(`${seconds}${zone}`)
-  if (Number.isNaN(timeMs))
-    throw new InvalidRequestError(`${JSON.stringify(given.slice(0, 80))} is not a time such as 2030-01-31T12:00:00Z`)
-  const time = BigInt(Math.max(0, timeMs)) * 1_000_000n + BigInt(fraction.padEnd(9, '0'))
-  return time > LATEST ? LATEST : time
-})
+/** Unix milliseconds. A time between two whole milliseconds ends with .5. */
+const MILLISECONDS = parsedText(
+  TIME_DOCS,
+  (given) => {
+    // A client that does not escape "+" in the URL sends a space.
+    const [, seconds = '', milliseconds = '', rest = '', zone = ''] = RFC3339.exec(given.replace(' ', '+')) ?? []
+    const timeMs = Date.parse(`${seconds}${zone}`)
+    if (Number.isNaN(timeMs))
+      throw new InvalidRequestError(`${JSON.stringify(given.slice(0, 80))} is not a time such as 2030-01-31T12:00:00Z`)
+    return Math.max(0, timeMs + Number(milliseconds.padEnd(3, '0')) + (/[1-9]/u.test(rest) ? 0.5 : 0))
+  },
+  (timeMs) => new Date(timeMs).toISOString(),
+)
 
 /** A JSON object with texts. */
 const META = parsedText(
@@ -96,8 +98,8 @@ export const PINNING_SERVICE = {
       name: TEXT,
       match: word(['exact', 'iexact', 'partial', 'ipartial']),
       status: values(word(REQUEST_STATUSES)),
-      before: NANOSECONDS,
-      after: NANOSECONDS,
+      before: MILLISECONDS,
+      after: MILLISECONDS,
       limit: number(1, 1000),
       meta: META,
     },

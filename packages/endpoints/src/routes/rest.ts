@@ -29,6 +29,7 @@ import { READ_OPTIONS } from '../read-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
+import { REQUESTS } from './rest-requests.ts'
 
 const WRITE_OPTIONS = {
   'if-modified-index': about(
@@ -332,6 +333,7 @@ export const CONTENT = {
 /** The endpoints in the order of the documentation. */
 export const SECTIONS = {
   Pins: PINS,
+  'Requests, names and versions': REQUESTS,
   Status: STATUS,
   'Files and folders': CONTENT,
   Peers: PEERS,
@@ -342,4 +344,4 @@ export const SECTIONS = {
 }
 
 /** All endpoints by name. */
-export const REST = { ...PINS, ...STATUS, ...CONTENT, ...PEERS, ...CLUSTER, ...HEALTH, ...USERS, ...PAGE }
+export const REST = { ...PINS, ...REQUESTS, ...STATUS, ...CONTENT, ...PEERS, ...CLUSTER, ...HEALTH, ...USERS, ...PAGE }

@@ -1,0 +1,33 @@
+/** Pins the roots of an upload. Each is a new version of its name. */
+import type { AddedRoot } from '@pinset/endpoints'
+import type { Cluster, StoredRequest, VersionRequest } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
+
+import type { Call } from '../endpoint.ts'
+import { pinnedOrThrow } from '../outcomes.ts'
+
+type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isUnchanged' | 'wasPinned'>
+
+/** Creates the function for one upload. Its roots with one name get one date, so that they never replace each other. */
+export function createRootPinner(
+  cluster: Cluster,
+  { actor, scope, signal }: Pick<Call, 'actor' | 'scope' | 'signal'>,
+): (root: VersionRequest) => Promise<PinnedRoot> {
+  const options = { actor, signal, isUpload: true }
+  let first: StoredRequest | undefined
+  return async (root) => {
+    const { cid } = root
+    if (first !== undefined && first.name !== '' && first.name === root.name) {
+      const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null }, options)
+      const { pin, request } = pinnedOrThrow(outcome, cid)
+      return { allocations: pin.allocations, requestId: requestIdOf(request) }
+    }
+    const { outcome } = await cluster.addVersion(
+      { ...root, mode: 'recursive' },
+      { ...options, onlyAdds: scope === 'add' },
+    )
+    const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
+    first = request
+    return { allocations: pin.allocations, requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
+  }
+}

@@ -1,0 +1,229 @@
+/** Names and versions over a cluster in memory. `test/end-to-end/versions.test.ts` has several peers, and the leader that removes old versions. */
+import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { json, lines, multipart, type RawResponse, send, startSharedApi } from './api-fixture.ts'
+import { cidOf, cidText } from './fake-cluster.ts'
+
+const { cluster, url, get, post, remove } = await startSharedApi()
+const [A, B, C] = [await cidText('A'), await cidText('B'), await cidText('C')]
+
+type Line = Record<string, unknown>
+
+const upload = (content: string, query: string, headers = {}): Promise<RawResponse> => {
+  const request = multipart([{ path: 'file', content }])
+  return send(`${url}/add?${query}`, { ...request, headers: { ...request.headers, ...headers } })
+}
+const add = async (content: string, query = ''): Promise<Line | undefined> =>
+  lines(await upload(content, `name=site&${query}`))[0]
+/** The oldest first. */
+const versions = async (query = 'name=site'): Promise<Line[]> => lines(await get(`/requests?${query}`)).toReversed()
+const column = async (name: string, query?: string): Promise<unknown[]> =>
+  (await versions(query)).map((line) => line[name])
+const leaving = async (): Promise<unknown[]> =>
+  (await versions()).flatMap(({ successor, version }) => (successor === null ? [] : [version]))
+const store = async (content: string, request: Partial<PinRequest>): Promise<unknown> =>
+  cluster.pin({ ...DEFAULT_PIN_OPTIONS, name: 'site', cid: await cidOf(content), ...request }, { isNew: false })
+
+function login(name: string, scope: 'pin' | 'add', owner = name): Record<string, string> {
+  cluster.users.byToken.set(`token-of-${name}`, { name, scope, owner, createdMs: 0, expireAtMs: null })
+  return { authorization: `Bearer token-of-${name}` }
+}
+
+describe('a new version', () => {
+  it('is the newest one, also with old content and after the clock went back', async () => {
+    for (const content of 'ABA') {
+      await add(content)
+      cluster.nowMs -= 60_000
+    }
+    expect(await versions()).toMatchObject([A, B, A].map((cid, at) => ({ cid, version: at + 1 })))
+  })
+
+  it('is not added twice', async () => {
+    const first = await add('A', 'if-newest=none')
+    expect(await add('A', 'if-newest=none')).toEqual({ ...first, unchanged: true, was_pinned: true })
+    expect(await column('id')).toEqual([first?.['request_id']])
+  })
+
+  it('leaves the other names of its content alone', async () => {
+    for (const name of ['production', 'preview']) await upload('A', `name=${name}`)
+    expect(await column('name', `cid=${A}`)).toEqual(['production', 'preview'])
+  })
+
+  it('inherits the options that are not given, except the expiry', async () => {
+    await add('A', 'replication=2&meta-a=b&visibility=public&keep=5&source=nas:/site&expire-in=1h&partial=true')
+    await add('B', 'replication-min=0&replication-max=0')
+    await post(`/pins/${C}?pin-update=${B}&replication-min=3`)
+    const same = { metadata: { a: 'b' }, visibility: 'public', keep: 5, source: 'nas:/site', partial: false }
+    expect((await versions()).slice(1)).toMatchObject(
+      [2, 3].map((copies) => ({ ...same, replication_factor_max: copies, expire_at: '0001-01-01T00:00:00Z' })),
+    )
+  })
+
+  it('is private by default, also if the content or the name is public only because it came from outside', async () => {
+    cluster.clusterStatusChanges = { visibility: 'private' }
+    await post(`/pins/${A}?name=other&visibility=public`)
+    await post(`/pins/${B}?name=site`)
+    await add('A')
+    expect(await column('visibility')).toEqual([undefined, 'private'])
+  })
+
+  it.each(['name=site&keep=1', ''])('never weakens a pin: %s', async (query) => {
+    await upload('A', `${query}&replication=-1&meta-a=b`)
+    for (const weaker of ['replication=1', 'replication=1&expire-in=1h', 'expire-in=2h'])
+      await upload('A', `${query}&${weaker}`)
+    const pin = { replication_factor_min: -1, metadata: { a: 'b' }, expire_at: '0001-01-01T00:00:00Z' }
+    expect(json(await get(`/allocations/${A}`))).toMatchObject(pin)
+    expect(await versions(`cid=${A}`)).toContainEqual(expect.objectContaining({ ...pin, successor: null }))
+  })
+
+  it('is refused if the newest version is not the expected one', async () => {
+    await add('A')
+    for (const expected of ['none', C]) {
+      const { status, headers, text } = await post(`/pins/${B}?name=site&if-newest=${expected}`)
+      expect([status, headers['x-pinset-error']]).toEqual([409, 'ERR_CONFLICT'])
+      expect(text).toContain(`the newest version is ${A}`)
+    }
+    expect((await post(`/pins/${B}?name=site&if-newest=${A}`)).headers['x-pinset-version']).toBe('2')
+    expect((await post(`/pins/${B}?if-newest=none`)).status).toBe(400)
+  })
+
+  it('follows versions without a number, and a plain pin changes no order', async () => {
+    await store('A', { createdMs: 1 })
+    await store('B', { createdMs: 2 })
+    expect(await add('C')).toMatchObject({ version: 3 })
+    await post(`/pins/${A}?name=site&replication=1`)
+    expect(await column('cid')).toEqual([A, B, C])
+  })
+
+  it('has the right number in a name with very many versions', async () => {
+    for (let at = 1; at <= 1100; at += 1) await store(`${at}`, { createdMs: at, version: at === 7 ? 50 : 0 })
+    await store('A', { name: 'zoo' })
+    expect(await add('B')).toMatchObject({ version: 1144 })
+    const numbers = await column('version', '')
+    expect([numbers.length, ...numbers.slice(0, 2), ...numbers.slice(-3)]).toEqual([1102, 1, 1, 1142, 1143, 1144])
+    expect(numbers.slice(6, 9)).toEqual([6, 50, 51])
+  })
+})
+
+describe('retention', () => {
+  it('keeps the newest complete versions, and the partial ones after them', async () => {
+    await add('1', 'keep=2')
+    for (const content of '2345') await add(content, `partial=${content === '2' || content === '4'}`)
+    await add('6', 'partial=true')
+    expect(await leaving()).toEqual([1, 2])
+    const ids = await column('id')
+    expect((await column('successor')).slice(0, 2)).toEqual([ids[4], ids[4]])
+  })
+
+  it('does not replace a version by one that expires earlier, or keeps only the first block', async () => {
+    await add('A', 'keep=1')
+    await add('B', 'expire-in=1h')
+    await post(`/pins/${C}?name=site&new-version=true&mode=direct`)
+    expect(await leaving()).toEqual([])
+    await add('D', 'expire-in=2h')
+    expect(await leaving()).toEqual([2])
+  })
+
+  it('counts versions with the same date as one', async () => {
+    for (const [at, createdMs] of [1, 2, 3, 3].entries()) await store(`${at}`, { createdMs })
+    expect(lines(await post('/names/prune?name=site&keep=2'))).toMatchObject([{ version: 1 }])
+    await post('/names/prune?name=site')
+    expect(await leaving()).toEqual([1, 2])
+  })
+
+  it('keeps all roots of one upload', async () => {
+    await add('old', 'keep=1')
+    await send(`${url}/add?name=site`, multipart(['A', 'B'].map((content) => ({ path: content, content }))))
+    await post('/names/prune?name=site')
+    expect([await column('version'), await leaving()]).toEqual([[1, 2, 3], [1]])
+  })
+
+  it('does not count a version that waits for its removal', async () => {
+    const [first, second] = [await add('A'), await add('B')]
+    await remove(`/requests/${String(second?.['request_id'])}?successor=${String(first?.['request_id'])}`)
+    await post('/names/prune?name=site')
+    expect(await leaving()).toEqual([2])
+  })
+
+  it('begins when the newest version gets `keep`, but not in a dry run', async () => {
+    await add('A')
+    const newest = await add('B')
+    expect(lines(await post('/names/prune?name=site&dry-run=true'))).toMatchObject([{ cid: A }])
+    expect(await leaving()).toEqual([])
+    expect(json(await post(`/requests/${String(newest?.['request_id'])}?keep=1`))).toMatchObject({
+      version: 2,
+      keep: 1,
+    })
+    expect(await leaving()).toEqual([1])
+    expect((await post('/names/prune?name=other')).status).toBe(404)
+  })
+})
+
+describe('a rollback', () => {
+  it('adds the last complete version with other content, or the given one', async () => {
+    for (const [content, query] of [['A'], ['B', 'partial=true'], ['C']] as const) await add(content, query)
+    expect(json(await post('/names/rollback?name=site'))).toMatchObject({ cid: A, version: 4 })
+    for (const _ of [1, 2])
+      expect(json(await post('/names/rollback?name=site&version=2'))).toMatchObject({ version: 5, partial: true })
+    expect((await post(`/names/rollback?name=site&version=3&if-newest=${A}`)).status).toBe(409)
+    expect((await post('/names/rollback?name=site&version=9')).status).toBe(404)
+    expect(await column('cid')).toEqual([A, B, C, A, B])
+  })
+})
+
+describe('requests', () => {
+  it('are listed by name and owner, and those without a name last', async () => {
+    for (const query of ['', 'name=b', 'name=a&owner=zoe', 'name=a']) await post(`/pins/${A}?${query}`)
+    const listed = async (query: string): Promise<string[]> =>
+      lines(await get(`/requests?${query}`)).map(({ name, owner }) => `${String(name)}:${String(owner)}`)
+    for (const query of ['', `cid=${A}`]) expect(await listed(query)).toEqual(['a:', 'a:zoe', 'b:', ':'])
+    expect(await listed('owner=local')).toEqual(['a:', 'b:', ':'])
+    expect(await listed('name=a&limit=1')).toEqual(['a:'])
+    expect(cluster.openViews).toBe(0)
+  })
+
+  it('keep their id and their other options in a change', async () => {
+    await add('A', 'replication=2&meta-a=b&expire-in=1h')
+    const [before] = await versions()
+    const never = '0001-01-01T00:00:00Z'
+    const after = json(await post(`/requests/${String(before?.['id'])}?replication-min=1&expire-at=${never}`))
+    expect(after).toEqual({ ...before, replication_factor_min: 1, expire_at: never })
+  })
+
+  it('all become private with their CID', async () => {
+    for (const query of ['name=a', 'name=b&owner=zoe']) await post(`/pins/${A}?${query}&visibility=public`)
+    expect(json(await post(`/pins/${A}/visibility?visibility=private`))).toMatchObject({ visibility: 'private' })
+    expect(await column('name', '')).toEqual(['b', 'a'])
+  })
+
+  it('of another owner cannot be seen, changed or removed', async () => {
+    const id = String((await add('A', 'owner=alice'))?.['request_id'])
+    const headers = login('bob', 'pin')
+    const own = String(lines(await upload('B', 'name=mine', headers))[0]?.['request_id'])
+    const calls = {
+      'GET /requests?name=site': 204,
+      'GET /requests?owner=alice': 403,
+      [`POST /requests/${id}?keep=1`]: 404,
+      [`DELETE /requests/${id}`]: 404,
+      [`DELETE /requests/${own}?successor=${id}`]: 409,
+      [`DELETE /pins/${A}`]: 404,
+      [`POST /pins/${C}?pin-update=${A}`]: 404,
+      'POST /names/prune?name=site': 404,
+      'POST /names/rollback?name=site&owner=alice': 403,
+    }
+    for (const [line, status] of Object.entries(calls)) {
+      const [method = '', path = ''] = line.split(' ')
+      expect((await send(`${url}${path}`, { method, headers })).status, line).toBe(status)
+    }
+  })
+
+  it('keep their retention and visibility against a token that only adds', async () => {
+    await add('A', 'owner=alice&visibility=public')
+    const headers = login('ci', 'add', 'alice')
+    await upload('B', 'name=site&keep=1', headers)
+    await upload('A', 'name=site&visibility=private', headers)
+    expect((await versions())[0]).toMatchObject({ cid: A, visibility: 'public', successor: null })
+    expect(await column('keep')).not.toContain(1)
+  })
+})
