@@ -9,12 +9,10 @@ import {
   type PinRequest,
   type PinsetView,
   type PinsOptions,
-  type RequestsOptions,
+  type RequestSelection,
 } from '@pinset/interface'
-import { metadataOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import { serviceRequest } from './fakes/samples.ts'
 import { cidOf, requestOf, TestCluster, type TestPeer } from './support/test-cluster.ts'
 
 const IN_2100 = Date.UTC(2100)
@@ -25,7 +23,7 @@ async function pinsOf(view: PinsetView, options: PinsOptions): Promise<readonly 
   return pins
 }
 
-async function requestsOf(peer: TestPeer, options: RequestsOptions): Promise<readonly IndexedRequest[]> {
+async function requestsOf(peer: TestPeer, options: RequestSelection): Promise<readonly IndexedRequest[]> {
   await using view = await peer.consensus.state()
   const requests: IndexedRequest[] = []
   for await (const request of view.requests(options)) requests.push(request)
@@ -88,10 +86,15 @@ describe.concurrent('the indexes of the pinset', () => {
       await founder.consensus.logPin(await requestOf(`${at}`, { name, expireAtMs: at < 5 ? IN_2100 + 10 - at : null }))
     }
     await founder.consensus.logUnpin(await cidOf('3'))
-    await founder.consensus.logPin(await requestOf('20', { name: 'other' }))
-    const requests = [1, 2, 3, 4].map((at) => serviceRequest(at, { owner: at === 3 ? 'alice' : 'al' }))
-    const metadata = Object.assign({}, ...requests.map(metadataOf)) as Pin['metadata']
-    await founder.consensus.logPin(await requestOf('wanted', { metadata }))
+    await founder.consensus.logUnpin(await cidOf('20'))
+    const cid = await cidOf('wanted')
+    const asked = (at: number): IndexedRequest => ({
+      cid,
+      owner: at === 3 ? 'alice' : 'al',
+      name: `request ${at}`,
+      createdMs: at,
+    })
+    for (const at of [1, 2, 3, 4]) await founder.consensus.logPin({ ...DEFAULT_PIN_OPTIONS, ...asked(at) })
     await founder.stop()
     await founder.start()
 
@@ -107,11 +110,11 @@ describe.concurrent('the indexes of the pinset', () => {
       expect(await found(peer, { select: { by: 'due', beforeMs: IN_2100 + 10 } })).toEqual([6, 8, 9])
       expect(await found(peer, { select: { by: 'due', beforeMs: IN_2100 + 10 }, limit: 2 })).toEqual([6, 8])
       expect(await found(peer, { select: { by: 'name', name: 'sa' } })).toEqual([])
-      const cid = await cidOf('wanted')
-      const asked = (at: number): IndexedRequest => ({ id: serviceRequest(at).id, name: `request ${at}`, cid })
-      expect(await requestsOf(peer, { owner: 'al' })).toEqual([4, 2, 1].map(asked))
-      expect(await requestsOf(peer, { owner: 'alice' })).toEqual([asked(3)])
-      expect(await requestsOf(peer, { owner: 'al', before: asked(4).id, after: asked(1).id })).toEqual([asked(2)])
+      expect(await requestsOf(peer, { by: 'owner', owner: 'al' })).toEqual([4, 2, 1].map(asked))
+      expect(await requestsOf(peer, { by: 'owner', owner: 'alice' })).toEqual([asked(3)])
+      expect(await requestsOf(peer, { by: 'owner', owner: 'al', beforeMs: 4, afterMs: 1 })).toEqual([asked(2)])
+      expect(await requestsOf(peer, { by: 'name', name: 'request 3' })).toEqual([asked(3)])
+      expect(await found(peer, { select: { by: 'owner', owner: 'al' } })).toEqual([null])
     }
     await check(founder)
     const newcomer = await cluster.add({ limits, join: { addresses: [founder.address] } })

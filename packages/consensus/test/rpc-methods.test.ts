@@ -12,9 +12,9 @@ import {
   DECODED_OR_REFUSED,
   invitationOf,
   keyOf,
+  loggedOf,
   member,
   peer,
-  pinOf,
   START_MS,
   ticketOf,
   userOf,
@@ -32,13 +32,14 @@ const newcomer: Newcomer = {
 }
 const clusterId = 'ab'.repeat(32)
 const requestId = { peerId: 'a', storageId: 's1', startedMs: 0, serial: 7, lowWater: 3 }
-const { allocations: _, timestampMs: __, ...request } = pinOf(1, { name: 'x', metadata: { k: 'v' } })
+const request = loggedOf(1, { name: 'x', metadata: { k: 'v' } })
 const pinIt = proposed({
   requestId,
   idempotencyKey: keyOf(START_MS, 1),
   ifModifiedIndex: 0,
   actor: 'alice',
-  serviceRequest: '1'.repeat(32),
+  ifNameUnchangedSince: 0,
+  isNew: true,
   isUpload: true,
   request: { kind: 'pin', pin: request },
 })
@@ -47,9 +48,10 @@ const unpinIt = proposed({
   idempotencyKey: null,
   ifModifiedIndex: null,
   actor: '',
-  serviceRequest: '',
+  ifNameUnchangedSince: null,
+  isNew: false,
   isUpload: false,
-  request: { kind: 'unpin', cid: cidOf(1) },
+  request: { kind: 'unpin', removal: { cid: cidOf(1) } },
 })
 const replies: readonly LeaderResponse[] = [
   { kind: 'taken' },
@@ -186,10 +188,9 @@ describe('rpc-methods', () => {
     expect(() => codec.encode(told)).toThrow('membership.appliedIndex')
   })
 
-  it('propose refuses a request with allocations, with neither pin nor unpin, and more than a batch', () => {
+  it('propose refuses more than a batch, and a serial that is too far ahead', () => {
     const { request: codec } = CONSENSUS_METHODS.propose
-    const allocated = { ...pinIt, request: { kind: 'pin' as const, pin: { ...request, allocations: [] } } }
-    expect(decodeProposedOperation(encodeProposedOperation(allocated))).toEqual(pinIt)
+    expect(decodeProposedOperation(encodeProposedOperation(pinIt))).toEqual(pinIt)
     const operations = Array.from({ length: LOG_LIMITS.maxBatchOperations + 1 }, () => Uint8Array.of(1))
     expect(() => codec.encode({ operations })).toThrow('propose.operations')
     const tooFar = { ...unpinIt, requestId: { ...requestId, serial: 2 ** 40 } }

@@ -22,8 +22,8 @@ export const userName = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 export const invitedName = field.text({ max: INVITATION_LIMITS.maxNameBytes })
 /** The user who asked for an operation. Empty: not known. */
 export const actor = field.text({ max: USER_LIMITS.maxNameBytes })
-/** Empty: the administrators. */
-export const owner = actor
+/** Empty: the administrators. The character 0 separates the parts of index keys. */
+export const owner = actor.refine((name) => !name.includes('\0'), 'contains the character 0')
 export const pinRequestId = field.text().refine((id) => cidOfRequestId(id) !== null, 'not the id of a pin request')
 
 const address = field.text({ min: 1, max: LOG_LIMITS.maxAddressBytes })

@@ -138,6 +138,7 @@ function responseToKeep({ operation, outcome, revision }: AppliedOperation): Fin
     modifiedIndex: isUnchanged || outcome.kind === 'conflict' ? outcome.modifiedIndex : 0,
     reason: refusal === undefined ? 0 : REASONS.indexOf(refusal.reason) + 1,
     fingerprint: shortFingerprint(operation),
+    createdMs: outcome.kind === 'pinned' ? outcome.request.createdMs : 0,
   }
 }
 
@@ -172,7 +173,7 @@ function firstOutcome(
   const reason = REASONS[request.reason - 1] ?? `refused for reason ${request.reason}`
   switch (request.kind) {
     case 'pinned':
-      return operation.kind === 'pin' ? pinnedBefore(run, operation.pin, operation.envelope, request) : null
+      return operation.kind === 'pin' ? pinnedBefore(run, operation.pin, request) : null
     case 'unpinned':
       return operation.kind === 'unpin' && removed !== undefined ? { kind: 'unpinned', pin: decodePin(removed) } : null
     case 'not-pinned':
@@ -196,13 +197,13 @@ function firstOutcome(
   }
 }
 
-/** Finds the request that an operation has written before. If it was removed since, describes it from the operation. */
-function pinnedBefore(run: MachineRun, given: LoggedRequest, envelope: Envelope, first: FinishedRequest): PinOutcome {
+/** Describes the request that an operation has written before. Others may have changed or removed it since. */
+function pinnedBefore(run: MachineRun, given: LoggedRequest, first: FinishedRequest): PinOutcome {
   const changed = first.modifiedIndex === 0
   const modifiedIndex = changed ? first.revision : first.modifiedIndex
   const row = run.pins.get(given.cid)
-  const found = replacedBy(envelope.isNew ? { ...given, createdMs: 0 } : given, row)
-  if (row !== undefined && found !== undefined) return pinned(recordOfRow({ ...row, modifiedIndex }), found, changed)
-  const request = requestToStore(given, given.createdMs || envelope.timeMs, undefined, undefined)
-  return pinned(recordOfRow({ ...given, requests: [request], modifiedIndex }), request, changed)
+  const found = replacedBy({ ...given, createdMs: first.createdMs }, row)
+  const request = requestToStore(given, first.createdMs, row, found)
+  const requests = found && row?.requests.map((each) => (each === found ? request : each))
+  return pinned(recordOfRow({ ...(row ?? given), requests: requests ?? [request], modifiedIndex }), request, changed)
 }

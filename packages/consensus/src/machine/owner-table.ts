@@ -22,7 +22,7 @@ const MAX_AHEAD_MS = 10_000
 
 /** A key has at least one byte, so the name ends with a 0. */
 export function ownerRowKey(owner: string): RowKey {
-  return { table: 'owner', key: Buffer.from(`${owner}\0`) }
+  return { table: 'owner', key: new TextEncoder().encode(`${owner}\0`) }
 }
 
 /** @param value - undefined: there is no row. @throws {CorruptError} */

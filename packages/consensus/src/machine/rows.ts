@@ -113,6 +113,7 @@ const openRequest = z.object({
   modifiedIndex: index,
   reason: field.int(),
   fingerprint: field.bytes({ min: KEPT_FINGERPRINT_BYTES, max: KEPT_FINGERPRINT_BYTES }),
+  createdMs: timeMs,
 })
 
 const originRow = createCodec(
@@ -158,11 +159,11 @@ export function decodeOriginRow(value: Uint8Array | undefined): OriginRow {
   if (value === undefined) return { lowWater: 0, open }
   const row = originRow.decode(value)
   let last = 0
-  for (const { offset, revisionOffset, kind, modifiedIndex, reason, fingerprint } of row.open) {
+  for (const { offset, revisionOffset, kind, modifiedIndex, reason, fingerprint, createdMs } of row.open) {
     if (offset <= last) throw new CorruptError(`origin row.open: ${offset} comes after ${last}`)
     last = offset
     const revision = row.baseRevision + revisionOffset
-    open.set(row.lowWater + offset, { kind, revision, modifiedIndex, reason, fingerprint })
+    open.set(row.lowWater + offset, { kind, revision, modifiedIndex, reason, fingerprint, createdMs })
   }
   return { lowWater: row.lowWater, open }
 }

@@ -12,11 +12,10 @@ import {
   encodeBatch,
   encodeOperation,
   type Operation,
-  pinOperation,
 } from '../../src/codec/entry-codec.ts'
 import { idempotencyKeyTimeMs, parseIdempotencyKey } from '../../src/codec/fields.ts'
 import { LOG_LIMITS, UpgradeRequiredError } from '../../src/codec/limits.ts'
-import { encodePinContent } from '../../src/codec/pin-codec.ts'
+import { encodeRequest, type LoggedRequest } from '../../src/codec/pin-codec.ts'
 import { decodeProposedOperation, encodeProposedOperation } from '../../src/codec/rpc-codec.ts'
 import { fingerprintOf } from '../../src/codec/rpc-messages.ts'
 import {
@@ -25,9 +24,9 @@ import {
   entryOf,
   envelope,
   keyOf,
+  loggedOf,
   operationsEntry,
   peer,
-  pinOf,
   pinOp,
   START_MS,
   unpinOp,
@@ -36,6 +35,10 @@ import {
 
 const text = (maxLength: number) => fc.string({ unit: 'grapheme', maxLength })
 const peerId = fc.stringMatching(/^[A-Za-z0-9]{1,60}$/).map(peer)
+
+const owner = fc.constantFrom('', 'alice')
+const requestId = fc.nat(9).map((number) => `${cidOf(number).toString()}-0123456789abcdef`)
+const optional = <Value>(value: fc.Arbitrary<Value>) => fc.option(value, { nil: undefined })
 
 const pin = fc.record({
   cid: fc.nat(1000).map(cidOf),
@@ -59,7 +62,14 @@ const pin = fc.record({
     { maxLength: 3 },
   ),
   allocations: fc.array(peerId, { maxLength: 3 }),
-  timestampMs: fc.maxSafeNat(),
+  owner,
+  createdMs: fc.maxSafeNat(),
+  version: fc.nat(),
+  keep: fc.nat(),
+  source: text(20),
+  isPartial: fc.boolean(),
+  successor: optional(requestId),
+  bytes: optional(fc.nat()),
 })
 
 const someEnvelope = fc
@@ -78,14 +88,30 @@ const someEnvelope = fc
     timeMs: fc.maxSafeNat(),
     ifModifiedIndex: fc.option(fc.maxSafeNat()),
     actor: text(4).filter((name) => Buffer.byteLength(name) <= 64),
-    serviceRequest: fc.constantFrom('', 'a'.repeat(32)),
+    ifNameUnchangedSince: fc.option(fc.maxSafeNat()),
+    isNew: fc.boolean(),
     isUpload: fc.boolean(),
   })
   .map(({ ahead, ...rest }) => envelope(rest.lowWater + ahead, rest))
 
+const selector = fc.record({
+  owner: optional(owner),
+  requestId: optional(requestId),
+  ifRequestExists: optional(requestId),
+})
+/** In a list, the allocations of a pin are a sorted set. Half of the pins have the options of the first, except for one. */
+const pins = fc
+  .tuple(
+    fc.array(pin, { minLength: 1, maxLength: 2 }),
+    fc.constantFrom('owner', 'keep', 'source', 'isPartial', 'successor'),
+  )
+  .map(([all, field]) => all.map((each, at) => (at % 2 === 0 ? each : { ...(all[0] ?? each), [field]: each[field] })))
+  .map((all) => all.map((each) => ({ ...each, allocations: [...new Set(each.allocations)].sort() })))
+
 const operation: fc.Arbitrary<Operation> = fc.oneof(
-  fc.tuple(someEnvelope, pin).map(([at, value]) => pinOperation(at, value, 1)),
-  fc.tuple(someEnvelope, fc.nat(1000)).map(([at, cid]) => unpinOp(cid, at)),
+  fc.tuple(someEnvelope, pin).map(([at, value]) => pinOp(0, at, value)),
+  fc.tuple(someEnvelope, fc.nat(1000), selector).map(([at, cid, selected]) => unpinOp(cid, at, selected)),
+  fc.record({ kind: fc.constant('pin-many'), version: fc.constant(1), envelope: someEnvelope, pins }),
 )
 
 const good = encodeOperation(pinOp(1, envelope(1)))
@@ -97,7 +123,7 @@ function changed(changes: object): Uint8Array {
 
 /** With a body (field 4) that is not a message. */
 function withBrokenBody(changes: object): Uint8Array {
-  return Uint8Array.of(...changed({ ...changes, body: null }), 0x22, 1, 0xff)
+  return Uint8Array.of(...changed({ ...changes, pin: null }), 0x22, 1, 0xff)
 }
 
 describe('operation-codec', () => {
@@ -162,20 +188,23 @@ describe('operation-codec', () => {
     const at = envelope(1)
     // multiformats creates a CID of version 0 with any hash function, but decodes it only with SHA-256.
     const unreadable = CID.createV0(Digest.create(0x13, new Uint8Array(64)) as never)
+    const encodePin = (options: Partial<LoggedRequest>): Uint8Array => encodeOperation(pinOp(1, at, options))
     const broken: [string, () => Uint8Array][] = [
-      ['pin.cid', () => encodePinContent(pinOf(1, { cid: unreadable }))],
-      ['cids[0]', () => encodeOperation({ kind: 'unpin-many', version: 1, envelope: at, cids: [unreadable] })],
+      ['pin.cid', () => encodePin({ cid: unreadable })],
+      [
+        'removals[0].cid',
+        () => encodeOperation({ kind: 'unpin-many', version: 1, envelope: at, removals: [{ cid: unreadable }] }),
+      ],
+      ['removal.ifRequestExists', () => encodeOperation(unpinOp(1, at, { ifRequestExists: 'no-0123456789abcdef' }))],
+      ['pin.owner', () => encodePin({ owner: 'a\0b' })],
       ['envelope.requestId.serial', () => encodeOperation(pinOp(1, envelope(5, { lowWater: 5 })))],
       ['envelope.requestId.serial', () => encodeOperation(pinOp(1, envelope(LOG_LIMITS.maxSerialWindow + 1)))],
       ['envelope.requestId.startedMs', () => encodeOperation(pinOp(1, envelope(1, { startedMs: -1 })))],
       ['envelope.idempotencyKey', () => encodeOperation(pinOp(1, { ...at, idempotencyKey: new Uint8Array(16) }))],
-      ['pin.name', () => encodePinContent(pinOf(1, { name: 'é'.repeat(128) }))],
-      ['pin.replicationFactorMin', () => encodePinContent(pinOf(1, { replicationFactorMin: -2 }))],
-      [
-        'pin.metadata',
-        () => encodePinContent(pinOf(1, { metadata: { key: 'x'.repeat(PIN_LIMITS.maxMetadataValueBytes + 1) } })),
-      ],
-      ['pin.allocations', () => encodePinContent(pinOf(1, { allocations: [peer('not a peer')] }))],
+      ['pin.name', () => encodePin({ name: 'é'.repeat(128) })],
+      ['pin.replicationFactorMin', () => encodePin({ replicationFactorMin: -2 })],
+      ['pin.metadata', () => encodePin({ metadata: { key: 'x'.repeat(PIN_LIMITS.maxMetadataValueBytes + 1) } })],
+      ['pin.allocations', () => encodePin({ allocations: [peer('not a peer')] })],
     ]
     for (const [field, encode] of broken) {
       expect(encode, field).toThrow(InvalidRequestError)
@@ -191,7 +220,7 @@ describe('operation-codec', () => {
         'operation.envelope.requestId.peerId: missing',
         changed({ envelope: { ...envelope(1), requestId: { serial: 1 } } }),
       ],
-      ['operation.body: missing', changed({ body: null })],
+      ['operation.pin: missing', changed({ pin: null })],
     ]
     for (const [why, bytes] of broken) {
       expect(() => decodeOperation(bytes), why).toThrow(CorruptError)
@@ -204,9 +233,9 @@ describe('operation-codec', () => {
     expect(() => encodeOperation(pinOp(1, envelope(1), { metadata: large }))).toThrow('operation: ')
   })
 
-  it('encodePinContent() is a function of the pin, whatever the order of its metadata', () => {
-    const one = encodePinContent(pinOf(1, { metadata: { a: '1', b: '2' } }))
-    const other = encodePinContent(pinOf(1, { metadata: { b: '2', a: '1' }, timestampMs: 7 }))
+  it('encodeRequest() is a function of the pin, whatever the order of its metadata', () => {
+    const one = encodeRequest(loggedOf(1, { metadata: { a: '1', b: '2' } }))
+    const other = encodeRequest(loggedOf(1, { metadata: { b: '2', a: '1' } }))
     expect(one).toEqual(other)
   })
 
@@ -225,13 +254,13 @@ describe('operation-codec', () => {
   it('decodeOperation() gives a CID that does not keep the entry in memory', () => {
     const bytes = encodeOperation(unpinOp(1, envelope(1)))
     const decoded = decodeOperation(bytes)
-    expect(decoded.kind === 'unpin' && decoded.cid.bytes.buffer).not.toBe(bytes.buffer)
+    expect(decoded.kind === 'unpin' && decoded.removal.cid.bytes.buffer).not.toBe(bytes.buffer)
   })
 
   it('decodeOperation() keeps the CID as it was given, version 0 or 1', () => {
     const v0 = CID.parse('QmbWqxBEKC3P8tqsKc98xmWNzrzDtRLMiMPL8wBuTGsMnR')
     const decoded = decodeOperation(encodeOperation(unpinOp(v0, envelope(1))))
-    expect(decoded.kind === 'unpin' && decoded.cid.toString()).toBe(v0.toString())
+    expect(decoded.kind === 'unpin' && decoded.removal.cid.toString()).toBe(v0.toString())
     expect(v0.toV1().bytes).not.toEqual(v0.bytes)
   })
 })
@@ -253,16 +282,22 @@ describe('idempotency-key', () => {
   })
 
   it('fingerprintOf() differs for every part of the request', () => {
-    const asked = { request: { kind: 'unpin', cid: cidOf(1) }, ifModifiedIndex: null, serviceRequest: '' } as const
-    const { allocations: _, timestampMs: __, ...pin } = pinOf(1)
+    const asked = {
+      request: { kind: 'unpin', removal: { cid: cidOf(1) } },
+      ifModifiedIndex: null,
+      isNew: false,
+    } as const
+    const pin = loggedOf(1)
     const others: readonly Parameters<typeof fingerprintOf>[0][] = [
       asked,
       { ...asked, request: { kind: 'pin', pin } },
       { ...asked, request: { kind: 'pin-many', pins: [pin] } },
-      { ...asked, request: { kind: 'unpin', cid: cidOf(2) } },
-      { ...asked, request: { kind: 'unpin-many', cids: [cidOf(1)] } },
+      { ...asked, request: { kind: 'unpin', removal: { cid: cidOf(2) } } },
+      { ...asked, request: { kind: 'unpin', removal: { cid: cidOf(1), owner: '' } } },
+      { ...asked, request: { kind: 'pin', pin: { ...pin, owner: 'alice' } } },
+      { ...asked, request: { kind: 'unpin-many', removals: [{ cid: cidOf(1) }] } },
       { ...asked, ifModifiedIndex: 0 },
-      { ...asked, serviceRequest: 'a' },
+      { ...asked, isNew: true },
     ]
     const prints = others.map((each) => Buffer.from(fingerprintOf(each)).toString('hex'))
     expect(new Set(prints).size).toBe(others.length)
@@ -270,7 +305,7 @@ describe('idempotency-key', () => {
   })
 
   it('the fingerprint is the same in each attempt, whichever peer leads', () => {
-    const { allocations: _, timestampMs: __, ...pin } = pinOf(1)
+    const pin = loggedOf(1)
     const pins = [
       { a: '1', b: '2' },
       { b: '2', a: '1' },

@@ -1,11 +1,12 @@
 /** A pinset machine on a state in memory: applies entries as a driver does, but at once. */
-import type { Member } from '@pinset/interface'
+import type { Member, OwnerUsage } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
 
 import { decodeEntries, type Operation } from '../../src/codec/entry-codec.ts'
 import type { OperationOutcome } from '../../src/codec/pin-codec.ts'
 import { addRows, type LoadedRows, missingRows } from '../../src/machine/loaded-rows.ts'
 import { type Applied, applyEntries } from '../../src/machine/machine.ts'
+import { decodeUsage, ownerRowKey } from '../../src/machine/owner-table.ts'
 import { decodePinRecord, pinRowKey } from '../../src/machine/rows.ts'
 import { MemoryStateStore } from './memory-state-store.ts'
 import { cidOf, member, membershipEntry, operationsEntry } from './samples.ts'
@@ -57,6 +58,11 @@ export function bench(): MachineBench {
 export function record(machine: MachineBench, number: number) {
   const value = machine.store.getManyNow([pinRowKey(cidOf(number))])[0]
   return value === undefined ? null : decodePinRecord(value)
+}
+
+export function usage(machine: MachineBench, owner: string): OwnerUsage {
+  const row = ownerRowKey(owner)
+  return decodeUsage(row.key, machine.store.getManyNow([row])[0])
 }
 
 /** The number of rows in each table. */

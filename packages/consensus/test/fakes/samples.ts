@@ -4,7 +4,6 @@ import {
   type Member,
   type PeerId,
   type Pin,
-  type ServiceRequest,
   type StoredInvitation,
   type StoredUser,
   TICKET_BYTES,
@@ -15,14 +14,9 @@ import { CID } from 'multiformats/cid'
 import { create } from 'multiformats/hashes/digest'
 import { hash } from 'node:crypto'
 
-import {
-  encodeBatch,
-  encodeOperation,
-  type Envelope,
-  type Operation,
-  pinOperation,
-} from '../../src/codec/entry-codec.ts'
+import { encodeBatch, encodeOperation, type Envelope, type Operation } from '../../src/codec/entry-codec.ts'
 import { encodeMembershipEntry, type MembershipCause } from '../../src/codec/membership-codec.ts'
+import { type LoggedRequest, type Removal, toLoggedRequest } from '../../src/codec/pin-codec.ts'
 
 export const START_MS = 1_700_000_000_000
 
@@ -46,9 +40,9 @@ export function pinOf(number: number, options: Partial<Pin> = {}): Pin {
   return { ...DEFAULT_PIN_OPTIONS, cid: cidOf(number), allocations: [], timestampMs: START_MS, ...options }
 }
 
-/** A request of the Pinning Service API. */
-export function serviceRequest(number: number, options: Partial<ServiceRequest> = {}): ServiceRequest {
-  return { id: number.toString(16).padStart(32, '0'), owner: '', name: `request ${number}`, meta: {}, ...options }
+/** A request as it is in an operation. */
+export function loggedOf(number: number, options: Partial<LoggedRequest> = {}): LoggedRequest {
+  return { ...toLoggedRequest({ ...DEFAULT_PIN_OPTIONS, cid: cidOf(number), createdMs: START_MS }), ...options }
 }
 
 export function member(name: string, options: Partial<Member> = {}): Member {
@@ -101,7 +95,8 @@ export function envelope(
     timeMs: START_MS,
     ifModifiedIndex: null,
     actor: '',
-    serviceRequest: '',
+    ifNameUnchangedSince: null,
+    isNew: false,
     isUpload: false,
     ...rest,
   }
@@ -140,12 +135,13 @@ export function membershipEntry(
   return entryOf(index, 'membership', data)
 }
 
-export function pinOp(number: number, at: Envelope, options: Partial<Pin> = {}): Operation {
-  return pinOperation(at, pinOf(number, options), 1)
+export function pinOp(number: number, envelope: Envelope, options: Partial<LoggedRequest> = {}): Operation {
+  return { kind: 'pin', version: 1, envelope, pin: loggedOf(number, options) }
 }
 
-export function unpinOp(pin: number | CID, envelope: Envelope): Operation {
-  return { kind: 'unpin', version: 1, envelope, cid: typeof pin === 'number' ? cidOf(pin) : pin }
+export function unpinOp(pin: number | CID, envelope: Envelope, selector: Omit<Removal, 'cid'> = {}): Operation {
+  const cid = typeof pin === 'number' ? cidOf(pin) : pin
+  return { kind: 'unpin', version: 1, envelope, removal: { cid, ...selector } }
 }
 
 /** `decoded`, or the name of the error. */

@@ -25,30 +25,19 @@ import {
 describe('applyEntries: outcomes', () => {
   it('pins, and tells the index at which it did', () => {
     const machine = bench()
-    expect(machine.run(pinOp(1, envelope(1)))).toEqual([
+    expect(machine.run(pinOp(1, envelope(1)))).toMatchObject([
       { kind: 'pinned', pin: pinOf(1), modifiedIndex: 2, changed: true },
     ])
-    expect(record(machine, 1)).toEqual({ pin: pinOf(1), modifiedIndex: 2 })
+    expect(record(machine, 1)).toMatchObject({ pin: pinOf(1), modifiedIndex: 2 })
     expect(machine.store.meta.pinCount).toBe(1)
   })
 
   it('leaves an equal pin as it is, with its old index and time', () => {
     const machine = bench()
     machine.run(pinOp(1, envelope(1)))
-    const again = pinOp(1, envelope(2, { timeMs: START_MS + 5 }), { timestampMs: 0 })
-    expect(machine.run(again)).toEqual([{ kind: 'pinned', pin: pinOf(1), modifiedIndex: 2, changed: false }])
+    const again = pinOp(1, envelope(2, { timeMs: START_MS + 5 }), { createdMs: 0 })
+    expect(machine.run(again)).toMatchObject([{ kind: 'pinned', pin: pinOf(1), modifiedIndex: 2, changed: false }])
     expect(record(machine, 1)?.modifiedIndex).toBe(2)
-  })
-
-  it('changes the date of a pin only if the operation names one', () => {
-    const machine = bench()
-    const dateAfter = (serial: number, options: { name: string; timestampMs: number }): number | undefined => {
-      machine.run(pinOp(1, envelope(serial, { timeMs: START_MS + serial }), options))
-      return record(machine, 1)?.pin.timestampMs
-    }
-    expect(dateAfter(1, { name: 'new', timestampMs: 0 })).toBe(START_MS + 1)
-    expect(dateAfter(2, { name: 'renamed', timestampMs: 0 })).toBe(START_MS + 1)
-    expect(dateAfter(3, { name: 'renamed', timestampMs: 7 })).toBe(7)
   })
 
   it('counts an upload as a change, even if the pin stays the same', () => {
@@ -57,13 +46,11 @@ describe('applyEntries: outcomes', () => {
     expect(machine.run(pinOp(1, envelope(2, { isUpload: true })))).toMatchObject([{ changed: true }])
   })
 
-  it('replaces a pin whole: nothing of the old options stays', () => {
+  it('replaces a request whole: nothing of the old options stays', () => {
     const machine = bench()
-    machine.run(
-      pinOp(1, envelope(1), { name: 'old', metadata: { k: 'v' }, expireAtMs: 5, allocations: ['a' as never] }),
-    )
+    machine.run(pinOp(1, envelope(1), { metadata: { k: 'v' }, expireAtMs: 5, allocations: ['a' as never] }))
     machine.run(pinOp(1, envelope(2)))
-    expect(record(machine, 1)).toEqual({ pin: pinOf(1), modifiedIndex: 3 })
+    expect(record(machine, 1)?.pin).toEqual(pinOf(1))
   })
 
   it('keeps options of one pin out of the others in the same batch and in the same write', () => {
@@ -143,7 +130,7 @@ describe('applyEntries: outcomes', () => {
       ]),
     ])
     expect(applied.pinned).toEqual([pinOf(2, { name: 'x' })])
-    expect(applied.unpinned.map(String).sort()).toEqual([cidOf(9), cidOf(1)].map(String).sort())
+    expect(applied.unpinned.map(String)).toEqual([cidOf(9).toString()])
   })
 
   it('takes a CIDv0 and a CIDv1 of one multihash for two pins', () => {
@@ -177,13 +164,11 @@ describe('applyEntries: exactly once', () => {
 
   it('answers a repeated pin with the pin of the repetition when another was written since, never with that one', () => {
     const machine = bench()
-    machine.run(pinOp(1, envelope(1), { name: 'mine' }))
-    machine.run(pinOp(1, envelope(2), { name: 'of another' }))
-    const again = pinOp(1, envelope(1), { name: 'mine', timestampMs: START_MS + 1 })
-    expect(machine.run(again)).toEqual([
-      { kind: 'pinned', pin: pinOf(1, { name: 'mine', timestampMs: START_MS + 1 }), modifiedIndex: 2, changed: true },
-    ])
-    expect(record(machine, 1)?.pin.name).toBe('of another')
+    const mine = pinOp(1, envelope(1), { metadata: { of: 'me' } })
+    const first = machine.run(mine)
+    machine.run(pinOp(1, envelope(2), { metadata: { of: 'another' } }))
+    expect(machine.run(mine)).toEqual(first)
+    expect(record(machine, 1)?.pin.metadata).toEqual({ of: 'another' })
   })
 
   it('answers every kind of outcome again', () => {
@@ -191,7 +176,7 @@ describe('applyEntries: exactly once', () => {
     machine.run(pinOp(1, envelope(1), { name: 'kept' }))
     const operations = [
       pinOp(1, envelope(2), { name: 'kept' }),
-      pinOp(1, envelope(3), { mode: 'direct' }),
+      pinOp(1, envelope(3), { name: 'kept', mode: 'direct' }),
       pinOp(1, envelope(4, { ifModifiedIndex: 77 })),
       unpinOp(1, envelope(5)),
       unpinOp(1, envelope(6)),
@@ -208,9 +193,9 @@ describe('applyEntries: exactly once', () => {
     const machine = bench()
     const late = pinOp(1, envelope(1))
     machine.run(late, unpinOp(1, envelope(2)))
-    expect(tables(machine)).toEqual({ origin: 1, request: 1 })
+    expect(tables(machine)).toEqual({ origin: 1, owner: 1, request: 1 })
     machine.run(pinOp(2, envelope(3, { lowWater: 2 })))
-    expect(tables(machine)).toEqual({ pin: 1, origin: 1 })
+    expect(tables(machine)).toEqual({ pin: 1, origin: 1, owner: 1 })
     expect(machine.run(late)).toMatchObject([{ kind: 'refused', reason: REFUSALS.serialForgotten }])
     expect(record(machine, 1)).toBeNull()
   })
@@ -254,7 +239,7 @@ describe('applyEntries: exactly once', () => {
     machine.members([member('a'), member('b')])
     machine.run(pinOp(1, envelope(1, { origin: 'b' })), unpinOp(1, envelope(2, { origin: 'b' })), pinOp(2, envelope(1)))
     machine.members([member('a')])
-    expect(tables(machine)).toEqual({ pin: 1, origin: 2, request: 1 })
+    expect(tables(machine)).toEqual({ pin: 1, origin: 2, owner: 1, request: 1 })
     expect(machine.run(pinOp(1, envelope(1, { origin: 'b' })))).toMatchObject([{ kind: 'refused' }])
     expect(record(machine, 1)).toBeNull()
   })

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 
 import type { Envelope } from '../../src/codec/entry-codec.ts'
@@ -14,6 +15,12 @@ import {
   START_MS,
   unpinOp,
 } from '../fakes/samples.ts'
+
+/** Decoding changes the order of properties. */
+function isEqual(one: unknown, other: unknown): boolean {
+  const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value))
+  return isDeepStrictEqual(plain(one), plain(other))
+}
 
 describe('applyEntries: idempotency keys', () => {
   const MINUTE = 60_000
@@ -33,7 +40,6 @@ describe('applyEntries: idempotency keys', () => {
     const again = pinOp(1, envelope(1, { origin: 'b', idempotency: idempotency(1) }), {
       name: 'first',
       allocations: ['b' as never],
-      timestampMs: START_MS + 9,
     })
     const applied = machine.apply([operationsEntry(3, [again])])
     expect(applied.entries[0]?.operations[0]).toMatchObject({ outcome: first[0], revision: 2, repeated: true })
@@ -98,7 +104,7 @@ describe('applyEntries: idempotency keys', () => {
         const took = first?.kind === 'pinned'
         expect(took, `key at ${keyMinutes} min`).toBe(keyMinutes > -15 && keyMinutes <= 5)
         // One that was refused the first time may be good the second time.
-        if (took && (record(machine, 1) !== null || (gap < 15 && JSON.stringify(second) !== JSON.stringify(first)))) {
+        if (took && (record(machine, 1) !== null || (gap < 15 && !isEqual(second, first)))) {
           wrong.push(`key at ${keyMinutes} min, again after ${gap}`)
         }
       }
@@ -180,7 +186,7 @@ describe('applyEntries: idempotency keys', () => {
     )
     const before = machine.store.rowsRead
     machine.run(pinOp(1, envelope(300)))
-    expect(machine.store.rowsRead - before).toBe(3)
+    expect(machine.store.rowsRead - before).toBe(4)
     expect(machine.rounds).toBe(1)
   })
 })

@@ -1,13 +1,5 @@
 /** What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once. */
-import {
-  EMPTY_STATE_META,
-  type PeerId,
-  type Pin,
-  type PinRecord,
-  type PinsetChange,
-  type StateMeta,
-} from '@pinset/interface'
-import { metadataOf } from '@pinset/model'
+import { EMPTY_STATE_META, type PeerId, type PinRecord, type PinsetChange, type StateMeta } from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -29,12 +21,11 @@ import {
   entryOf,
   envelope,
   keyOf,
+  loggedOf,
   member,
   membershipEntry,
   operationsEntry,
-  pinOf,
   pinOp,
-  serviceRequest,
   START_MS,
   unpinOp,
 } from '../fakes/samples.ts'
@@ -52,8 +43,10 @@ interface OperationPlan {
   readonly direct: boolean
   readonly allocatedPeers: readonly PeerId[]
   readonly expireAtMs: number | null
-  readonly metadata: Pin['metadata']
-  readonly serviceRequest: string
+  readonly owner: string
+  readonly isNew: boolean
+  readonly bytes: number | undefined
+  readonly update: boolean
   readonly many: boolean
   readonly ifModifiedIndex: number | null
   readonly key: number | null
@@ -77,16 +70,10 @@ const operationPlan: fc.Arbitrary<OperationPlan> = fc
     direct: fc.boolean(),
     allocatedPeers: fc.constantFrom([], ['a'], ['b'], ['a', 'b']) as fc.Arbitrary<readonly PeerId[]>,
     expireAtMs: fc.constantFrom(null, null, START_MS, 2 * START_MS, Number.MAX_SAFE_INTEGER),
-    metadata: fc.constantFrom(
-      {},
-      {},
-      metadataOf(serviceRequest(1)),
-      metadataOf(serviceRequest(2)),
-      { 'pinset.keep': 'always' },
-      { ...metadataOf(serviceRequest(1)), 'pinset.keep': '1e300' },
-      { ...metadataOf(serviceRequest(2)), 'pinset.keep': 'abc' },
-    ),
-    serviceRequest: fc.constantFrom('', '', serviceRequest(1).id, serviceRequest(2).id),
+    owner: fc.constantFrom('', '', 'alice', 'bob'),
+    isNew: fc.boolean(),
+    bytes: fc.constantFrom(undefined, 0, 10),
+    update: fc.constantFrom(false, false, false, true),
     /** Pins the next CID, too. */
     many: fc.boolean(),
     ifModifiedIndex: fc.option(fc.nat(6), { freq: 5 }),
@@ -115,24 +102,33 @@ const entryPlan: fc.Arbitrary<EntryPlan> = fc.oneof(
 const logPlan = fc.array(entryPlan, { minLength: 1, maxLength: 14 })
 
 function operationOf(plan: OperationPlan, timeMs: number): Operation {
-  const { origin, storageId, serial, lowWater, ifModifiedIndex, serviceRequest, key, cid } = plan
+  const { origin, storageId, serial, lowWater, ifModifiedIndex, isNew, key, cid } = plan
   // The key's number says what it is used for, more or less: most repetitions have the same fingerprint.
   const fingerprint = new Uint8Array(32).fill(plan.unpin ? 1 : 2)
   const idempotency = key === null ? null : { key: keyOf(START_MS + key * 7 * MINUTE, key), fingerprint }
-  const at = envelope(serial, { origin, storageId, lowWater, ifModifiedIndex, serviceRequest, idempotency, timeMs })
+  const at = envelope(serial, { origin, storageId, lowWater, ifModifiedIndex, isNew, idempotency, timeMs })
+  const { owner, bytes, allocatedPeers: allocations } = plan
+  const cids = [cidOf(cid), cidOf(cid + 1)]
+  const common = { version: 1, envelope: at }
+  const selector = plan.isNew ? { owner } : {}
+  if (plan.update && key === null)
+    return { ...common, kind: 'update-many', updates: cids.map((cid) => ({ cid, bytes, allocations })) }
   if (plan.unpin && plan.many && key === null)
-    return { kind: 'unpin-many', version: 1, envelope: at, cids: [cidOf(cid), cidOf(cid + 1)] }
-  if (plan.unpin) return unpinOp(cid, at)
+    return { ...common, kind: 'unpin-many', removals: cids.map((cid) => ({ cid, ...selector })) }
+  if (plan.unpin) return unpinOp(cid, at, selector)
   const options = {
     name: plan.name,
     mode: plan.direct ? 'direct' : 'recursive',
-    allocations: plan.allocatedPeers,
+    replicationFactorMin: allocations.length || -1,
+    replicationFactorMax: allocations.length || -1,
     expireAtMs: plan.expireAtMs,
-    metadata: plan.metadata,
-    timestampMs: timeMs,
+    createdMs: 0,
+    owner,
+    bytes,
+    allocations,
   } as const
   if (!plan.many || key !== null) return pinOp(cid, at, options)
-  return { kind: 'pin-many', version: 1, envelope: at, pins: [pinOf(cid, options), pinOf(cid + 1, options)] }
+  return { ...common, kind: 'pin-many', pins: [loggedOf(cid, options), loggedOf(cid + 1, options)] }
 }
 
 function logOf(plans: readonly EntryPlan[]): readonly Entry[] {
@@ -226,13 +222,18 @@ describe('machine: every log', () => {
       fc.property(logPlan, fc.integer({ min: 1, max: 4 }), (plans, size) => {
         const { machine, history } = applyIn(logOf(plans), [size])
         const pins = new Map<string, PinRecord>()
+        // A new size is no event.
+        const withoutSize = (record: PinRecord): PinRecord => ({ ...record, pin: { ...record.pin, bytes: undefined } })
         for (const change of history) {
           if (change.kind === 'pin')
-            pins.set(change.pin.cid.toString(), { pin: change.pin, modifiedIndex: change.revision })
+            pins.set(
+              change.pin.cid.toString(),
+              withoutSize({ pin: change.pin, requests: change.requests ?? [], modifiedIndex: change.revision }),
+            )
           else if (pins.delete(change.cid.toString())) unpinned += 1
         }
         const rows = machine.store.ordered().filter(({ table }) => table === 'pin')
-        const stored = rows.map(({ value }) => decodePinRecord(value))
+        const stored = rows.map(({ value }) => withoutSize(decodePinRecord(value)))
         expect(pins).toEqual(new Map(stored.map((record) => [record.pin.cid.toString(), record])))
         const revisions = history.map(({ revision }) => revision)
         expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
@@ -249,18 +250,19 @@ describe('machine: every log', () => {
         const log = logOf(plans)
         const { meta, machine } = applyIn(log, [size])
         const digest = new StateDigest(new Uint8Array(32))
-        const counts = { pin: 0, origin: 0, request: 0, idempotency: 0, expiry: 0 }
+        const counts = { pin: 0, origin: 0, request: 0, idempotency: 0, expiry: 0, owner: 0, name: 0 }
         let removedPins = 0
         const queued: string[] = []
         const keys: string[] = []
         const allocations: (readonly PeerId[])[] = []
-        const indexed = ['version 02']
+        const indexed = ['version 03']
         for (const row of machine.store.ordered()) {
           digest.add(row)
           counts[row.table] += 1
           if (row.table === 'pin') {
-            const { pin } = decodePinRecord(row.value)
-            indexed.push(...indexKeysOf(pin).map(({ index, key }) => `${index} ${hex(key)}`))
+            const record = decodePinRecord(row.value)
+            const { pin } = record
+            indexed.push(...indexKeysOf(record).map(({ index, key }) => `${index} ${hex(key)}`))
             if (pin.allocations.length > 0) allocations.push(pin.allocations)
           }
           if (row.table === 'origin')

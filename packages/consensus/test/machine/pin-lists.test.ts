@@ -1,13 +1,12 @@
 /** Operations on many pins that have a condition. */
-import { metadataOf } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
 import type { Operation } from '../../src/codec/entry-codec.ts'
 import { bench, record } from '../fakes/machine-bench.ts'
-import { cidOf, envelope, pinOf, pinOp, serviceRequest, unpinOp } from '../fakes/samples.ts'
+import { cidOf, envelope, loggedOf, pinOp, unpinOp } from '../fakes/samples.ts'
 
 function list(serial: number, ifModifiedIndex: number | null, numbers: readonly number[], name = 'list'): Operation {
-  const pins = numbers.map((number) => pinOf(number, { name }))
+  const pins = numbers.map((number) => loggedOf(number, { name }))
   return { kind: 'pin-many', version: 1, envelope: envelope(serial, { ifModifiedIndex }), pins }
 }
 
@@ -17,7 +16,8 @@ const refusalOf = (number: number): object => ({
 })
 
 function unpins(serial: number, ifModifiedIndex: number | null, numbers: readonly number[]): Operation {
-  return { kind: 'unpin-many', version: 1, envelope: envelope(serial, { ifModifiedIndex }), cids: numbers.map(cidOf) }
+  const removals = numbers.map((number) => ({ cid: cidOf(number) }))
+  return { kind: 'unpin-many', version: 1, envelope: envelope(serial, { ifModifiedIndex }), removals }
 }
 
 describe('a list of unpins', () => {
@@ -39,7 +39,7 @@ describe('a list of unpins', () => {
     const [first] = machine.run(operation)
     expect(machine.run(operation)).toEqual([first])
     machine.run(pinOp(1, envelope(3)))
-    expect(machine.run(operation)).toEqual([{ kind: 'pinned-many', refused: [refusalOf(1)] }])
+    expect(machine.run(operation)).toEqual([first])
     expect(record(machine, 1)).not.toBeNull()
   })
 })
@@ -62,23 +62,14 @@ describe('a list with a condition', () => {
     expect([1, 2, 3].map((number) => record(machine, number)?.pin.name)).toEqual(['newer', undefined, 'list'])
   })
 
-  it('accepts a pin that is already as requested', () => {
+  it('leaves a pin that is already as requested', () => {
     const machine = bench()
     machine.run(list(1, null, [1]))
     const before = record(machine, 1)
-    for (const revision of [0, 1]) {
-      const operation = list(2 + revision, revision, [1])
-      const accepted = { kind: 'pinned-many', refused: [] }
-      expect([machine.run(operation), machine.run(operation)]).toEqual([[accepted], [accepted]])
-    }
+    const operation = list(2, machine.nextIndex - 1, [1])
+    const accepted = { kind: 'pinned-many', refused: [] }
+    expect([machine.run(operation), machine.run(operation)]).toEqual([[accepted], [accepted]])
     expect(record(machine, 1)).toEqual(before)
-  })
-
-  it('also replaces the requests of the Pinning Service API', () => {
-    const machine = bench()
-    machine.run(pinOp(1, envelope(1), { metadata: metadataOf(serviceRequest(1)) }))
-    machine.run(list(2, machine.nextIndex - 1, [1]))
-    expect(record(machine, 1)?.pin.metadata).toEqual({})
   })
 
   it('gives the same answer when it is repeated', () => {

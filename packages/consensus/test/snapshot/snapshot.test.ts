@@ -73,7 +73,7 @@ describe('snapshot', () => {
     for (const chunk of chunks) expect(chunk.length).toBeLessThanOrEqual(SNAPSHOT_LIMITS.maxChunkBytes)
     expect(receive(verifier, chunks)).toEqual(sender.ordered())
     expect(verifier.finish()).toEqual(meta)
-    expect(new Set(sender.ordered().map(({ table }) => table)).size).toBe(5)
+    expect(new Set(sender.ordered().map(({ table }) => table)).size).toBe(7)
   })
 
   it('carries an empty table set', async () => {
@@ -148,7 +148,7 @@ describe('snapshot', () => {
 
   it('finds rows left out, changed, or added by a sender whose chunks are well-formed', () => {
     const all = sender.ordered()
-    const extra: Row = { table: 'expiry', key: Uint8Array.of(2), value: Uint8Array.of(1) }
+    const extra: Row = { table: 'name', key: Uint8Array.of(255, 255, 1), value: Uint8Array.of(1) }
     const forged: readonly (readonly Row[])[] = [
       all.slice(1),
       [...all, extra],

@@ -1,13 +1,8 @@
-import {
-  EVERYWHERE,
-  InvalidRequestError,
-  NotFoundError,
-  type PeerId,
-  type Pin,
-  type PinRequest,
-} from '@pinset/interface'
+import { EVERYWHERE, InvalidRequestError, NotFoundError, type PeerId, type PinRequest } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
+import { type LoggedRequest, toLoggedRequest } from '../../src/codec/pin-codec.ts'
+import { recordOfRow } from '../../src/machine/rows.ts'
 import type { AllocationRequest } from '../../src/ports.ts'
 import { completePin, pinsToRead } from '../../src/writes/complete-pin.ts'
 import { requestOf } from '../support/test-cluster.ts'
@@ -17,14 +12,17 @@ const defaults = { replicationFactorMin: 0, replicationFactorMax: 0 }
 
 function complete(
   request: PinRequest,
-  present: readonly Pin[] = [],
+  present: readonly (PinRequest & Pick<LoggedRequest, 'allocations'>)[] = [],
   clusterDefault = EVERYWHERE,
-): { pin: Pin; asked: AllocationRequest | undefined } {
+): { pin: LoggedRequest; asked: AllocationRequest | undefined } {
   let asked: AllocationRequest | undefined
-  const pin = completePin(request, {
+  const records = present.map(({ allocations, ...each }) =>
+    recordOfRow({ requests: [{ ...toLoggedRequest(each), bytes: undefined }], allocations, modifiedIndex: 1 }),
+  )
+  const pin = completePin(toLoggedRequest(request), {
     nowMs: 7,
     defaults: clusterDefault,
-    find: (cid) => present.find((pin) => pin.cid.equals(cid)),
+    find: (cid) => records.find(({ pin }) => pin.cid.equals(cid)),
     allocate: (given) => {
       asked = given
       return [bob]
@@ -36,10 +34,10 @@ function complete(
 describe('completePin', () => {
   it('needs no look-up for a pin that all peers hold', async () => {
     const request = await requestOf('x', defaults)
-    expect(pinsToRead(request, EVERYWHERE)).toEqual([])
+    expect(pinsToRead(toLoggedRequest(request), EVERYWHERE)).toEqual([])
     const { pin, asked } = complete(request)
     expect(asked).toBeUndefined()
-    expect(pin).toMatchObject({ replicationFactorMin: -1, replicationFactorMax: -1, allocations: [], timestampMs: 0 })
+    expect(pin).toMatchObject({ replicationFactorMin: -1, replicationFactorMax: -1, allocations: [], createdMs: 0 })
   })
 
   it('uses the default of the cluster for factors that the request does not name', async () => {
@@ -63,7 +61,7 @@ describe('completePin', () => {
 
   it('tells the present allocated peers to the allocation', async () => {
     const request = await requestOf('x', { replicationFactorMin: 1, replicationFactorMax: 2, userAllocations: [carol] })
-    const present = { ...request, allocations: [alice, bob], timestampMs: 1 }
+    const present = { ...request, allocations: [alice, bob], createdMs: 1 }
     const { pin, asked } = complete(request, [present])
     expect(asked).toEqual({ cid: request.cid, min: 1, max: 2, userAllocations: [carol], present: [alice, bob] })
     expect(pin.allocations).toEqual([bob])
@@ -73,7 +71,7 @@ describe('completePin', () => {
     const request = await requestOf('x', { replicationFactorMin: 1, replicationFactorMax: 1, expireAtMs: 7 })
     expect(() => complete(request)).toThrow(/would be removed at once.*Check the clock/)
     expect(complete({ ...request, expireAtMs: 8 }).pin.expireAtMs).toBe(8)
-    const present = { ...request, allocations: [alice], timestampMs: 1 }
+    const present = { ...request, allocations: [alice], createdMs: 1 }
     expect(complete(request, [present]).pin.allocations).toEqual([bob])
   })
 
@@ -86,21 +84,22 @@ describe('completePin', () => {
         expireAtMs: 5_000,
       })),
       allocations: [alice],
-      timestampMs: 1,
+      createdMs: 1,
     }
     const next = await requestOf('next', { ...defaults, name: '', pinUpdate: old.cid })
     const { pin, asked } = complete(next, [old])
     expect(asked?.present).toEqual([alice])
     expect(pin).toEqual({
-      ...old,
+      ...toLoggedRequest(old),
       cid: next.cid,
       pinUpdate: old.cid,
       expireAtMs: null,
       allocations: [bob],
-      timestampMs: 7,
+      createdMs: 0,
     })
     const renamed = complete({ ...next, name: 'new', expireAtMs: 9_000, metadata: { b: '2' } }, [old]).pin
     expect(renamed).toMatchObject({ name: 'new', expireAtMs: 9_000, metadata: { b: '2' }, replicationFactorMax: 2 })
     expect(() => complete(next)).toThrow(NotFoundError)
+    expect(() => complete({ ...next, owner: 'bob' }, [old]), 'the pin of another owner').toThrow(NotFoundError)
   })
 })

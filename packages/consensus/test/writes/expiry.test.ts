@@ -10,10 +10,13 @@ describe.concurrent('pins that expire', () => {
     const removed: string[] = []
     consensus.events.on('pin:apply', ({ unpinned }) => removed.push(...unpinned.map(String)))
     const expiring = ['a', 'b', 'c']
-    for (const text of expiring) await consensus.logPin(await requestOf(text, { expireAtMs: Date.now() + 500 }))
+    for (const text of expiring) await consensus.logPin(await requestOf(text, { expireAtMs: Date.now() + 2000 }))
     await consensus.logPin(await requestOf('later', { expireAtMs: Date.now() + 3_600_000 }))
     await consensus.logPin(await requestOf('for ever'))
+    await consensus.logPin(await requestOf('for ever', { name: 'for now', expireAtMs: Date.now() + 2000 }))
     await until(() => removed.length >= expiring.length)
+    const shared = await cidOf('for ever')
+    await until(async () => (await consensus.find([shared])).records[0]?.requests.length === 1)
     await cluster.agreed()
     expect(removed.toSorted()).toEqual((await Promise.all(expiring.map(cidOf))).map(String).toSorted())
     expect(await namesIn(await consensus.state())).toEqual(['for ever', 'later'])

@@ -13,7 +13,7 @@ describe('Forwarder', () => {
     const forwarder = new Forwarder({ call: nobody }, { schedule: () => {} }, own)
     const responses: LeaderResponse['kind'][] = []
     const { requestId } = envelope(1)
-    const request = { ...askedOf({ kind: 'unpin', cid: cidOf(1) }, {}), requestId }
+    const request = { ...askedOf({ kind: 'unpin', removal: { cid: cidOf(1) } }, {}), requestId }
     forwarder.send(peer('b'), request, ({ kind }) => responses.push(kind))
     expect(responses).toEqual([])
     forwarder.send(peer('c'), request, () => {})

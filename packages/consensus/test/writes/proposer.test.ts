@@ -1,11 +1,11 @@
-import { NO_MEMBERS, DEFAULT_PIN_OPTIONS } from '@pinset/interface'
+import { NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { askedOf, type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { MemberClocks } from '../../src/membership/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
-import { cidOf, peer } from '../fakes/samples.ts'
+import { loggedOf, peer } from '../fakes/samples.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -30,7 +30,7 @@ function setUp(maxQueuedOperations: number) {
   })
   const responses: (LeaderResponse | null)[] = []
   const submit = (number: number): void => {
-    const pin = { ...DEFAULT_PIN_OPTIONS, replicationFactorMin: 1, replicationFactorMax: 1, cid: cidOf(number) }
+    const pin = loggedOf(number, { replicationFactorMin: 1, replicationFactorMax: 1 })
     const requestId = { peerId: peer('a'), storageId: 's1', startedMs: 0, serial: number, lowWater: 0 }
     const at = responses.push(null) - 1
     proposer.submit({ ...askedOf({ kind: 'pin', pin }, {}), requestId }, (response) => (responses[at] = response))

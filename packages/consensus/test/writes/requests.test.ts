@@ -1,10 +1,4 @@
-import {
-  CommitOutcomeUnknownError,
-  DEFAULT_PIN_OPTIONS,
-  InvalidRequestError,
-  NoLeaderError,
-  RefusedError,
-} from '@pinset/interface'
+import { CommitOutcomeUnknownError, InvalidRequestError, NoLeaderError, RefusedError } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
@@ -13,7 +7,7 @@ import { askedOf, type LeaderResponse } from '../../src/codec/rpc-messages.ts'
 import type { AppliedEntry } from '../../src/machine/machine.ts'
 import { REFUSALS, refused } from '../../src/machine/rows.ts'
 import { Requests, type Sent, Serials } from '../../src/writes/requests.ts'
-import { cidOf, peer } from '../fakes/samples.ts'
+import { loggedOf, peer } from '../fakes/samples.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'
 
@@ -62,7 +56,7 @@ describe('Requests', () => {
   })
 
   function pin(number: number) {
-    const asked = askedOf({ kind: 'pin', pin: { ...DEFAULT_PIN_OPTIONS, cid: cidOf(number) } }, {})
+    const asked = askedOf({ kind: 'pin', pin: loggedOf(number) }, {})
     const ended = requests.ask(asked)
     ended.catch(() => {})
     return ended
