@@ -1,21 +1,23 @@
 /** Prints the outcomes, rows and meta data of the pinset machine. */
-import type { Row, StateMeta } from '@pinset/interface'
+import type { Row, StateMeta, StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { cidsOf, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../packages/consensus/src/codec/membership-codec.ts'
-import type { OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import { decodePin, type OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import type { AppliedEntry } from '../../../packages/consensus/src/machine/machine.ts'
+import { decodeUsage } from '../../../packages/consensus/src/machine/owner-table.ts'
 import type { AppliedOperation } from '../../../packages/consensus/src/machine/rows.ts'
 import {
   decodeExpiryQueue,
   decodeExpiryRow,
   decodeIdempotencyRow,
+  decodeNameRow,
   decodeOriginRow,
   decodePinRecord,
   EXPIRY_QUEUE_KEY,
 } from '../../../packages/consensus/src/machine/rows.ts'
-import { describeTime, nameOfCid, nameOfKey, short } from './names.ts'
+import { describeTime, nameOfCid, nameOfKey, short, START_MS } from './names.ts'
 
 export function describeOutcome(outcome: OperationOutcome): string {
   switch (outcome.kind) {
@@ -70,10 +72,17 @@ export function describeMeta(meta: StateMeta): string {
 export function describeRow({ table, key, value }: Row): string {
   switch (table) {
     case 'pin': {
-      const { pin, modifiedIndex } = decodePinRecord(value)
-      const metadata = Object.entries(pin.metadata).map(([key, value]) => ` ${key.replace(/0{8,}/u, '')}=${value}`)
-      return `pin ${nameOfCid(CID.decode(key))} name=${JSON.stringify(pin.name)} modified=${modifiedIndex}${metadata.join('')}`
+      const { pin, requests, modifiedIndex } = decodePinRecord(value)
+      const options = `${pin.mode === 'direct' ? ' direct' : ''}${pin.bytes === undefined ? '' : ` bytes=${pin.bytes}`}`
+      const wanted = requests.map(describeRequest).join(', ')
+      return `pin ${nameOfCid(CID.decode(key))} name=${JSON.stringify(pin.name)} modified=${modifiedIndex}${options} requests=(${wanted})`
     }
+    case 'owner': {
+      const { owner, pins, bytes } = decodeUsage(key, value)
+      return `owner ${JSON.stringify(owner)} pins=${pins} bytes=${bytes}`
+    }
+    case 'name':
+      return `name ${Buffer.from(key).toString('hex')} modified=${decodeNameRow(value).modifiedIndex}`
     case 'origin': {
       const { lowWater, open } = decodeOriginRow(value)
       const responses = [...open].map(([serial, { kind, revision }]) => `${serial}:${kind}@${revision}`)
@@ -81,7 +90,7 @@ export function describeRow({ table, key, value }: Row): string {
     }
     case 'request': {
       const serial = Number(Buffer.from(key.subarray(-8)).readBigUInt64BE())
-      const { pin } = decodePinRecord(value)
+      const pin = decodePin(value)
       return `request ${textOf(key.subarray(0, -9)).replace('\0', '@')}/${serial} removed ${nameOfCid(pin.cid)} name=${JSON.stringify(pin.name)}`
     }
     case 'idempotency': {
@@ -91,6 +100,11 @@ export function describeRow({ table, key, value }: Row): string {
     case 'expiry':
       return describeExpiry(key, value)
   }
+}
+
+/** `alice:site@+1ms`: the owner, the name and the creation time. */
+function describeRequest({ owner, name, createdMs }: StoredRequest): string {
+  return `${owner}:${name}@${createdMs < START_MS ? createdMs : `+${createdMs - START_MS}ms`}`
 }
 
 function describeExpiry(key: Uint8Array, value: Uint8Array): string {

@@ -1,5 +1,4 @@
 /** Commands for faults of the disks. */
-import { decodePinContent, encodePinContent } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { decodePinRow, encodePinRow, pinRowKey } from '../../../packages/consensus/src/machine/rows.ts'
 import { entryKey } from '../../../packages/storage/src/log/log-records.ts'
 import { decodeRowValue, rowKeyToKey, rowToPut } from '../../../packages/storage/src/state/state-records.ts'
@@ -81,8 +80,9 @@ function tamper(command: Command, peer: ScenarioPeer): string {
   const record = peer.disk.records(database).find((each) => Buffer.compare(each.key, key) === 0)
   if (record === undefined) throw command.mistake('there is no such pin')
   const row = decodePinRow(decodeRowValue(key, record.value, database))
-  const content = encodePinContent({ ...decodePinContent(row.content), name: command.option('name') ?? 'tampered' })
-  const put = rowToPut({ ...rowKey, value: encodePinRow({ ...row, content }) })
+  const name = command.option('name') ?? 'tampered'
+  const requests = row.requests.map((request) => ({ ...request, name }))
+  const put = rowToPut({ ...rowKey, value: encodePinRow({ ...row, requests }) })
   if (put.kind === 'put') peer.disk.putRecord(database, key, put.value)
   return ''
 }

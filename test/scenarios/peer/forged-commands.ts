@@ -63,7 +63,8 @@ function append(command: Command, from: ScenarioPeer, to: ScenarioPeer): string 
     requestId,
     fingerprint,
     actor: '',
-    serviceRequest: '',
+    ifNameUnchangedSince: null,
+    isNew: false,
     isUpload: false,
     timeMs: START_MS,
     ifModifiedIndex: null,
@@ -72,7 +73,7 @@ function append(command: Command, from: ScenarioPeer, to: ScenarioPeer): string 
   const data =
     cid === undefined
       ? new TextEncoder().encode('no entry of ours')
-      : encodeBatch([encodeOperation({ kind: 'unpin', version: 1, envelope, cid: cidOf(cid) })])
+      : encodeBatch([encodeOperation({ kind: 'unpin', version: 1, envelope, removal: { cid: cidOf(cid) } })])
   const index = prev.index + 1
   from.network?.send({
     kind: 'appendEntries',

@@ -1,6 +1,6 @@
 /** Creates log entries from the commands of a scenario. */
-import { type Member, type PeerId, type PinRequest, NO_MEMBERS } from '@pinset/interface'
-import { metadataOf } from '@pinset/model'
+import { type Member, type PeerId, NO_MEMBERS } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 import type { Entry, EntryKind } from '@pinset/raft'
 
 import {
@@ -8,10 +8,10 @@ import {
   encodeOperation,
   type Envelope,
   type Operation,
-  pinOperation,
 } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { parseIdempotencyKey, type RequestId } from '../../../packages/consensus/src/codec/fields.ts'
 import { encodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
+import { toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { fingerprintOf } from '../../../packages/consensus/src/codec/rpc-messages.ts'
 import type { Command } from '../scenario-file.ts'
 import { cidOf, keyOf, ON_ALL_PEERS } from './names.ts'
@@ -74,15 +74,11 @@ export function membershipEntry(
   )
 }
 
-function metadataOfRequest(id: string): PinRequest['metadata'] {
-  return metadataOf({ id, owner: '', name: '', meta: {} })
-}
-
 /**
  * Reads `pin x by=a/1 name=one mode=direct if=3 key=k1` or `unpin x by=a/2 …`.
  *
- * `request=1` adds or removes only this request of the Pinning Service API. `requests=(1 2)` pins the CID with these requests, as an import does.
- * `date=7` gives the pin this date, in Unix milliseconds.
+ * `owner=alice` names the owner, and `date=7` the creation time in Unix milliseconds. With both and the name, `unpin` removes only this request.
+ * `new` always adds a request, and `name-since=3` only if nobody has written the name after this revision. `bytes=9` is the size.
  */
 export function readOperation(command: Command, timeMs: number): Operation {
   const { verb } = command
@@ -91,29 +87,29 @@ export function readOperation(command: Command, timeMs: number): Operation {
   const version = command.integer('version') ?? 1
   const ifModifiedIndex = command.integer('if') ?? null
   const key = command.option('key')
-  const serviceRequest = command.option('request')?.padStart(32, '0') ?? ''
-  const imported = (command.list('requests') ?? []).map((id) => id.padStart(32, '0'))
-  const pin: PinRequest = {
+  const owner = command.option('owner')
+  const isNew = command.flag('new')
+  const pin = toLoggedRequest({
     ...ON_ALL_PEERS,
     cid,
+    owner,
     name: command.option('name') ?? '',
     mode: command.option('mode') === 'direct' ? 'direct' : 'recursive',
-    metadata: Object.assign(
-      {},
-      ...[...imported, ...(serviceRequest === '' ? [] : [serviceRequest])].map(metadataOfRequest),
-    ),
-  }
-  const request = verb === 'pin' ? ({ kind: 'pin', pin } as const) : ({ kind: 'unpin', cid } as const)
+    createdMs: command.integer('date'),
+    bytes: command.integer('bytes'),
+  })
+  const removal = { cid, owner, requestId: pin.createdMs === 0 ? undefined : requestIdOf(pin) }
+  const request = verb === 'pin' ? ({ kind: 'pin', pin } as const) : ({ kind: 'unpin', removal } as const)
   const envelope: Envelope = {
     actor: '',
-    serviceRequest,
+    isNew,
     isUpload: false,
     requestId: readRequestId(command),
     idempotencyKey: key === undefined ? null : parseIdempotencyKey(keyOf(key)),
-    fingerprint: fingerprintOf({ request, ifModifiedIndex, serviceRequest }),
+    fingerprint: fingerprintOf({ request, ifModifiedIndex, isNew }),
     timeMs,
     ifModifiedIndex,
+    ifNameUnchangedSince: command.integer('name-since') ?? null,
   }
-  if (verb === 'unpin') return { kind: 'unpin', version, envelope, cid }
-  return pinOperation(envelope, { ...pin, allocations: [], timestampMs: command.integer('date') ?? 0 }, version)
+  return { ...request, version, envelope }
 }
