@@ -3,7 +3,7 @@ import { type Member, type Pin } from '@pinset/interface'
 
 /** @returns what is missing, or null. */
 export function unfinishedPin(
-  pins: readonly Pin[],
+  pins: readonly Pick<Pin, 'cid' | 'allocations' | 'expireAtMs' | 'replicationFactorMin'>[],
   members: readonly Pick<Member, 'peerId' | 'mayBeAway'>[],
   passedMs: number,
 ): string | null {

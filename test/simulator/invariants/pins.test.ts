@@ -1,4 +1,4 @@
-/** Tests the invariants about allocated peers, expiry and repinning of pins. Each must accept correct behaviour and find its violation. */
+/** Tests the invariants about requests, allocated peers, expiry and repinning of pins. Each must accept correct behaviour and find its violation. */
 import {
   DEFAULT_PIN_OPTIONS,
   EMPTY_STATE_META,
@@ -16,8 +16,9 @@ import { checkCounts } from './counted-holders.ts'
 import { checkExpired } from './expired-pins.ts'
 import { unfinishedPin } from './finished-pins.ts'
 import { LeaderTasks } from './leader-duties.ts'
-import { checkMoved } from './moved-pins.ts'
+import { checkListed } from './listed-requests.ts'
 import { checkAllocations } from './pin-holders.ts'
+import { checkWanted } from './wanted-pins.ts'
 
 const cid = CID.parse('bafkqaaa')
 const pin: Pin = { ...DEFAULT_PIN_OPTIONS, cid, allocations: [], timestampMs: 1 }
@@ -52,13 +53,29 @@ describe('expired pins', () => {
   })
 })
 
-describe('moved pins', () => {
-  const haveSameNames = (one: Pin, other: Pin): boolean => one.name === other.name
+describe('wanted pins', () => {
+  const request = { ...DEFAULT_PIN_OPTIONS, cid, version: 0, keep: 0, source: '', isPartial: false }
+  const alice = { ...request, owner: 'alice', createdMs: 1, name: 'site' }
+  const bob = { ...request, owner: 'bob', createdMs: 2, mode: 'direct', expireAtMs: 5 } as const
+  const wanted = { requests: [alice, bob], peers: [], bytes: 10, modifiedIndex: 3 }
+  const record = { ...wanted, pin: { ...pin, name: 'site', timestampMs: 2, bytes: 10 } }
 
-  it('checkMoved() finds changes of a user that repinning has undone', () => {
-    checkMoved(pin, { ...pin, allocations: [a] }, haveSameNames)
-    expect(() => checkMoved(null, pin, haveSameNames)).toThrow('a user had removed it')
-    expect(() => checkMoved({ ...pin, name: 'new' }, pin, haveSameNames)).toThrow('its options have changed')
+  it.each([
+    ['wanted pins', { requests: [bob] }],
+    ['wanted pins', { requests: [alice, { ...bob, owner: 'alice' }] }],
+    ['creation times', { requests: [alice, { ...bob, createdMs: 3 }] }],
+    ['strongest options', { pin: { ...record.pin, expireAtMs: 5 } }],
+    ['strongest options', { pin: { ...record.pin, mode: 'direct' as const } }],
+  ])('checkWanted() finds a violation of "%s"', (rule, wrong) => {
+    checkWanted('a', cid, wanted, record)
+    expect(() => checkWanted('a', cid, wanted, { ...record, ...wrong })).toThrow(`${rule}: `)
+  })
+
+  it('checkListed() finds a missing request, and a wrong order', () => {
+    const all = [alice, bob, { ...alice, createdMs: 7 }] as const
+    checkListed({ by: 'name' }, [all[2], alice], all)
+    expect(() => checkListed({ by: 'name' }, [alice], all)).toThrow('indexes: ')
+    expect(() => checkListed({ by: 'owner', owner: 'alice' }, [alice, all[2]], all)).toThrow('out of order')
   })
 })
 

@@ -52,11 +52,10 @@ const withoutEffect = new Set<string>([
 ])
 
 /** The options of a pin in one word; equal for equal options. */
-export function contentOf({ name, mode, metadata, replicationFactorMin, expireAtMs }: PinOptions): string {
+export function contentOf({ mode, metadata, replicationFactorMin, expireAtMs }: PinOptions): string {
   return [
-    name,
+    metadata['text'],
     ...(mode === 'direct' ? ['direct'] : []),
-    ...Object.entries(metadata).map(([key, value]) => `${key}=${value}`),
     ...(replicationFactorMin === -1 ? [] : [`min ${replicationFactorMin}`]),
     ...(expireAtMs === null ? [] : [`until ${expireAtMs}`]),
   ].join('/')

@@ -49,15 +49,18 @@ export function swarmOfClients(random: Random): ClientSwarm {
 /** Later than all clocks. The leader never changes or removes these pins, so the clients know every change. */
 const neverMs = 2 ** 45
 
-/** @param unique - a name that no other pin has. Null: a name that other pins have, too. */
+/**
+ * All clients write the same request of a CID, so each write replaces the one before.
+ *
+ * @param unique - a text that no other write has. Null: a text that other writes have, too.
+ */
 export function drawRequest(random: Random, cid: CID, unique: string | null): PinRequest {
-  const name = unique ?? random.pick(['a', 'b', 'c'])
   return {
     ...ON_ALL_PEERS,
     cid,
-    name,
+    name: '',
     mode: random.chance(0.2) ? 'direct' : 'recursive',
-    metadata: random.chance(0.2) ? { for: random.pick(['x', 'y']) } : {},
+    metadata: { text: unique ?? random.pick(['a', 'b', 'c']) },
     ...(random.chance(0.1) && { expireAtMs: neverMs }),
   }
 }

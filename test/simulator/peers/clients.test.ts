@@ -1,5 +1,11 @@
 /** Each test breaks the cluster in one way, between the clients and the production code. The checks must find each mistake. */
-import { CommitOutcomeUnknownError, NoLeaderError, type PinRequest, type WriteOptions } from '@pinset/interface'
+import {
+  CommitOutcomeUnknownError,
+  NoLeaderError,
+  type PinRequest,
+  type StoredRequest,
+  type WriteOptions,
+} from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import type { Distort, ApiDefinition } from './attempts.ts'
@@ -86,7 +92,7 @@ describe('clients of a broken cluster', () => {
         const revision = (await definition.find([])).revision + 1
         const pin = { ...request, allocations: [], timestampMs: 0 }
         return {
-          outcome: { kind: 'pinned', pin, modifiedIndex: revision, changed: true },
+          outcome: { kind: 'pinned', pin, request: request as StoredRequest, modifiedIndex: revision, changed: true },
           revision,
         }
       },

@@ -1,16 +1,20 @@
 /**
  * Reads the whole pinset through views that stay open for a long time.
  *
- * A view must show exactly the pins of its revision, with their indexes. It must show the same pins again later, even if new entries or a snapshot
+ * A view must show exactly the pins of its revision, with their indexes and the usage of their owners. It must show the same pins again later, even if new entries or a snapshot
  * were applied, or the log was compacted.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
-import type { Pin, PinsetView } from '@pinset/interface'
+import type { IndexedRequest, OwnerUsage, PinsetView, RequestSelection } from '@pinset/interface'
+import { isDeepStrictEqual } from 'node:util'
 
 import { checkCounts } from '../invariants/counted-holders.ts'
+import { checkListed } from '../invariants/listed-requests.ts'
 import { Violation } from '../invariants/violation.ts'
+import { checkWanted } from '../invariants/wanted-pins.ts'
 import type { Random } from '../random.ts'
 import type { SimulatedPeer } from './peer.ts'
+import { OWNERS } from './request-workload.ts'
 import type { Reply } from './responses.ts'
 import { millisecond } from './swarm.ts'
 import { anyPeer, type Calls } from './workload.ts'
@@ -20,28 +24,46 @@ export function startListings(world: World, calls: Calls): void {
   world.rhythms.repeat('operation', 'list', world.swarm.workload.list, (random) => list(world, calls, random))
 }
 
-/** The index of each pin. */
-export type Listing = ReadonlyMap<string, number>
+/** Reads everything that a view knows, and compares it with the log. */
+export async function checkView(world: World, { name }: SimulatedPeer, view: PinsetView): Promise<void> {
+  const { revision } = view
+  const records = await collect(view.pins())
+  const requests = records.flatMap((record) => record.requests)
+  // Any request gives the limits of the selections.
+  const { owner = '', createdMs = 0, expireAtMs = null } = requests[revision % requests.length] ?? {}
+  const selections: readonly RequestSelection[] = [
+    { by: 'owner', owner, ...[{}, { beforeMs: createdMs }, { afterMs: createdMs }][revision % 3] },
+    { by: 'name', ...[{}, { name: 'site' }, { name: 'site', owner }, { owner }][revision % 4] },
+    { by: 'successor' },
+  ]
+  const lists: IndexedRequest[][] = []
+  for (const select of selections) lists.push(await collect(view.requests(select)))
+  const beforeMs = expireAtMs ?? Number.MAX_SAFE_INTEGER
+  const due = await collect(view.pins({ select: { by: 'due', beforeMs } }))
+  const usages: OwnerUsage[] = []
+  for (const each of OWNERS) usages.push(await view.usage(each))
+  world.trace.mix(revision)
+  world.trace.mix(requests.length)
 
-export async function listingOf(world: World, view: PinsetView): Promise<Listing> {
-  const listing = new Map<string, number>()
-  const pins: Pin[] = []
-  for await (const { pin, modifiedIndex } of view.pins()) {
-    listing.set(Buffer.from(pin.cid.bytes).toString('latin1'), modifiedIndex)
-    pins.push(pin)
-  }
-  world.guard(() => checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins))
-  return listing
-}
-
-/** @throws {Violation} */
-export function checkListing(world: World, { name }: SimulatedPeer, revision: number, pins: Listing): void {
-  world.followHistory()
-  const expected = world.pinset.pinsAt(revision)
-  const isSame = pins.size === expected.size && [...pins].every(([key, index]) => expected.get(key) === index)
-  if (!isSame) {
-    throw new Violation('pinset', `${name} has ${pins.size} pins at ${revision}, the log gives ${expected.size}`)
-  }
+  world.guard(() => {
+    world.followHistory()
+    const same = (rule: string, has: unknown, must: unknown): void => {
+      if (!isDeepStrictEqual(has, must))
+        throw new Violation(rule, `${name} has ${JSON.stringify(has)} at ${revision}, not ${JSON.stringify(must)}`)
+    }
+    const { length } = world.pinset.wantedAt(revision)
+    same('pinset', { listed: records.length, counted: view.count }, { listed: length, counted: length })
+    const pins = records.map(({ pin }) => pin)
+    for (const [at, { cid }] of pins.entries())
+      checkWanted(name, cid, world.pinset.versionAt(cid, revision), records[at])
+    checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins)
+    for (const [at, select] of selections.entries()) checkListed(select, lists[at] ?? [], requests)
+    const expired = new Set(
+      requests.filter((each) => (each.expireAtMs ?? Infinity) < beforeMs).map(({ cid }) => `${cid}`),
+    )
+    same('indexes', due.map(({ pin }) => `${pin.cid}`).sort(), [...expired].sort())
+    for (const usage of usages) same('usage', usage, world.pinset.usageAt(usage.owner, revision))
+  })
 }
 
 function list(world: World, calls: Calls, random: Random): string | null {
@@ -59,20 +81,20 @@ function listAt(world: World, peer: SimulatedPeer, pause: number | null): Promis
   const { process } = peer
   return peer.show(async (consensus: PinsetConsensus) => {
     const view = await consensus.state()
-    const look = async (): Promise<void> => {
-      const pins = await listingOf(world, view)
-      world.trace.mix(view.revision)
-      world.trace.mix(pins.size)
-      world.guard(() => checkListing(world, peer, view.revision, pins))
-    }
     try {
-      await look()
+      await checkView(world, peer, view)
       if (pause !== null) {
         await process?.delay(pause)
-        await look()
+        await checkView(world, peer, view)
       }
     } finally {
       await view.close()
     }
   })
+}
+
+async function collect<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const all: Item[] = []
+  for await (const item of items) all.push(item)
+  return all
 }

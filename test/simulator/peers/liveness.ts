@@ -18,7 +18,7 @@ import { misplacedVote } from '../invariants/automatic-voters.ts'
 import { checkIndexes } from '../invariants/complete-indexes.ts'
 import { unfinishedPin } from '../invariants/finished-pins.ts'
 import { Violation } from '../invariants/violation.ts'
-import { checkListing, listingOf, type Listing } from './listings.ts'
+import { checkView } from './listings.ts'
 import { isMember as isIn, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
 import { cidOf, requestOf } from './pin-options.ts'
@@ -158,7 +158,11 @@ function unfinished({ checker, peers, pinset }: World): string | null {
   const { members } = membersOf(checker.history.membership())
   const voters = new Set(members.filter(({ suffrage }) => suffrage === 'voter').map(({ peerId }) => peerId))
   const passedMs = passedByMajority(peers.filter(({ id }) => voters.has(id)).map(({ wallClock }) => wallClock.ms))
-  return unfinishedPin(pinset.pins, members, passedMs - clockToleranceMs)
+  // Each request expires by itself, even if its CID stays.
+  const requests = pinset
+    .wantedAt(Infinity)
+    .flatMap(({ requests }) => requests.map((each) => ({ ...each, replicationFactorMin: 0, allocations: [] })))
+  return unfinishedPin([...pinset.pins, ...requests], members, passedMs - clockToleranceMs)
 }
 
 function unanswered(calls: Calls): string | null {
@@ -234,32 +238,22 @@ function present(world: World): SimulatedPeer[] {
 /** The pins that can be read are those that the log gives, and the indexes belong to them. */
 async function compareRows(world: World): Promise<void> {
   for (const peer of present(world)) {
-    const responses: Reply<{ readonly revision: number; readonly pins: Listing }>[] = []
-    void peer.ask((consensus) => pinsOf(world, consensus)).then((response) => responses.push(response))
+    const responses: Reply<void>[] = []
+    const look = async (consensus: PinsetConsensus): Promise<void> => {
+      await using view = await consensus.state()
+      await checkView(world, peer, view)
+    }
+    void peer.ask(look).then((response) => responses.push(response))
     await until(world, () => (responses.length === 0 ? `the pins of ${peer.name} cannot be read` : null))
     const [response] = responses
     if (response?.kind !== 'answered') {
       throw new Violation('pinset', `the pins of ${peer.name} cannot be read: ${response?.kind}`)
     }
-    const { revision, pins } = response.value
-    checkListing(world, peer, revision, pins)
     const indexes = { areChecked: false }
     peer
-      .lookAtState((state) => checkIndexes(peer.id, state, ({ value }) => indexKeysOf(decodePinRecord(value).pin)))
+      .lookAtState((state) => checkIndexes(peer.id, state, ({ value }) => indexKeysOf(decodePinRecord(value))))
       .then(() => (indexes.areChecked = true))
       .catch((err: unknown) => world.report(err))
     await until(world, () => (indexes.areChecked ? null : `the indexes of ${peer.name} cannot be read`))
-  }
-}
-
-async function pinsOf(
-  world: World,
-  consensus: PinsetConsensus,
-): Promise<{ readonly revision: number; readonly pins: Listing }> {
-  const view = await consensus.state()
-  try {
-    return { revision: view.revision, pins: await listingOf(world, view) }
-  } finally {
-    await view.close()
   }
 }

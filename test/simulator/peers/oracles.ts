@@ -8,7 +8,6 @@
  */
 import type { CID } from 'multiformats/cid'
 
-import { encodePinContent, encodePinRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { checkKey } from '../../linearizability/checker.ts'
 import { explain } from '../../linearizability/explain.ts'
 import {
@@ -20,6 +19,7 @@ import {
 } from '../../linearizability/history.ts'
 import { findRevisionOutOfOrder } from '../../linearizability/revision-order.ts'
 import { Violation } from '../invariants/violation.ts'
+import { checkWanted } from '../invariants/wanted-pins.ts'
 import { contentOf, type Look, type Write } from './attempts.ts'
 import type { PinsetModel } from './pinset-model.ts'
 
@@ -36,16 +36,7 @@ export function checkLook(pinset: PinsetModel, who: string, cid: CID, least: num
   if (revision < least) {
     throw new Violation('monotonic reads', `${who} asked for revision ${least} and sees ${revision}`)
   }
-  const { modifiedIndex, content } = pinset.versionAt(cid, revision)
-  const seen = record === null ? null : encodePinContent(record.pin)
-  const isSame = seen === null || content === null ? seen === content : Buffer.compare(seen, content) === 0
-  if (!isSame || (record?.modifiedIndex ?? 0) !== modifiedIndex) {
-    const what = record === null ? 'nothing' : `${contentOf(record.pin)} of ${record.modifiedIndex}`
-    throw new Violation(
-      'agreed reads',
-      `${who} sees ${what} at revision ${revision}; by the log it is written at ${modifiedIndex} (0: absent)`,
-    )
-  }
+  checkWanted(`${who} at revision ${revision}`, cid, pinset.versionAt(cid, revision), record ?? undefined)
 }
 
 export function checkFates(pinset: PinsetModel, writes: readonly Written[]): void {
@@ -61,12 +52,8 @@ export function checkFates(pinset: PinsetModel, writes: readonly Written[]): voi
 }
 
 function misplaced(pinset: PinsetModel, { write, isUnique, fate }: Written): string | null {
-  const content = write.request === null ? null : encodePinRequest(write.request)
-  const places = pinset.versionsOf(write.cid).filter((version) => {
-    return content === null || version.content === null
-      ? version.content === content
-      : Buffer.compare(content, version.content) === 0
-  })
+  const content = write.request === null ? '' : contentOf(write.request)
+  const places = pinset.versionsOf(write.cid).filter(({ requests }) => requests.map(contentOf).join() === content)
   const { kind } = fate
   const response = kind === 'answered' ? fate.response : null
   const hasEffect = response?.kind === 'unpinned' || (response?.kind === 'pinned' && response.changed === true)

@@ -3,11 +3,11 @@ import type { Entry, NodeId } from '@pinset/raft'
 
 import { checkExpired } from '../invariants/expired-pins.ts'
 import { LeaderTasks } from '../invariants/leader-duties.ts'
-import { checkMoved } from '../invariants/moved-pins.ts'
 import { checkAllocations } from '../invariants/pin-holders.ts'
+import { strongest } from '../invariants/wanted-pins.ts'
 import { membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { haveSameOptions, type PinsetChange } from './pinset-model.ts'
+import type { PinsetChange } from './pinset-model.ts'
 import type { LeaderTaskWrite } from './watched-consensus.ts'
 import type { World } from './world.ts'
 
@@ -27,10 +27,9 @@ export class PinRules {
   }
 
   /** The committed log has changed a pin. */
-  changed({ term }: Entry, { operation, before, after }: PinsetChange): void {
-    if (after !== null) checkAllocations(after)
-    if (operation.kind === 'pin-many' || operation.kind === 'unpin-many') return
-    const { cid } = operation.kind === 'pin' ? operation.pin : operation
+  changed({ term }: Entry, { operation, cid, before, after }: PinsetChange): void {
+    const pin = strongest(after)
+    if (pin !== null) checkAllocations(pin)
     const { requestId, ifModifiedIndex } = operation.envelope
     const node: NodeId = requestId.peerId
     const leaderTask = this.#leaderTasks.committed(
@@ -38,13 +37,10 @@ export class PinRules {
       term,
     )
     if (leaderTask === null) return
-    if (after !== null) {
-      checkMoved(before, after, haveSameOptions)
-      this.#world.count('pin moved')
-    } else if (before !== null) {
-      checkExpired(before, leaderTask.passedMs)
-      this.#world.count('pin expired')
-    }
+    if (operation.kind !== 'unpin') return this.#world.count('pin moved')
+    for (const request of before.requests)
+      if (!after.requests.includes(request)) checkExpired(request, leaderTask.passedMs)
+    this.#world.count('pin expired')
   }
 }
 

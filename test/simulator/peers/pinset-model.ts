@@ -1,54 +1,70 @@
 /**
  * A second, simpler implementation of the pinset. It applies the committed log, and compares the result with what the peers write.
  *
- * - A request takes effect only once in the log.
+ * - An operation takes effect only once in the log.
  * - A peer writes exactly the changes of the entries that it applies.
  * - A used idempotency key never takes effect again, even if clocks are wrong.
- * - A pin keeps its date, unless an operation names another one.
+ * - A pin request keeps its creation time, and fits into the quota of its owner.
  */
-import type { Pin, StateWrite } from '@pinset/interface'
+import { type Membership, NO_MEMBERS, type OwnerUsage, type Pin, type StateWrite } from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import { crc32 } from 'node:zlib'
 
-import { decodeEntries, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
+import { decodeEntries, type Envelope, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { IDEMPOTENCY_LIMITS } from '../../../packages/consensus/src/codec/limits.ts'
-import { encodePinContent, encodePinRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
-import { decodePinRow } from '../../../packages/consensus/src/machine/rows.ts'
+import type { LoggedRequest, LoggedUpdate, Removal } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import { decodePinRecord } from '../../../packages/consensus/src/machine/rows.ts'
 import { Violation } from '../invariants/violation.ts'
+import { checkWanted, NOT_WANTED, recount, strongest, type Wanted } from '../invariants/wanted-pins.ts'
+import { exceedsQuota, idOf, withAllocations, withoutRequests, withRequest } from './request-model.ts'
 
-/** A pin since `at`: its index, 0 while it is absent. */
-export interface Version {
+/** The state of a CID since the entry `at`. */
+export interface Version extends Wanted {
   readonly at: Index
-  readonly modifiedIndex: Index
-  readonly content: Uint8Array | null
-  readonly pin: Pin | null
 }
 
-/** What an operation has done to a pin. Null: there is no pin. */
+/** What an operation has done to a CID. */
 export interface PinsetChange {
   readonly operation: Operation
-  readonly before: Pin | null
-  readonly after: Pin | null
+  readonly cid: CID
+  readonly before: Wanted
+  readonly after: Wanted
 }
 
+type Quota = Pick<OwnerUsage, 'maxPins' | 'maxBytes'>
+
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1')
-const never: Version = { at: 0, modifiedIndex: 0, content: null, pin: null }
+const never: Version = { ...NOT_WANTED, at: 0 }
+const NO_QUOTA: Quota = { maxPins: null, maxBytes: null }
 
 export class PinsetModel {
   /** Versions of each pin, ascending. */
   readonly #pins = new Map<string, Version[]>()
-  readonly #changedAt = new Map<Index, readonly string[]>()
+  readonly #changedAt = new Map<Index, readonly CID[]>()
+  readonly #quotas: (Quota & { readonly at: Index; readonly owner: string })[] = []
+  readonly #lastCreatedMs = new Map<string, number>()
+  /** The last entry that has written a name, by the hash of the name. */
+  readonly #names = new Map<number, Index>()
   readonly #lowWater = new Map<string, number>()
-  /** Requests that were answered. */
+  /** Operations that were answered. */
   readonly #responded = new Set<string>()
   readonly #usedKeys = new Set<string>()
-  #members = new Set<string>()
+  readonly #count: (event: string) => void
+  #membership: Membership = NO_MEMBERS
   #committedTimeMs = 0
   /** Of the entry that is applied now. */
+  #index = 0
   #changes: PinsetChange[] = []
+
+  /** @param count - is told of rare events. */
+  constructor(count: (event: string) => void) {
+    this.#count = count
+  }
 
   /** The next committed entry. @returns what it has changed. */
   apply(entry: Entry): readonly PinsetChange[] {
+    this.#index = entry.index
     this.#changes = []
     const [decoded] = decodeEntries([entry]).decoded
     if (decoded === undefined) {
@@ -57,10 +73,13 @@ export class PinsetModel {
     const { content } = decoded
     if (content.kind === 'membership') {
       this.#passTime(content.membership.cause.timeMs)
-      this.#members = new Set(content.membership.next.members.map(originOf))
+      this.#membership = content.membership.next
     } else if (content.kind === 'operations') {
-      const changed = content.operations.flatMap((operation) => this.#operate(entry.index, operation))
-      this.#changedAt.set(entry.index, changed)
+      for (const operation of content.operations) if (this.#admit(operation.envelope)) this.#operate(operation)
+      this.#changedAt.set(
+        entry.index,
+        this.#changes.map(({ cid }) => cid),
+      )
     }
     return this.#changes
   }
@@ -68,62 +87,38 @@ export class PinsetModel {
   /** A peer has written its state for the entries after `from`. */
   written(node: NodeId, from: Index, { puts, deletes, meta }: StateWrite): void {
     const to = meta.appliedIndex
-    const touched = new Map<string, Index>()
-    for (const { table, key, value } of puts) {
-      if (table === 'pin') {
-        const { modifiedIndex, timestampMs } = decodePinRow(value)
-        touched.set(text(key), modifiedIndex)
-        this.#checkTime(node, this.#at(text(key), to), timestampMs)
-      }
-    }
-    for (const { table, key } of deletes) {
-      if (table === 'pin') {
-        touched.set(text(key), 0)
-      }
+    const who = `${node}, after entries ${from + 1}–${to},`
+    const touched = new Set<string>()
+    for (const row of [...puts, ...deletes].filter(({ table }) => table === 'pin')) {
+      const cid = CID.decode(row.key)
+      const record = 'value' in row ? decodePinRecord(row.value as Uint8Array) : undefined
+      checkWanted(who, cid, this.versionAt(cid, to), record)
+      touched.add(text(row.key))
     }
     for (let index = from + 1; index <= to; index++) {
-      for (const pin of this.#changedAt.get(index) ?? []) {
-        if (!touched.has(pin)) {
-          touched.set(pin, this.#at(pin, from).modifiedIndex)
-        }
+      for (const cid of this.#changedAt.get(index) ?? []) {
+        if (touched.has(text(cid.bytes))) continue
+        const old = this.versionAt(cid, from)
+        const pin = strongest(old)
+        checkWanted(who, cid, this.versionAt(cid, to), pin === null ? undefined : { ...old, pin })
       }
-    }
-    for (const [pin, modifiedIndex] of touched) {
-      const expected = this.#at(pin, to).modifiedIndex
-      if (expected !== modifiedIndex) {
-        throw new Violation(
-          'exactly once',
-          `${node} has a pin of index ${modifiedIndex} after entries ${from + 1}–${to}; by the log it is ${expected} (0: absent)`,
-        )
-      }
-    }
-  }
-
-  #checkTime(node: NodeId, { pin }: Version, timestampMs: number): void {
-    if (pin !== null && pin.timestampMs !== timestampMs) {
-      const { cid, timestampMs: expected } = pin
-      throw new Violation(
-        'time of a pin',
-        `${node} has ${timestampMs} for ${cid.toString()}, the log gives ${expected}`,
-      )
     }
   }
 
   /** All pins that exist now. */
   get pins(): readonly Pin[] {
-    return [...this.#pins.values()].flatMap((versions) => versions.at(-1)?.pin ?? [])
+    return this.wantedAt(Infinity).flatMap((wanted) => strongest(wanted) ?? [])
   }
 
-  /** Pins at an index: their keys and indices. */
-  pinsAt(index: Index): Map<string, Index> {
-    const pins = new Map<string, Index>()
-    for (const key of this.#pins.keys()) {
-      const { modifiedIndex } = this.#at(key, index)
-      if (modifiedIndex !== 0) {
-        pins.set(key, modifiedIndex)
-      }
-    }
-    return pins
+  /** The CIDs that have requests at an index. */
+  wantedAt(index: Index): readonly Wanted[] {
+    const all = [...this.#pins.values()].map((versions) => versions.findLast(({ at }) => at <= index) ?? never)
+    return all.filter(({ requests }) => requests.length > 0)
+  }
+
+  usageAt(owner: string, index: Index): OwnerUsage {
+    const { maxPins, maxBytes } = this.#quotas.findLast((each) => each.owner === owner && each.at <= index) ?? NO_QUOTA
+    return { owner, ...recount(this.wantedAt(index), owner), maxPins, maxBytes }
   }
 
   /** The time of the newest entries. */
@@ -136,29 +131,25 @@ export class PinsetModel {
     return this.#pins.get(text(cid.bytes)) ?? []
   }
 
-  versionAt(cid: CID, index: Index): Version {
-    return this.#at(text(cid.bytes), index)
+  versionAt(cid: CID, index = Infinity): Version {
+    return this.versionsOf(cid).findLast(({ at }) => at <= index) ?? never
   }
 
-  /** @returns the pin that it has changed. */
-  #operate(index: Index, operation: Operation): readonly string[] {
-    const { requestId, idempotencyKey, timeMs } = operation.envelope
+  /** Whether the operation is new, and comes from a member. */
+  #admit({ requestId, idempotencyKey, timeMs }: Envelope): boolean {
     this.#passTime(timeMs)
     const origin = originOf(requestId)
-    if (!this.#members.has(origin)) {
-      return []
+    if (!this.#membership.members.some((member) => originOf(member) === origin)) {
+      return false
     }
     const lowWater = Math.max(this.#lowWater.get(origin) ?? 0, requestId.lowWater)
     this.#lowWater.set(origin, lowWater)
     const request = `${origin} ${requestId.serial}`
     if (requestId.serial <= lowWater || this.#responded.has(request)) {
-      return []
+      return false
     }
     this.#responded.add(request)
-    if (idempotencyKey !== null && !this.#useKey(idempotencyKey)) {
-      return []
-    }
-    return this.#change(index, operation)
+    return idempotencyKey === null || this.#useKey(idempotencyKey)
   }
 
   /** Time goes back by more than a minute, or not at all. */
@@ -178,74 +169,91 @@ export class PinsetModel {
     return true
   }
 
-  #change(index: Index, operation: Operation): readonly string[] {
-    const { ifModifiedIndex } = operation.envelope
+  #operate(operation: Operation): void {
+    const { ifModifiedIndex: condition } = operation.envelope
+    const indexOf = ({ cid }: { readonly cid: CID }): Index => this.versionAt(cid).modifiedIndex
+    const isExactly = (target: { readonly cid: CID }): boolean => condition === null || condition === indexOf(target)
+    const isUnchanged = (target: { readonly cid: CID }): boolean => condition === null || condition >= indexOf(target)
+    const times = new Map<string, number>()
     switch (operation.kind) {
       case 'pin':
-        return this.#pin(index, operation, operation.pin, operation.content)
-      case 'pin-many':
-        return operation.pins.flatMap((pin) => this.#pin(index, operation, pin, encodePinContent(pin)))
+        if (isExactly(operation.pin)) this.#pinName(operation, operation.pin)
+        return
       case 'unpin':
-        return this.#unpin(
-          index,
-          operation,
-          operation.cid,
-          (now) => ifModifiedIndex === null || ifModifiedIndex === now,
-        )
+        if (isExactly(operation.removal)) this.#unpin(operation, operation.removal)
+        return
+      case 'pin-many':
+        for (const pin of operation.pins.filter(isUnchanged))
+          if (condition === null || condition === 0 || indexOf(pin) > 0) this.#pin(operation, pin, times)
+        return
       case 'unpin-many':
-        return operation.cids.flatMap((cid) =>
-          this.#unpin(index, operation, cid, (now) => ifModifiedIndex === null || ifModifiedIndex >= now),
-        )
+        for (const removal of operation.removals.filter(isUnchanged)) this.#unpin(operation, removal)
+        return
+      case 'update-many':
+        for (const update of operation.updates.filter(isUnchanged)) this.#update(operation, update)
     }
   }
 
-  #unpin(index: Index, operation: Operation, cid: CID, mayChange: (now: Index) => boolean): readonly string[] {
-    const key = text(cid.bytes)
-    const { modifiedIndex, pin } = this.#versions(key).at(-1) ?? never
-    if (modifiedIndex === 0 || !mayChange(modifiedIndex)) {
-      return []
+  #pinName(operation: Operation, pin: LoggedRequest): void {
+    const name = pin.name === '' ? -1 : crc32(`${pin.owner}\0${pin.name}`) % 65_536
+    if ((this.#names.get(name) ?? 0) > (operation.envelope.ifNameUnchangedSince ?? Infinity))
+      this.#count('request: name has changed')
+    else if (this.#pin(operation, pin, new Map()) && name !== -1) this.#names.set(name, this.#index)
+  }
+
+  /** @param times - the creation time that this operation has given, by owner. @returns whether the pin has changed. */
+  #pin(operation: Operation, pin: LoggedRequest, times: Map<string, number>): boolean {
+    const { cid, owner } = pin
+    const { timeMs } = operation.envelope
+    const before = this.versionAt(cid)
+    const after = withRequest(before, pin, operation.envelope, () => {
+      const nextMs = Math.max(timeMs, (this.#lastCreatedMs.get(owner) ?? 0) + 1)
+      if (!times.has(owner)) times.set(owner, Math.min(nextMs, timeMs + 10_000))
+      this.#lastCreatedMs.set(owner, times.get(owner) as number)
+      return times.get(owner) as number
+    })
+    if (after === null) return false
+    if (
+      this.#quotas.some((each) => each.owner === owner) &&
+      exceedsQuota(this.usageAt(owner, Infinity), before, after)
+    ) {
+      this.#count('request: over the quota')
+      return false
     }
-    this.#versions(key).push({ ...never, at: index })
-    this.#changes.push({ operation, before: pin, after: null })
-    return [key]
+    if (after.requests.some((each) => each.owner !== owner)) this.#count('request: CID of several owners')
+    this.#write(operation, cid, { ...after, modifiedIndex: this.#index })
+    return true
   }
 
-  #pin(index: Index, operation: Operation, pin: Pin, content: Uint8Array): readonly string[] {
-    const { ifModifiedIndex, isUpload, timeMs } = operation.envelope
-    const key = text(pin.cid.bytes)
-    const current = this.#versions(key).at(-1) ?? never
-    const before = current.pin
-    const isConflict =
-      ifModifiedIndex !== null &&
-      (operation.kind === 'pin-many' && ifModifiedIndex > 0
-        ? current.modifiedIndex === 0 || current.modifiedIndex > ifModifiedIndex
-        : ifModifiedIndex !== current.modifiedIndex)
-    const after = { ...pin, timestampMs: pin.timestampMs || (before?.timestampMs ?? timeMs) }
-    const isSameDate = !isUpload && after.timestampMs === before?.timestampMs
-    const isSame = isSameDate && current.content !== null && Buffer.compare(current.content, content) === 0
-    if (isConflict || isSame || (before?.mode === 'recursive' && pin.mode === 'direct')) {
-      return []
+  #unpin(operation: Operation, removal: Removal): void {
+    const { cid, owner, ifRequestExists: needed } = removal
+    const after = withoutRequests(this.versionAt(cid), removal)
+    if (after === null) return
+    if (needed !== undefined) {
+      const other = CID.parse(needed.slice(0, needed.indexOf('-')))
+      const { requests } = other.equals(cid) ? after : this.versionAt(other)
+      if (!requests.some((each) => idOf(each) === needed && each.owner === (owner ?? each.owner)))
+        return this.#count('request: successor is gone')
     }
-    this.#versions(key).push({ at: index, modifiedIndex: index, content, pin: after })
-    this.#changes.push({ operation, before, after })
-    return [key]
+    if (after.requests.length > 0) this.#count('request: removed, and others stay')
+    this.#write(operation, cid, after.requests.length === 0 ? after : { ...after, modifiedIndex: this.#index })
   }
 
-  #versions(key: string): Version[] {
-    const versions = this.#pins.get(key) ?? []
-    this.#pins.set(key, versions)
-    return versions
+  #update(operation: Operation, update: LoggedUpdate): void {
+    const before = this.versionAt(update.cid)
+    if (before.requests.length === 0) return
+    const moved = withAllocations(before, update, this.#membership)
+    const after = moved === null ? before : { ...moved, modifiedIndex: this.#index }
+    if (update.bytes !== undefined) this.#count('request: size is known')
+    this.#write(operation, update.cid, { ...after, bytes: update.bytes ?? before.bytes })
   }
 
-  #at(key: string, index: Index): Version {
-    return this.#pins.get(key)?.findLast(({ at }) => at <= index) ?? never
+  #write(operation: Operation, cid: CID, after: Wanted): void {
+    const versions = this.#pins.get(text(cid.bytes)) ?? []
+    this.#changes.push({ operation, cid, before: versions.at(-1) ?? never, after })
+    versions.push({ ...after, at: this.#index })
+    this.#pins.set(text(cid.bytes), versions)
   }
-}
-
-/** The pins differ at most in their allocated peers and times. `pinUpdate` says only where other options came from. */
-export function haveSameOptions(a: Pin, b: Pin): boolean {
-  const [one, other] = [a, b].map((pin) => encodePinRequest({ ...pin, pinUpdate: null })) as [Uint8Array, Uint8Array]
-  return Buffer.compare(one, other) === 0
 }
 
 function originOf({ peerId, storageId }: { readonly peerId: string; readonly storageId: string }): string {

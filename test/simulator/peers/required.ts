@@ -89,6 +89,11 @@ export const required: readonly string[] = [
   'rush: pinned',
   'pin expired',
   'pin moved',
+  'request: CID of several owners',
+  'request: name has changed',
+  'request: removed, and others stay',
+  'request: size is known',
+  'request: successor is gone',
   // The clients: answered writes and reads, and writes that were repeated after an unknown result.
   'client: answered at attempt 2+, after unknown',
   'client again: answered',

@@ -1,11 +1,11 @@
 /** Reports the writes of the leader's leader tasks, such as expiry and repinning. These writes use the signal of the leadership, and no others do. */
 import { PinsetConsensus } from '@pinset/consensus'
-import type { Committed, PinOutcome, PinRequest, UnpinOutcome, WriteOptions } from '@pinset/interface'
+import type { Consensus, PinManyOptions, PinUpdate, UnpinWriteOptions, WriteOptions } from '@pinset/interface'
 import type { Term } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
 export interface LeaderTaskWrite {
-  readonly kind: 'pin' | 'unpin'
+  readonly kind: 'update-many' | 'unpin'
   readonly cid: CID
   readonly ifModifiedIndex: number | null
   /** The term in which the leader task runs. */
@@ -28,12 +28,16 @@ export class WatchedConsensus extends PinsetConsensus {
     })
   }
 
-  override logPin(request: PinRequest, options: WriteOptions = {}): Promise<Committed<PinOutcome>> {
-    this.#note('pin', request.cid, options)
-    return super.logPin(request, options)
+  override logUpdates(
+    updates: readonly PinUpdate[],
+    options: PinManyOptions = {},
+  ): ReturnType<Consensus['logUpdates']> {
+    for (const { cid } of updates)
+      this.#note('update-many', cid, { ...options, ifModifiedIndex: options.ifUnchangedSince })
+    return super.logUpdates(updates, options)
   }
 
-  override logUnpin(cid: CID, options: WriteOptions = {}): Promise<Committed<UnpinOutcome>> {
+  override logUnpin(cid: CID, options: UnpinWriteOptions = {}): ReturnType<Consensus['logUnpin']> {
     this.#note('unpin', cid, options)
     return super.logUnpin(cid, options)
   }

@@ -8,7 +8,8 @@ import type { Strike } from '../rhythm.ts'
 import { harmless } from './attempts.ts'
 import { isMember, membershipOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
-import { cidOf, drawOptions } from './pin-options.ts'
+import { cidOf } from './pin-options.ts'
+import { drawList, drawWrite } from './request-workload.ts'
 import type { Reply } from './responses.ts'
 import { second } from './swarm.ts'
 import type { World } from './world.ts'
@@ -83,40 +84,13 @@ function operate(world: World, calls: Calls, random: Random): string | null {
     calls.watch(`read of ${peer.name}`, read(peer, cidOf(random.int(workload.cids)), consistency))
     return `read, ${peer.name}, ${consistency}`
   }
-  if (random.chance(0.1)) {
-    const first = random.int(workload.cids)
-    const cids = Array.from({ length: random.between(1, 8) }, (_, at) => cidOf(first + at))
-    const options = drawOptions(world, random)
-    const pins = cids.map((cid, at) => ({ ...options, cid, name: '', ...(at % 3 === 2 ? { expireAtMs: null } : {}) }))
-    // Some lists have a condition.
-    const ifUnchangedSince = [0, Math.floor(peer.log.lastIndex / 2), undefined, undefined][first % 4]
-    const areUnpinned = first % 3 === 0
-    calls.watch(
-      `${areUnpinned ? 'unpins' : 'pins'} at ${peer.name}`,
-      peer.ask((consensus) =>
-        areUnpinned ? consensus.logUnpins(cids, { ifUnchangedSince }) : consensus.logPins(pins, { ifUnchangedSince }),
-      ),
-    )
-    return `${pins.length} ${areUnpinned ? 'unpins' : 'pins'} at once, ${peer.name}`
-  }
-  const count = random.between(1, workload.burst)
+  const isList = random.chance(0.2)
+  const count = isList ? 1 : random.between(1, workload.burst)
   for (let i = 0; i < count; i++) {
-    const cid = cidOf(random.int(workload.cids))
-    const name = `${world.newNumber()}`
-    if (random.chance(0.6)) {
-      const request = { ...drawOptions(world, random), cid, name }
-      calls.watch(
-        `pin at ${peer.name}`,
-        peer.ask((consensus) => consensus.logPin(request)),
-      )
-    } else {
-      calls.watch(
-        `unpin at ${peer.name}`,
-        peer.ask((consensus) => consensus.logUnpin(cid)),
-      )
-    }
+    const { kind, send } = (isList ? drawList : drawWrite)(world, peer, random)
+    calls.watch(`${kind} at ${peer.name}`, peer.ask(send))
   }
-  return `${count} writes, ${peer.name}`
+  return `${isList ? 'a list' : `${count} writes`}, ${peer.name}`
 }
 
 export function read(peer: SimulatedPeer, cid: CID, consistency: 'linearizable' | 'local'): Promise<Reply<number>> {

@@ -71,7 +71,7 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
   readonly network: Network<Parcel>
   readonly peers: readonly SimulatedPeer[]
   readonly checker: Checker
-  readonly pinset = new PinsetModel()
+  readonly pinset = new PinsetModel((event) => this.count(event))
   readonly pinRules = new PinRules(this)
   readonly digests = new EqualDigests()
   readonly crashPlan: CrashPlan | undefined
