@@ -57,7 +57,7 @@ export const catchers: readonly Catcher[] = [
   suite('pins', ['cluster'], 'cluster', ['/hand-over', '/pin-many']),
   suite('users', ['peer'], 'peer', ['/users']),
   simulator('raft', ['raft']),
-  simulator('peers', ['raft', 'storage', 'consensus', 'cluster']),
+  simulator('peers', ['raft', 'model', 'storage', 'consensus', 'cluster']),
 ]
 
 /** The unit tests of the package. They are only for information. */

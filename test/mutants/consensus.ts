@@ -381,8 +381,8 @@ export const consensusMutants: readonly Mutant[] = [
   {
     id: 'c-conflict-is-not-noticed',
     file: `${src}/machine/apply-operation.ts`,
-    find: 'if (ifModifiedIndex !== null && ifModifiedIndex !== modifiedIndex) return',
-    replace: 'if (ifModifiedIndex !== null && ifModifiedIndex > modifiedIndex) return',
+    find: 'if (modifiedIndex !== ifModifiedIndex) return',
+    replace: 'if (modifiedIndex < ifModifiedIndex) return',
     harm: 'A conditional write overwrites a change that its caller has not seen.',
   },
   {

@@ -7,6 +7,7 @@ import { pinMutants } from './pins.ts'
 import { raftElectionMutants } from './raft-elections.ts'
 import { raftLogMutants } from './raft-log.ts'
 import { raftMembershipMutants } from './raft-membership.ts'
+import { requestMutants } from './requests.ts'
 import { storageFailureMutants } from './storage-failures.ts'
 import { storageMutants } from './storage.ts'
 import { userMutants } from './users.ts'
@@ -21,5 +22,6 @@ export const mutants: readonly Mutant[] = [
   ...consensusDriverMutants,
   ...consensusMembershipMutants,
   ...pinMutants,
+  ...requestMutants,
   ...userMutants,
 ]

@@ -1,0 +1,158 @@
+/** Mutants of "a CID is pinned exactly while a request wants it", and of the times, usage and indexes of requests. */
+import type { Mutant } from './mutant.ts'
+
+const machine = 'packages/consensus/src/machine'
+const merge = 'packages/model/src/pin-request.ts'
+
+export const requestMutants: readonly Mutant[] = [
+  {
+    id: 'q-last-writer-wins',
+    file: `${machine}/pin-row.ts`,
+    find: 'const requests = [...others, request]',
+    replace: 'const requests = [request]',
+    harm: 'A user who pins a CID removes the requests of all others.',
+  },
+  {
+    id: 'q-request-of-another-owner-is-replaced',
+    file: `${machine}/pin-row.ts`,
+    find: 'owner === given.owner && name === given.name',
+    replace: 'name === given.name',
+    harm: 'A user takes over the request of another user with the same name.',
+  },
+  {
+    id: 'q-removal-ignores-the-owner',
+    file: `${machine}/pin-row.ts`,
+    find: 'owner === undefined || request.owner === owner',
+    replace: 'true',
+    harm: 'One user removes the pins of another.',
+  },
+  {
+    id: 'q-removal-ignores-the-id',
+    file: `${machine}/pin-row.ts`,
+    find: 'requestIdOf(request) === requestId',
+    replace: 'true',
+    harm: 'After deploying A, B, A, the removal of the oldest version removes the newest too.',
+  },
+  {
+    id: 'q-pin-goes-with-one-request',
+    file: `${machine}/pin-row.ts`,
+    find: 'if (requests.length === 0) return undefined',
+    replace: 'if (removed.length > 0) return undefined',
+    harm: 'Content is deleted although a request still wants it.',
+  },
+  {
+    id: 'q-removal-without-its-successor',
+    file: `${machine}/pin-table.ts`,
+    find: 'if (requestId === undefined) return true',
+    replace: 'if (requestId !== null) return true',
+    harm: 'An old version is removed right after a user has removed the new one, so none is left.',
+  },
+  {
+    id: 'q-new-version-replaces-an-old-one',
+    file: `${machine}/pin-table.ts`,
+    find: 'writing.isNew ? undefined : replacedBy(given, row)',
+    replace: 'replacedBy(given, row)',
+    harm: 'After deploying A, B, A, the newest version is B.',
+  },
+  {
+    id: 'q-name-condition-is-ignored',
+    file: `${machine}/apply-operation.ts`,
+    find: 'if (modifiedIndex > ifNameUnchangedSince)',
+    replace: 'if (modifiedIndex < 0)',
+    harm: 'Two deployments overwrite each other unnoticed.',
+  },
+  {
+    id: 'q-change-gives-a-new-time',
+    file: `${machine}/pin-table.ts`,
+    find: 'replaced?.createdMs ?? creationTime(',
+    replace: 'creationTime(',
+    harm: 'An old version whose options change becomes the newest, and retention removes the others.',
+  },
+  {
+    id: 'q-import-does-not-restore-the-time',
+    file: `${machine}/pin-table.ts`,
+    find: '  if (given.createdMs !== 0 && !writing.isNew) return given.createdMs\n',
+    replace: '',
+    harm: 'After a restore, an old version looks like the newest one, and retention removes the others.',
+  },
+  {
+    id: 'q-equal-times',
+    file: `${machine}/owner-table.ts`,
+    find: '.lastCreatedMs + 1)',
+    replace: '.lastCreatedMs)',
+    harm: 'Versions of the same millisecond have no order.',
+  },
+  {
+    id: 'q-direct-wins',
+    file: merge,
+    find: "earlier.mode === 'recursive' ? 'recursive' : later.mode",
+    replace: 'later.mode',
+    harm: 'A direct request of one user deletes all but the first block of the content of another.',
+  },
+  {
+    id: 'q-last-factor-wins',
+    file: merge,
+    find: 'a === -1 || b === -1 ? -1 : Math.max(a, b)',
+    replace: 'b',
+    harm: 'One user lowers the number of copies of the content of another.',
+  },
+  {
+    id: 'q-last-expiry-wins',
+    file: merge,
+    find: 'a === null || b === null ? null : Math.max(a, b)',
+    replace: 'b',
+    harm: 'A pin shows an expiry although a request wants it for ever.',
+  },
+  {
+    id: 'q-last-visibility-wins',
+    file: merge,
+    find: "later.visibility === 'private' ? earlier.visibility : later.visibility",
+    replace: 'later.visibility',
+    harm: 'One user takes the public site of another offline.',
+  },
+  {
+    id: 'q-weaker-request-takes-copies-away',
+    file: `${machine}/pin-row.ts`,
+    find: '[...new Set(peers)].slice(0, mostPeers(requests))',
+    replace: 'chosen',
+    harm: 'A pin has fewer allocated peers than its strongest request needs.',
+  },
+  {
+    id: 'q-expiry-takes-all-requests',
+    file: 'packages/consensus/src/writes/expiry.ts',
+    find: '{ requestId, ifModifiedIndex',
+    replace: '{ ifModifiedIndex',
+    harm: 'Content is deleted when the first of its requests expires.',
+  },
+  {
+    id: 'q-only-the-last-expiry-is-indexed',
+    file: `${machine}/pin-index.ts`,
+    find: 'dueMs = Math.min(dueMs, expireAtMs ?? Infinity)',
+    replace: 'dueMs = expireAtMs ?? Infinity',
+    harm: 'A request never expires while another one wants its CID.',
+  },
+  {
+    id: 'q-oldest-version-comes-first',
+    file: `${machine}/pin-index.ts`,
+    find: 'const age = LATEST_MS - createdMs',
+    replace: 'const age = createdMs',
+    and: [
+      { file: `${machine}/pin-index.ts`, find: 'LATEST_MS - key.readDoubleBE(at)', replace: 'key.readDoubleBE(at)' },
+    ],
+    harm: 'Retention keeps the oldest versions.',
+  },
+  {
+    id: 'q-size-counts-for-nobody-else',
+    file: `${machine}/owner-table.ts`,
+    find: 'isSameSize ? changedOwners :',
+    replace: 'true ? changedOwners :',
+    harm: 'A size that arrives after its pin counts for no quota.',
+  },
+  {
+    id: 'q-size-of-the-first-block-stays',
+    file: `${machine}/pin-row.ts`,
+    find: 'modeOf(row.requests) === modeOf(requests) ? row.bytes : undefined',
+    replace: 'row.bytes',
+    harm: 'A user pins the first block, and then gets all blocks past the quota.',
+  },
+]
