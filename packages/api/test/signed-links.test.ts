@@ -38,6 +38,14 @@ describe('GET /signed: what a link shows', () => {
     expect((await get(`${link(root)}/`)).text).toContain('>cat.svg</a>')
   })
 
+  it('is only one folder of the CID, if the link has a path', async () => {
+    const site = signedPath('token-of-anna', root, Date.now() + MINUTE_MS, 'site')
+    expect((await get(`${site}/index.html`)).status).toBe(200)
+    const outside = ['', '/cat.svg'].map((rest) => site.replace(/\/site$/u, rest))
+    const shortened = ['', '.0'].flatMap((depth) => outside.map((path) => path.replace('.1/', `${depth}/`)))
+    for (const path of [...outside, ...shortened]) expect((await get(path)).status, path).toBe(403)
+  })
+
   it('stays in a sandbox, even at the name localhost, where a web site would lose the signature', async () => {
     const host = `localhost:${new URL(fixture.url).port}`
     const page = await get(`${link(root)}/site/`, { host, accept: 'text/html' })

@@ -357,9 +357,10 @@ export interface ContentCalls {
    * The URL of this content for a browser. Sends no request.
    *
    * If the client has a token, the URL is signed. Whoever has the URL can then read this CID without a token, until
-   * `expireAtMs` (Unix milliseconds), and only while the token of the client is valid.
+   * `expireAtMs` (Unix milliseconds), and only while the token of the client is valid. With `path`, the URL opens only this file or folder.
+   * For a user with the scope `pin`, the CID must be that of an own pin, and the URL ends with this pin.
    */
-  link(cid: CidInput, options: { readonly expireAtMs: number }): string
+  link(cid: CidInput, options: { readonly expireAtMs: number; readonly path?: string }): string
   /**
    * Deletes unpinned content on the IPFS nodes. May take hours. If a node fails, its `error` is in the result. Needs
    * the scope `admin`.

@@ -228,8 +228,11 @@ function contentCalls(http: Http, token: string): ContentCalls {
         if (size > 0) onSize?.(size)
       })
     },
-    link: (cid, { expireAtMs }) =>
-      `${http.url}${token === '' ? `/ipfs/${toCid(cid).toString()}` : signedPath(token, toCid(cid), expireAtMs)}`,
+    link(cid, { expireAtMs, path = '' }) {
+      if (token !== '') return `${http.url}${signedPath(token, toCid(cid), expireAtMs, path)}`
+      const names = path.split('/').filter((name) => name !== '')
+      return `${http.url}/ipfs/${[toCid(cid).toString(), ...names.map(encodeURIComponent)].join('/')}`
+    },
     // Read as a stream, because streams have no time limit.
     collectGarbage: async ({ local = false, signal } = {}) =>
       await only(http.lines(REST.collectGarbage, { query: { local }, signal })),

@@ -14,16 +14,22 @@ import type { CID } from 'multiformats/cid'
 const CODE_BYTES = 16
 const SIGNATURE = /^(\d{1,12})-([\w-]{22})$/u
 
-/** @param expireAtMs - rounded up to a whole second. */
-export function signedPath(token: string, cid: CID, expireAtMs: number): string {
+/**
+ * @param expireAtMs - rounded up to a whole second.
+ * @param path - the link opens only this file or folder below the CID. The signature then ends with a dot and the number of names in the path.
+ */
+export function signedPath(token: string, cid: CID, expireAtMs: number, path = ''): string {
   const seconds = Math.ceil(expireAtMs / 1000)
-  const code = signatureCode(sha256(new TextEncoder().encode(token)), { cid, expireAtMs: seconds * 1000 })
-  return `/signed/${seconds}-${code}/ipfs/${cid.toString()}`
+  const names = path.split('/').filter((name) => name !== '')
+  const link = { cid, path: names.join('/'), expireAtMs: seconds * 1000 }
+  const code = signatureCode(sha256(new TextEncoder().encode(token)), link)
+  const depth = names.length === 0 ? '' : `.${names.length}`
+  return `/signed/${seconds}-${code}${depth}/ipfs/${[cid.toString(), ...names.map(encodeURIComponent)].join('/')}`
 }
 
 /** @param tokenHash - the SHA-256 hash of the token of the user who signs. */
-export function signatureCode(tokenHash: Uint8Array, { cid, expireAtMs }: Omit<SignedLink, 'code'>): string {
-  const text = `pinset link ${expireAtMs} ${cid.toString()}`
+export function signatureCode(tokenHash: Uint8Array, { cid, path, expireAtMs }: Omit<SignedLink, 'code'>): string {
+  const text = `pinset link ${expireAtMs} ${cid.toString()}${path ? `/${path}` : ''}`
   return base64url.baseEncode(hmac(sha256, tokenHash, new TextEncoder().encode(text)).subarray(0, CODE_BYTES))
 }
 

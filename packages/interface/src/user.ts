@@ -48,6 +48,8 @@ export interface StoredUser extends User {
 /** A link to a CID that works without a token. It is signed with the token of a user. */
 export interface SignedLink {
   readonly cid: CID
+  /** The link opens only this file or folder below the CID, such as `album/one.jpg`. Missing or empty: the whole CID. */
+  readonly path?: string
   readonly expireAtMs: number
   /** Proves that the user has made this link. */
   readonly code: string

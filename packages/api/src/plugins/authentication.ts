@@ -41,7 +41,7 @@ type Options = ApiSettings & { readonly cluster: Cluster }
 /** For a request that still runs: throws if it would be refused now. It does not count as a new request. */
 type Recheck = () => unknown
 
-const SIGNED_PATH = /^\/signed\/([^/]*)(\/.*)$/u
+const SIGNED_PATH = /^\/signed\/([^/]*?)(?:\.(\d{1,3}))?(\/.*)$/u
 
 /**
  * Sets `request.user`, or refuses the request with the status 401, 403 or 429.
@@ -146,9 +146,11 @@ function howToLogIn({ cluster, requireLogin }: Options): string {
 
 /** Reads a signed link, and removes the signature from the URL, so that it gets into no log. @throws {InvalidRequestError} when there is no CID. */
 function takeLink(request: IncomingMessage): SignedLink {
-  const [, signature = '', path = ''] = SIGNED_PATH.exec(request.url ?? '') ?? []
-  request.url = path
-  return { ...(parseSignature(signature) ?? { expireAtMs: Infinity, code: '' }), cid: contentPathFrom(path).cid }
+  const [, signature = '', depth = '0', url = ''] = SIGNED_PATH.exec(request.url ?? '') ?? []
+  request.url = url
+  const { cid, path } = contentPathFrom(url)
+  const signed = path.split('/', Number(depth)).join('/')
+  return { ...(parseSignature(signature) ?? { expireAtMs: Infinity, code: '' }), cid, path: signed }
 }
 
 interface Credentials {

@@ -2,6 +2,7 @@
 import type { PinsetClient } from '@pinset/client'
 import { timeToText } from '@pinset/endpoints'
 import type { AbortOptions, IpfsLink } from '@pinset/interface'
+import { seesAllOwners } from '@pinset/model'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
 
@@ -36,7 +37,10 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
   const base = (await context.publicUrl()) ?? client.url
   const isFolder = kind === 'directory'
   const fileName = isFolder || name === cid.toString() ? '' : `?filename=${encodeURIComponent(name)}`
-  const url = `${client.link(cid, { expireAtMs }).replace(client.url, base)}${isFolder ? '/' : fileName}`
+  // The peer checks the link of such a user against the user's pins. So the link must name the pin.
+  const needsPin = !cid.equals(root) && !seesAllOwners((await client.me({ signal: context.signal })).scope)
+  const signed = needsPin ? client.link(root, { expireAtMs, path }) : client.link(cid, { expireAtMs })
+  const url = `${signed.replace(client.url, base)}${isFolder ? '/' : fileName}`
   await context.print(
     { url, cid: cid.toString(), expire_at: timeToText(expireAtMs) },
     (json) => json,
