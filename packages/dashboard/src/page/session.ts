@@ -20,6 +20,7 @@ export class Session {
   readonly #credentials = signal(saved())
   readonly #isLocked = signal(false)
   readonly #mayPin = signal(true)
+  readonly #mayRemove = signal(true)
 
   constructor(url: string) {
     this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
@@ -34,15 +35,22 @@ export class Session {
     return this.#isLocked
   }
 
-  /** Whether this person may add and remove pins. */
+  /** Whether this person may add pins. */
   get mayPin(): ReadonlySignal<boolean> {
     return this.#mayPin
+  }
+
+  /** Whether this person may remove pins. */
+  get mayRemove(): ReadonlySignal<boolean> {
+    return this.#mayRemove
   }
 
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
-      this.#mayPin.value = includesScope((await this.client.me()).scope, 'pin')
+      const { scope } = await this.client.me()
+      this.#mayPin.value = includesScope(scope, 'add')
+      this.#mayRemove.value = includesScope(scope, 'pin')
     } catch {
       // The peer still refuses what this person may not do.
     }

@@ -48,7 +48,7 @@ export function PinDetails({ pin, onClose }: { readonly pin: ListedPin; readonly
         {app.session.credentials.value !== null && <LinkLifetime days={days} onChange={setDays} />}
         <Copies pin={pin} />
         <Facts pin={pin} />
-        {app.session.mayPin.value && (
+        {app.session.mayRemove.value && (
           <button
             type="button"
             class="button danger"
