@@ -66,6 +66,7 @@ export interface Call<Path extends string = string, Query extends Options = Opti
 }
 
 export interface EndpointContext {
+  /** For a call with `onlyOwner`, it has only the pins of this owner. */
   readonly cluster: Cluster
   readonly limits: Limits
   /** The directory of the built web page. Null: there is no page. */

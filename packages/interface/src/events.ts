@@ -5,7 +5,7 @@ import type { AbortOptions } from './options.ts'
 import type { PeerId } from './peer.ts'
 import type { MemberStatus } from './peer.ts'
 import type { StoredRequest } from './pin-request.ts'
-import type { Pin } from './pin.ts'
+import type { Pin, PinRecord } from './pin.ts'
 import type { PinProgress, PinStatus } from './status.ts'
 
 /** A change of the replicated pinset. */
@@ -18,6 +18,8 @@ export type PinsetChange = {
   readonly actor?: string
   /** The owners whose requests have changed. Empty for new allocations. Missing in the HTTP API. */
   readonly owners?: readonly string[]
+  /** The record before the change. Missing for a new pin, and in the HTTP API. */
+  readonly before?: PinRecord
 } & (
   | {
       /** A new pin, or a pin with other requests or allocations. */
@@ -49,6 +51,8 @@ export type ClusterEvent =
       readonly error: string
       /** Only while content arrives. */
       readonly progress?: PinProgress
+      /** All requests for the CID. Missing if it has none, and in the HTTP API. */
+      readonly requests?: readonly StoredRequest[]
     }
   /**
    * The status of pins on this peer may have changed without `status` events: the stream has just begun, the peer was restarted, its IPFS node stopped

@@ -11,7 +11,9 @@ import { create as contentDisposition } from 'content-disposition'
 import type { IncomingHttpHeaders } from 'node:http'
 import { parse as parseRange, type Range } from 'range-parser'
 
+import { isReadable } from '../access/owner-content.ts'
 import type { ApiResponse, ResponseHeaders, Call, EndpointContext } from '../endpoint.ts'
+import { ForbiddenError } from '../failure.ts'
 import { contentPathFrom } from './content-path.ts'
 import type { ContentPath } from './content-path.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
@@ -41,7 +43,11 @@ export async function file(call: GatewayCall, { cluster: { content } }: Endpoint
 
 /** Always in a sandbox, because the address of a site has no signature. */
 export async function signedFile(call: GatewayCall, { cluster }: EndpointContext): Promise<ApiResponse<never>> {
-  const response = await contentAt(call, cluster.content, contentPathFrom(call.raw.url ?? ''))
+  const target = contentPathFrom(call.raw.url ?? '')
+  const { scope, onlyOwner: owner, signal } = call
+  if (owner !== undefined && (scope === 'add' || !(await isReadable({ cluster, owner }, target.cid, { signal }))))
+    throw new ForbiddenError('the user who made this link has removed the pin, or may not read it; ask for a new link')
+  const response = await contentAt(call, cluster.content, target)
   // Browsers must not tell the address to other servers.
   return { ...response, headers: { ...response.headers, 'referrer-policy': 'no-referrer' } }
 }

@@ -10,7 +10,7 @@ import { type Call, type Endpoint, type EndpointContext, endpointsOf, type ApiDe
 import { type Failure, ForbiddenError } from '../failure.ts'
 import { type Api, type ApiComponents, createServer } from '../server/create-server.ts'
 import { NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
-import { toResponse, askNode } from './pass-on.ts'
+import { toResponse, askNode, readOwnFromNode } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
 import { REPO_HANDLERS } from './repo.ts'
 import { uploadHandlers } from './uploads.ts'
@@ -23,7 +23,11 @@ export function createIpfsProxy(components: ApiComponents & { readonly ipfs: Ipf
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
     ...NODE_COMMANDS.map((route) => ({
       route,
-      handle: async (call: Call, context: EndpointContext) => toResponse(await askNode(ipfs, call, context)),
+      async handle(call: Call, context: EndpointContext) {
+        const { onlyOwner: owner } = call
+        if (owner === undefined || route.scope === 'list') return toResponse(await askNode(ipfs, call, context))
+        return toResponse(await readOwnFromNode(ipfs, call, { cluster: context.cluster, owner }))
+      },
     })),
     { route: REFUSED, handle: ({ params }) => refuse(String(params['*' as never])) },
   ]

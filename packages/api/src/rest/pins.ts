@@ -98,7 +98,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   async countPins(call, { cluster }) {
     await using view = await cluster.state(readOptions(call))
     let count = 0
-    if (selectsAll(call.query)) ({ count } = view)
+    if (selectsAll(call.query) && call.onlyOwner === undefined) ({ count } = view)
     else for await (const _ of selectedPins(view, call.query, { signal: call.signal })) count += 1
     return { kind: 'json', headers: revisionHeader(view), value: { count } }
   },

@@ -5,6 +5,7 @@ import { seesAllOwners } from '@pinset/model'
 import type { FastifySchema, FastifyServerOptions, RouteOptions } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
+import { createOwnerCluster } from '../access/owner-cluster.ts'
 import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition, Call, Endpoint } from '../endpoint.ts'
 import { parseQuery } from './query.ts'
@@ -30,7 +31,6 @@ export const SCHEMA_COMPILERS = {
 /** The Fastify plugin with the routes of `options.definition`. */
 export const routes = fastifyPlugin<Options>(async (app, options) => {
   const { definition, cluster, logger, page, heartbeatMs } = options
-  const context = { cluster, limits: options, page }
   const sending = { logger, heartbeatMs, slices: new TimeSlices() }
   const toRoute = (endpoint: Endpoint): RouteOptions => ({
     method: methodsOf(endpoint.route),
@@ -55,7 +55,8 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
         isAnonymous,
         signal: abortController.signal,
       } as Call
-      return await sendResponse(reply, await endpoint.handle(call, context), sending)
+      const seen = call.onlyOwner === undefined ? cluster : createOwnerCluster(cluster, call)
+      return await sendResponse(reply, await endpoint.handle(call, { cluster: seen, limits: options, page }), sending)
     },
   })
   const hasJsonBody = ({ route }: Endpoint): boolean => route.body !== null && route.body !== 'upload'

@@ -134,10 +134,16 @@ export class EventBuffer {
 
 /** About how much memory an event needs, with the text that the HTTP API keeps for the next readers. */
 function bytesOf(event: ClusterEvent): number {
-  if (event.kind !== 'pin') return 1000
-  const { name, metadata, origins } = event.pin
-  let characters = name.length
-  for (const origin of origins) characters += origin.length
-  for (const key in metadata) characters += key.length + (metadata[key]?.length ?? 0)
-  return 2300 + 2 * characters
+  const before = 'before' in event ? event.before.requests : []
+  const after = 'requests' in event ? event.requests : []
+  // A new pin shares its options with its only request.
+  const options = event.kind === 'pin' ? [event.pin, ...after.slice(1), ...before] : [...after, ...before]
+  let bytes = event.kind === 'pin' ? 1800 : 1000
+  for (const { name, metadata, origins } of options) {
+    let characters = name.length
+    for (const origin of origins) characters += origin.length
+    for (const key in metadata) characters += key.length + (metadata[key]?.length ?? 0)
+    bytes += 500 + 2 * characters
+  }
+  return bytes
 }

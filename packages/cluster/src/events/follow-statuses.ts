@@ -1,5 +1,5 @@
 /** Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing while nobody reads. */
-import type { ClusterEvent, Consensus, PeerId, Rpc } from '@pinset/interface'
+import type { ClusterEvent, Consensus, PeerId, PinRecord, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -30,7 +30,7 @@ export function followStatuses(
     report(
       cids.flatMap((cid, at) => {
         const info = infos[at]
-        return info === undefined ? [] : statusEvent({ peerId, cid, name: records[at]?.pin.name ?? '' }, info)
+        return info === undefined ? [] : statusEvent({ peerId, cid }, records[at], info)
       }),
     )
     return last
@@ -56,8 +56,10 @@ export function followStatuses(
 }
 
 function statusEvent(
-  pin: { readonly peerId: PeerId; readonly cid: CID; readonly name: string },
+  pin: { readonly peerId: PeerId; readonly cid: CID },
+  record: PinRecord | undefined,
   { status, error, progress }: PinInfoResponse,
 ): ClusterEvent {
-  return { kind: 'status', ...pin, status, error, ...(progress === undefined ? {} : { progress }) }
+  const named = record === undefined ? { name: '' } : { name: record.pin.name, requests: record.requests }
+  return { kind: 'status', ...pin, ...named, status, error, ...(progress === undefined ? {} : { progress }) }
 }

@@ -117,6 +117,7 @@ export class PinTable {
         ? { kind: 'unpin', revision, owners, cid, name }
         : { kind: 'pin', revision, owners, pin: after.pin, requests: after.requests, isNew: before === undefined }
     if (isUpload && change.kind === 'pin') change.isUpload = true
+    if (before !== undefined) change.before = before
     if (actor !== '') change.actor = actor
     const last = this.history.at(-1)
     if (last?.revision === revision) last.more = true

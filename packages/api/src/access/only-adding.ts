@@ -1,0 +1,60 @@
+/** What a token with the scope `add` may write. Whoever steals it must not be able to destroy or publish what its owner has pinned. */
+import type {
+  AbortOptions,
+  Committed,
+  PinOptions,
+  PinOutcome,
+  PinRequest,
+  PinWriteOptions,
+  StoredRequest,
+} from '@pinset/interface'
+import { isWeaker, withOptions } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { ForbiddenError } from '../failure.ts'
+import { checkOwner, findOwn, type Owned } from './owner-view.ts'
+import { pinOwn } from './owner-writes.ts'
+
+/** Like `Cluster.pin`. An existing request only gets more copies, more blocks or a later expiry. */
+export async function addRequest(owned: Owned, request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+  const { cid, name } = request
+  checkOwner(owned, request.owner)
+  await checkStaysPrivate(owned, request, options)
+  for (;;) {
+    const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal: options.signal })).records
+    const named = record?.requests.filter((each) => each.name === name) ?? []
+    const [present] = options.isNew === true ? [] : named.toSorted((a, b) => b.createdMs - a.createdMs)
+    // The next upload would inherit it.
+    if (request.keep && request.keep !== present?.keep) throw onlyAdds('set how many versions stay')
+    if (record === undefined || present === undefined) return await pinOwn(owned, request, { ...options, isNew: true })
+    // A repeated call finds the request of the first one, so it needs no key.
+    const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
+    const written = await pinOwn(owned, strengthened(present, request), { ...options, ...condition })
+    if (written.outcome.kind !== 'conflict' || options.ifModifiedIndex !== undefined) return written
+  }
+}
+
+function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
+  const { replicationFactorMin, replicationFactorMax, mode, expireAtMs } = asked
+  const visibility = present.visibility ?? 'public'
+  const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
+  if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
+  if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
+  return { ...next, visibility, pinUpdate: null }
+}
+
+/** @throws {ForbiddenError} when the request would publish a private pin of the owner. */
+export async function checkStaysPrivate(
+  owned: Owned,
+  { cid, visibility }: { readonly cid: CID } & Pick<PinOptions, 'visibility'>,
+  { signal }: AbortOptions = {},
+): Promise<void> {
+  if (visibility !== 'public') return
+  const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
+  if (record?.pin.visibility === 'private') throw onlyAdds('publish a private pin')
+}
+
+/** @param action - for example `remove a pin`. */
+export function onlyAdds(action: string): ForbiddenError {
+  return new ForbiddenError(`this token has the scope "add", so it cannot ${action}; use a token with the scope "pin"`)
+}

@@ -1,0 +1,99 @@
+/**
+ * The cluster that handlers get for a user with the scope `pin` or `add`. It has only the pins of one owner, so a new route is safe by default.
+ *
+ * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner may do with it.
+ */
+import type { AddEntry, Cluster, ClusterPeers, ClusterPins, User } from '@pinset/interface'
+import { entriesFromSource } from '@pinset/model'
+
+import { ForbiddenError } from '../failure.ts'
+import { createQuotaMeter } from '../upload/quota.ts'
+import { addRequest, onlyAdds } from './only-adding.ts'
+import { ownContent } from './owner-content.ts'
+import { countOwn, withOwnCounts } from './owner-counts.ts'
+import { ownEvents, withoutCounts } from './owner-events.ts'
+import { ownStatus, ownStatuses, recoverOwn } from './owner-status.ts'
+import { countOwnPins, findOwn, needsAllPins, openOwnView, type Owned } from './owner-view.ts'
+import { pinManyOwn, pinOwn, unpinOwn } from './owner-writes.ts'
+
+/** Creates the cluster for one request of this user. Methods that the user may not call throw `ForbiddenError`. */
+export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User, 'owner' | 'scope'>): Cluster {
+  const owned = { cluster, owner }
+  return {
+    ...peerMethods(owned),
+    ...pinMethods(owned, scope === 'pin'),
+    get invitations() {
+      return needsAdmin()
+    },
+    get users() {
+      return needsAdmin()
+    },
+    newSecret: needsAdmin,
+    version: () => cluster.version(),
+    alerts: () => cluster.alerts(),
+    traffic: () => cluster.traffic(),
+    ready: (options) => cluster.ready(options),
+    clusterStatus() {
+      const status = cluster.clusterStatus()
+      return { ...status, members: withoutCounts(status.members) }
+    },
+    metrics: () => Promise.reject(needsAllPins()),
+    watch: (options) => ownEvents(cluster.watch(options), owner),
+  }
+}
+
+function peerMethods(owned: Owned): ClusterPeers {
+  const { cluster } = owned
+  return {
+    id: async (options) => withOwnCounts(await cluster.id(options), await countOwn(owned, { ...options, local: true })),
+    async *peers(options) {
+      const [infos, counts] = await Promise.all([Array.fromAsync(cluster.peers(options)), countOwn(owned, options)])
+      for (const info of infos) yield withOwnCounts(info, counts)
+    },
+    links: (options) => cluster.links(options),
+    identify: needsAdmin,
+    addPeer: needsAdmin,
+    rmPeer: needsAdmin,
+    changeMember: needsAdmin,
+    rebalance: needsAdmin,
+    transferLeadership: needsAdmin,
+  }
+}
+
+/** @param mayChange - false for the scope `add`. */
+function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
+  const { cluster, owner } = owned
+  return {
+    checkPinOptions: (options) => cluster.checkPinOptions(options),
+    pin: (request, options) => (mayChange ? pinOwn : addRequest)(owned, request, options),
+    pinMany(requests, options) {
+      if (!mayChange) throw onlyAdds('import a list')
+      return options?.adopt === true ? needsAdmin() : pinManyOwn(owned, requests, options)
+    },
+    unpin: (cid, options) => (mayChange ? unpinOwn(owned, cid, options) : Promise.reject(onlyAdds('remove a pin'))),
+    find: (cids, options) => findOwn(owned, cids, options),
+    state: (options) => openOwnView(owned, options),
+    status: (cid, options) => ownStatus(owned, cid, options),
+    statusAll: (filter) => ownStatuses(owned, filter),
+    recover: (cid, options) => recoverOwn(owned, cid, options),
+    copies: async (options) => (await countOwn(owned, options)).copies,
+    verify: async (options) => ({ ...(await cluster.verify(options)), pins: await countOwnPins(owned, options) }),
+    content: ownContent(owned, mayChange),
+    async *createImportStream(source, options = {}) {
+      const meter = await createQuotaMeter(cluster, owner, options)
+      const entries = async function* (): AsyncGenerator<AddEntry> {
+        for await (const entry of entriesFromSource(source))
+          yield entry.content === undefined ? entry : { ...entry, content: meter(entry.content) }
+      }
+      yield* cluster.createImportStream(entries(), options)
+    },
+    setReplication: needsAdmin,
+    setDefaultVisibility: needsAdmin,
+    collectGarbage: needsAdmin,
+    verifyContent: needsAdmin,
+  }
+}
+
+function needsAdmin(): never {
+  throw new ForbiddenError('this needs the scope "admin"; ask an administrator')
+}

@@ -1,0 +1,79 @@
+/**
+ * The content that one owner may read: the DAGs of the owner's pins.
+ *
+ * Public pins of others are not readable, because the response would tell that the cluster pins them. Content of the IPFS network is not readable
+ * either, because the peer would store it outside of every quota. The owner can pin such content first.
+ */
+import { type AbortOptions, type ContentOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
+
+import { onlyAdds } from './only-adding.ts'
+import { findOwn, type Owned } from './owner-view.ts'
+
+/** Like `Cluster.content`, for one request. */
+export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
+  const { content } = owned.cluster
+  /** Results of `stat`. They are below a pin of the owner, so the handler may go on with them. */
+  const found = new Set<string>()
+  const check = async (cid: CID, options: ContentOptions = {}, isOneBlock = false): Promise<void> => {
+    if (!mayRead) throw onlyAdds('read content')
+    if (!found.has(cid.toString()) && !(await isReadable(owned, cid, { ...options, isOneBlock }))) throw notOwn(cid)
+  }
+  return {
+    async stat(cid, options) {
+      await check(cid, options)
+      const stat = await content.stat(cid, options)
+      found.add(stat.cid.toString())
+      return stat
+    },
+    async *cat(cid, options) {
+      await check(cid, options)
+      yield* content.cat(cid, options)
+    },
+    async *get(cid, options) {
+      await check(cid, options, options?.format === 'raw' && !options.path)
+      yield* content.get(cid, options)
+    },
+    async *list(cid, options) {
+      await check(cid, options)
+      yield* content.list(cid, options)
+    },
+    async *blocks(cids, options = {}) {
+      const { pin } = options
+      if (pin === undefined) for (const cid of cids) await check(cid, options, true)
+      else await check(pin, options, cids.every((cid) => cid.toV1().equals(pin.toV1())))
+      yield* content.blocks(cids, { ...options, within: pin })
+    },
+    // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.
+    has: (cids, options) => content.has(cids, options),
+    resolve: (path, options) => content.resolve(path, options),
+  }
+}
+
+/** Whether the owner has a pin of this CID. @param options.isOneBlock - only the first block is read, so a direct pin is enough. */
+export async function isReadable(
+  owned: Owned,
+  cid: CID,
+  { isOneBlock = false, signal }: AbortOptions & { readonly isOneBlock?: boolean },
+): Promise<boolean> {
+  const { records } = await findOwn(owned, versionsOf(cid), { signal })
+  const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || isOneBlock || cid.code === raw.code
+  return records.some((record) => record !== undefined && isEnough(record.pin))
+}
+
+/** The error for a CID that is not readable. */
+export function notOwn(cid: CID): NotFoundError {
+  return new NotFoundError(
+    `you may read only your own pins, and ${cid.toString()} is none; give the CID of your pin with a path, or pin this CID first`,
+  )
+}
+
+/** The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0. */
+function versionsOf(cid: CID): readonly CID[] {
+  try {
+    return [cid.toV1(), cid.toV0()]
+  } catch {
+    return [cid]
+  }
+}

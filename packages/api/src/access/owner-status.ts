@@ -1,0 +1,102 @@
+/** The status of the pins of one owner. */
+import type { AbortOptions, GlobalPinInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { findOwn, openOwnView, type Owned } from './owner-view.ts'
+
+/** Each page waits once for a member that does not respond. */
+const CIDS_IN_PAGE = 2048
+const INFOS_IN_BATCH = 128
+/** The list of all pins needs no request to the members for a complete pin. So it is quicker for an owner with this share of the pinset. */
+const LARGE_SHARE = 0.25
+
+/** Like `Cluster.status`. */
+export async function ownStatus(owned: Owned, cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
+  const [info] = await narrowed(owned, [await owned.cluster.status(cid, options)], options.signal)
+  return info ?? unpinned(owned, cid, options)
+}
+
+/** Like `Cluster.recover`. Does nothing for the pins of others. */
+export async function recoverOwn(owned: Owned, cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
+  const [own] = (await findOwn(owned, [cid], { signal: options.signal })).records
+  const infos = own === undefined ? [] : [await owned.cluster.recover(cid, options)]
+  const [info] = await narrowed(owned, infos, options.signal)
+  return info ?? unpinned(owned, cid, options)
+}
+
+/** Like `Cluster.statusAll`. */
+export async function* ownStatuses(owned: Owned, filter: StatusFilter = {}): AsyncGenerator<GlobalPinInfo> {
+  const { statuses, cids, signal } = filter
+  for await (const batch of batchesOf(candidates(owned, filter))) {
+    const own = await narrowed(owned, batch, signal)
+    for (const [at, { cid }] of batch.entries()) {
+      const info = own[at] ?? (cids && unpinned(owned, cid, filter))
+      if (info !== undefined && (statuses === undefined || info.peers.some(({ status }) => statuses.includes(status))))
+        yield info
+    }
+  }
+}
+
+/** All wanted pins of the owner, and perhaps others. */
+async function* candidates(owned: Owned, filter: StatusFilter): AsyncGenerator<GlobalPinInfo> {
+  const { cluster } = owned
+  // Whether a given CID is listed must not depend on the status of another owner's pin.
+  const { statuses: _statuses, ...unfiltered } = filter
+  if (filter.cids !== undefined) return yield* cluster.statusAll(unfiltered)
+  if (await hasLargeShare(owned, filter)) return yield* cluster.statusAll(filter)
+  for (let after: CID | undefined; ;) {
+    const cids = await pageOf(owned, after, filter)
+    if (cids.length > 0) yield* cluster.statusAll({ ...filter, cids })
+    if (cids.length < CIDS_IN_PAGE) return
+    after = cids.at(-1)
+  }
+}
+
+async function hasLargeShare({ cluster, owner }: Owned, options: PinStatusOptions): Promise<boolean> {
+  await using view = await cluster.state(options)
+  return (await view.usage(owner)).pins > Math.max(CIDS_IN_PAGE, LARGE_SHARE * view.count)
+}
+
+async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOptions): Promise<readonly CID[]> {
+  await using view = await openOwnView(owned, options)
+  const range = { limit: CIDS_IN_PAGE, signal: options.signal, ...(after && { after }) }
+  return await Array.fromAsync(view.pins(range), ({ pin }) => pin.cid)
+}
+
+async function* batchesOf(infos: AsyncIterable<GlobalPinInfo>): AsyncGenerator<readonly GlobalPinInfo[]> {
+  let batch: GlobalPinInfo[] = []
+  for await (const info of infos) {
+    if (batch.push(info) < INFOS_IN_BATCH) continue
+    yield batch
+    batch = []
+  }
+  if (batch.length > 0) yield batch
+}
+
+/** The infos with the name and the options of the owner. Undefined: the owner does not pin this CID. */
+async function narrowed(
+  owned: Owned,
+  infos: readonly GlobalPinInfo[],
+  signal: AbortOptions['signal'],
+): Promise<readonly (GlobalPinInfo | undefined)[]> {
+  const cids = infos.map(({ cid }) => cid)
+  const { records, revision } = await findOwn(owned, cids, { signal })
+  return infos.map((info, at) => {
+    const pin = records[at]?.pin
+    if (pin === undefined) return undefined
+    const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
+    const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
+    return { cid, name, allocations, origins, metadata, createdMs, ...known, peers: info.peers, revision }
+  })
+}
+
+/** The same for every CID that the owner does not pin. */
+function unpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOptions): GlobalPinInfo {
+  const { members, peerId: self, appliedIndex: revision } = cluster.clusterStatus()
+  const nowMs = Date.now()
+  const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: '', attemptCount: 0, priorityPin: false }
+  const peers = members
+    .filter(({ peerId }) => !local || peerId === self)
+    .map(({ peerId, name }) => ({ ...nothing, peerId, peerName: name, status: 'unpinned' as const, timestampMs: nowMs }))
+  return { cid, name: '', allocations: [], origins: [], createdMs: nowMs, metadata: {}, peers, revision }
+}

@@ -1,0 +1,102 @@
+/** The pinset as one owner sees it. A CID that only other owners pin looks like a CID that nobody pins. */
+import type { AbortOptions, Cluster, FoundPins, IndexedRequest, PinRecord, PinsetView, PinsOptions, ReadOptions } from '@pinset/interface'
+import { ownedBy } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { ForbiddenError } from '../failure.ts'
+
+/** Each needs about 600 bytes. */
+const MAX_SORTED_REQUESTS = 20_000
+
+/** The whole cluster, and the owner for whom it is read. */
+export interface Owned {
+  readonly cluster: Cluster
+  readonly owner: string
+}
+
+/** Like `Cluster.find`. */
+export async function findOwn({ cluster, owner }: Owned, cids: readonly CID[], options?: ReadOptions): Promise<FoundPins> {
+  const { revision, records } = await cluster.find(cids, options)
+  return { revision, records: records.map((record) => ownedBy(record, owner)) }
+}
+
+/** Like `Cluster.state`. Lists use the index of owners or of names, so they never read the whole pinset. */
+export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<PinsetView> {
+  const { cluster, owner } = owned
+  const view = await cluster.state(options)
+  return {
+    revision: view.revision,
+    get count(): never {
+      throw needsAllPins()
+    },
+    get allocatedPeers(): never {
+      throw needsAllPins()
+    },
+    held() {
+      throw needsAllPins()
+    },
+    pins(range) {
+      if (range?.select?.by === 'owner') checkOwner(owned, range.select.owner)
+      return ownPins(view, owner, range)
+    },
+    requests(select, reading) {
+      if (select.by === 'successor') throw needsAllPins()
+      checkOwner(owned, select.owner)
+      if (select.by === 'name' && select.name === undefined) return ownNames(view, owner, reading)
+      return view.requests({ ...select, owner }, reading)
+    },
+    find: async (cids) => (await view.find(cids)).map((record) => ownedBy(record, owner)),
+    usage: async (asked) => await view.usage(checkOwner(owned, asked)),
+    async *usages() {
+      yield await view.usage(owner)
+    },
+    close: () => view.close(),
+    [Symbol.asyncDispose]: () => view.close(),
+  }
+}
+
+async function* ownPins(
+  view: PinsetView,
+  owner: string,
+  { select, limit = Infinity, ...range }: PinsOptions = {},
+): AsyncGenerator<PinRecord> {
+  if (select?.by === 'due') throw needsAllPins()
+  let count = 0
+  for await (const record of view.pins({ ...range, select: select?.by === 'name' ? select : { by: 'owner', owner } })) {
+    const own = ownedBy(record, owner)
+    if (own === undefined) continue
+    if (select?.by === 'name' && !own.requests.some(({ name }) => name === select.name)) continue
+    if (select?.by === 'allocation' && !own.pin.allocations.includes(select.peerId)) continue
+    if (count >= limit) return
+    count += 1
+    yield own
+  }
+}
+
+/** The index of names has all owners. So the few requests of one owner are sorted in memory. */
+async function* ownNames(view: PinsetView, owner: string, options?: AbortOptions): AsyncGenerator<IndexedRequest> {
+  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) return yield* view.requests({ by: 'name', owner }, options)
+  const requests = await Array.fromAsync(view.requests({ by: 'owner', owner }, options))
+  const named = requests.flatMap((request) => (request.name === '' ? [] : { request, key: Buffer.from(request.name) }))
+  for (const { request } of named.sort((a, b) => a.key.compare(b.key))) yield request
+}
+
+/** The number of CIDs that the owner pins. */
+export async function countOwnPins(owned: Owned, { signal }: AbortOptions = {}): Promise<number> {
+  await using view = await openOwnView(owned, { signal })
+  let count = 0
+  for await (const _ of view.pins({ signal })) count += 1
+  return count
+}
+
+/** @returns the owner. @throws {ForbiddenError} when the caller has asked for another one. */
+export function checkOwner({ owner }: Owned, asked: string | undefined): string {
+  if ((asked ?? owner) === owner) return owner
+  throw new ForbiddenError('you may use only your own pins; leave out the owner, or ask an administrator')
+}
+
+export function needsAllPins(): ForbiddenError {
+  return new ForbiddenError(
+    'this is about the pins of all users, and you see only your own. An administrator can create a user with `pinset users add NAME --scope read`',
+  )
+}

@@ -1,0 +1,70 @@
+/** The writes of one owner. They never change the requests of another owner. */
+import {
+  type AbortOptions,
+  type Committed,
+  type ListedPin,
+  NotFoundError,
+  type PinListOptions,
+  type PinManyProgress,
+  type PinOutcome,
+  type PinRequest,
+  type PinWriteOptions,
+  type UnpinOptions,
+  type UnpinOutcome,
+  type WriteOptions,
+} from '@pinset/interface'
+import { ownedBy } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { checkOwner, findOwn, type Owned } from './owner-view.ts'
+
+/** Like `Cluster.pin`. */
+export async function pinOwn(owned: Owned, request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+  const own = await asOwn(owned, request, options)
+  return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))
+}
+
+/** Like `Cluster.unpin`. */
+export async function unpinOwn(owned: Owned, cid: CID, options: UnpinOptions = {}): Promise<Committed<UnpinOutcome>> {
+  const owner = checkOwner(owned, options.owner)
+  return await writeIf(owned, cid, { ...options, owner }, (condition) => owned.cluster.unpin(cid, condition))
+}
+
+/** Like `Cluster.pinMany`. The list ends at a request of another owner. */
+export function pinManyOwn<Request extends ListedPin>(
+  owned: Owned,
+  requests: AsyncIterable<Request>,
+  options: PinListOptions = {},
+): AsyncIterable<PinManyProgress<Request>> {
+  const own = async function* (): AsyncGenerator<Request> {
+    for await (const request of requests) yield await asOwn(owned, request, options)
+  }
+  return owned.cluster.pinMany(own(), { ...options, onlyOwner: owned.owner })
+}
+
+async function asOwn<Request extends PinRequest>(owned: Owned, request: Request, { signal }: AbortOptions): Promise<Request> {
+  const { pinUpdate } = request
+  // The leader lets the owner of the administrators copy the options of any pin.
+  if (pinUpdate !== null && owned.owner === '') {
+    const { records } = await findOwn(owned, [pinUpdate], { consistency: 'linearizable', signal })
+    if (records[0] === undefined)
+      throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
+  }
+  return { ...request, owner: checkOwner(owned, request.owner) }
+}
+
+/** For an owner without a request, the modified index of a CID is 0. This translates the condition and the conflict. */
+export async function writeIf<Options extends WriteOptions, Outcome extends { readonly kind: string }>(
+  { cluster, owner }: Owned,
+  cid: CID,
+  options: Options,
+  write: (options: Options) => Promise<Committed<Outcome>>,
+): Promise<Committed<Outcome | { readonly kind: 'conflict'; readonly modifiedIndex: number }>> {
+  const { ifModifiedIndex, signal } = options
+  if (ifModifiedIndex === undefined) return await write(options)
+  const { records, revision } = await cluster.find([cid], { consistency: 'linearizable', signal })
+  const [record] = records
+  const isForeign = record !== undefined && ownedBy(record, owner) === undefined
+  if (isForeign && ifModifiedIndex !== 0) return { outcome: { kind: 'conflict', modifiedIndex: 0 }, revision }
+  return await write(isForeign ? { ...options, ifModifiedIndex: record.modifiedIndex } : options)
+}

@@ -1,0 +1,120 @@
+/** Sends every route of every API to a real peer, as a user who sees only one owner. The request names the pin of another owner. */
+import { PINNING_SERVICE, REST, type RouteDefinition, signedPath } from '@pinset/endpoints'
+import { includesScope, requestIdOf } from '@pinset/model'
+import { CID } from 'multiformats/cid'
+import { afterAll, describe, expect, it } from 'vitest'
+
+import { NODE_COMMANDS, PIN_COMMANDS, REPO_COMMANDS, UPLOAD_COMMANDS } from '../../api/src/ipfs-proxy/commands.ts'
+import { multipart, type RawRequest } from '../../api/test/api-fixture.ts'
+import { cidText } from '../../api/test/fake-peers.ts'
+import { type ApiName, startOwnersPeer } from './owners-fixture.ts'
+
+/**
+ * - `hides`: the response is the same as for a CID that nobody pins, except for the CID and for times.
+ * - `pins`: the user gets an own pin. It may tell that the cluster stores the content.
+ * - `refuses`: the status is 403.
+ */
+type Decision = 'hides' | 'pins' | 'refuses'
+
+/** Every route that the scope `pin` reaches needs a decision here. */
+const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = {
+  api: {
+    hides: `
+      unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility pins countPins getPin statusAll status recover recoverAll
+      requests changeRequest rmRequest prune rollback file signedFile list blocks
+      id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
+    pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
+    refuses: 'metrics',
+  },
+  pinningService: { hides: 'requests request replaceRequest removeRequest', pins: 'addRequest' },
+  ipfsProxy: {
+    hides: `
+      pinRm pinUpdate pinLs repoStat id version name/resolve
+      block/get block/stat cat dag/export dag/get dag/resolve dag/stat get ls refs resolve`,
+    pins: 'pinAdd add blockPut dagPut dagImport',
+  },
+}
+const TABLES: Readonly<Record<ApiName, Readonly<Record<string, RouteDefinition>>>> = {
+  api: REST,
+  pinningService: PINNING_SERVICE,
+  ipfsProxy: {
+    ...PIN_COMMANDS,
+    ...UPLOAD_COMMANDS,
+    ...REPO_COMMANDS,
+    ...Object.fromEntries(NODE_COMMANDS.map((route) => [route.path.slice('/api/v0/'.length), route])),
+  },
+}
+const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>
+  Object.entries(table)
+    .filter(([, { scope }]) => scope !== 'admin' && scope !== 'open')
+    .map(([name, route]) => ({ api: api as ApiName, name, route })),
+)
+
+const peer = await startOwnersPeer()
+afterAll(() => peer.stop())
+const { cluster, ask } = peer
+
+const { '': folder = '', 'hush.txt': file = '' } = await peer.add('bob', 'name=hush&meta-hush=hush', {
+  'hush.txt': 'hush',
+})
+await ask('bob', `POST /pins/${file}?name=hush-file&meta-hush=hush&visibility=public`)
+const unknown = await cidText('nobody pins this')
+const requestsOfBob = async () =>
+  (await cluster.find([CID.parse(file), CID.parse(folder)])).records.map((record) =>
+    record?.requests.filter(({ owner }) => owner === 'bob'),
+  )
+const before = await requestsOfBob()
+
+function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid: string): [string, RawRequest] {
+  const [, , signature = ''] = signedPath(peer.tokens[user], CID.parse(cid), Date.now() + 600_000).split('/')
+  const id = before[0]?.map(requestIdOf)[0]?.replace(file, cid) ?? ''
+  const values: Readonly<Record<string, string>> = { cid, id, signature, name: 'ping', '*': cid }
+  const path = route.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
+  const query = new URLSearchParams(api === 'ipfsProxy' && route.path !== '/api/v0/id' ? { arg: cid } : {})
+  if (route.path.endsWith('/update')) query.append('arg', cid)
+  if (route.path === '/events') query.set('after', String(firstRevision))
+  if (route.path.startsWith('/names/')) query.set('name', cid === file ? 'hush-file' : 'nothing')
+  if (route.path.endsWith('/visibility')) query.set('visibility', 'private')
+  for (const name of ['cids', 'cid']) if (name in route.query) query.set(name, cid)
+  let request: RawRequest = {}
+  if (route.stream === 'upload')
+    request = route.path === '/pins' ? { body: `${cid}\n` } : multipart([{ path: 'a', content: '"a"' }])
+  else if (route.body !== null && route.body !== 'upload')
+    request = { body: JSON.stringify(api === 'api' ? { cids: [cid] } : { cid }) }
+  return [`${route.method} ${path}?${query.toString()}`, request]
+}
+const firstRevision = cluster.clusterStatus().appliedIndex - 2
+
+async function removePinsOfAlice(): Promise<void> {
+  await using view = await cluster.state()
+  for await (const { cid } of view.requests({ by: 'owner', owner: 'alice' })) await cluster.unpin(cid, { owner: 'alice' })
+}
+
+describe('the routes for users who see only their own pins', () => {
+  it.each(ROUTES)('$api $name tells nothing about the pin of another owner, and leaves it', async ({ api, name, route }) => {
+    const [decision] = Object.entries(DECISIONS[api]).find(([, names]) => names.split(/\s+/u).includes(name)) ?? []
+    expect(decision, 'decide what this route shows to a user with the scope `pin`').toBeDefined()
+    for (const user of ['alice', 'ci'] as const) {
+      const respond = async (cid: string): Promise<{ status: number; text: string }> => {
+        const [line, request] = sample(route, api, user, cid)
+        const { status, text } = await ask(user, line, { ...request, api })
+        await removePinsOfAlice()
+        return { status, text: text.replaceAll(cid, 'CID').replaceAll(/hush-file|nothing/gu, (part) => (route.path.startsWith('/names/') ? 'NAME' : part)) }
+      }
+      const shared = await respond(file)
+      expect(shared.text).not.toMatch(new RegExp(`hush|bob|${folder}`, 'u'))
+      const isAllowed = user === 'alice' || (route.scope !== 'link' && includesScope('add', route.scope as 'add'))
+      if (decision === 'refuses' || !isAllowed) expect(shared.status).toBe(403)
+      else if (decision === 'pins') expect(shared.status, shared.text).not.toBe(403)
+      else expect(comparable(shared, name)).toEqual(comparable(await respond(unknown), name))
+    }
+    expect(await requestsOfBob()).toEqual(before)
+  })
+})
+
+/** These responses have no CID in the request, and change by themselves. `owners.test.ts` checks their numbers. */
+const CHANGING = new Set(['id', 'peers', 'cluster', 'events', 'bandwidth', 'monitorMetric', 'repoStat', 'verify'])
+
+function comparable({ status, text }: { status: number; text: string }, name: string): unknown {
+  return CHANGING.has(name) ? status : [status, text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/gu, 'TIME')]
+}

@@ -1,0 +1,200 @@
+/** What each scope sees and may do on a real peer. alice and bob pin one CID together. */
+import { signedPath } from '@pinset/endpoints'
+import { CID } from 'multiformats/cid'
+import { afterAll, describe, expect, it } from 'vitest'
+
+import { json, lines, multipart } from '../../api/test/api-fixture.ts'
+import { cidText } from '../../api/test/fake-peers.ts'
+import { createClient } from '../../client/src/index.ts'
+import { startOwnersPeer, type UserName } from './owners-fixture.ts'
+
+const peer = await startOwnersPeer()
+afterAll(() => peer.stop())
+const { cluster, ask, add } = peer
+const clientOf = (user: UserName) => createClient({ url: peer.urls.api, token: peer.tokens[user] })
+const statusOf = async (user: UserName, line: string): Promise<number> => (await ask(user, line)).status
+const WAIT = { timeout: 15_000 }
+
+const { '': shared = '' } = await add('alice', 'name=of-alice&meta-a=1', { 'both.txt': 'both' })
+await add('bob', 'name=of-bob&meta-b=2&visibility=public', { 'both.txt': 'both' })
+const { '': ofBob = '', 'b.txt': fileOfBob = '' } = await add('bob', 'name=only-bob', { 'b.txt': 'only bob' })
+
+/** The stored requests for a CID. */
+const stored = async (cid: string) => (await cluster.find([CID.parse(cid)])).records[0]?.requests ?? []
+
+describe('a CID that two owners pin', () => {
+  it.each([
+    ['alice', 'of-alice', { a: '1' }, /bob|"b"/u],
+    ['ci', 'of-alice', { a: '1' }, /bob|"b"/u],
+    ['bob', 'of-bob', { b: '2' }, /alice|"a"/u],
+  ] as const)('shows %s the own name and options', async (user, name, metadata, foreign) => {
+    for (const path of [`/allocations/${shared}`, `/pins/${shared}`, `/pins?cids=${shared}`, `/requests?cid=${shared}`])
+      expect(lines(await ask(user, `GET ${path}`)), path).toMatchObject([{ name, metadata }])
+    const lists = ['/allocations', '/pins', '/requests', '/pins?search=of-', `/allocations?name=${name}`]
+    const responses = await Promise.all([
+      ...lists.map((path) => ask(user, `GET ${path}`)),
+      ask(user, `POST /pins/${shared}/recover`),
+      ask(user, 'POST /api/v0/pin/ls?names=true'),
+      ask(user, 'GET /pins?status=queued,pinning,pinned', { api: 'pinningService' }),
+    ])
+    for (const { text } of responses) {
+      expect(text).toContain(name)
+      expect(text).not.toMatch(foreign)
+    }
+  })
+
+  it('is not found by the name or the metadata of the other owner', async () => {
+    for (const query of ['name=of-bob', 'search=bob', 'meta-b=2'])
+      for (const path of ['/allocations', '/pins']) expect(await statusOf('alice', `GET ${path}?${query}`)).toBe(204)
+    for (const line of ['GET /requests', `POST /pins/${shared}`, `DELETE /pins/${shared}`])
+      expect(await statusOf('alice', `${line}?owner=bob`), line).toBe(403)
+  })
+
+  it.each(['reader', 'root'] as const)('shows %s both requests, and all content', async (user) => {
+    const owners = lines(await ask(user, `GET /requests?cid=${shared}`)).map(({ owner }) => String(owner))
+    expect(owners.toSorted()).toEqual(['alice', 'bob'])
+    expect((await ask(user, `GET /ipfs/${fileOfBob}`)).text).toBe('only bob')
+    expect(await statusOf(user, 'GET /metrics')).toBe(200)
+  })
+
+  it('keeps the request of bob whatever alice does with hers', async () => {
+    const { '': cid = '' } = await add('bob', 'name=kept', { 'kept.txt': 'kept' })
+    const before = await stored(cid)
+    for (const line of [
+      `POST /pins/${cid}?if-modified-index=0&name=kept&expire-in=1h&mode=direct`,
+      `POST /pins/${cid}/visibility?visibility=private`,
+      `DELETE /pins/${cid}`,
+      `POST /api/v0/pin/add?arg=${cid}`,
+      `POST /api/v0/pin/rm?arg=${cid}`,
+    ])
+      expect(await statusOf('alice', line), line).toBe(200)
+    expect(await stored(cid)).toEqual(before)
+    await ask('bob', `DELETE /pins/${cid}`)
+  })
+
+  it('stays with the other owner when a list replaces the pins of one', async () => {
+    const { '': extra = '' } = await add('bob', 'name=extra', { 'extra.txt': 'extra' })
+    const before = await stored(shared)
+    const list = (await ask('bob', 'GET /allocations')).text.split('\n').filter((line) => !line.includes(extra))
+    const { '': ofAlice = '' } = await add('alice', 'name=stays', { 'stays.txt': 'stays' })
+    for (const query of ['replace=true&dry-run=true', 'replace=true'])
+      expect((await ask('bob', `POST /pins?${query}`, { body: list.join('\n') })).text).not.toMatch(/alice|stays/u)
+    expect([(await stored(extra)).length, (await stored(ofAlice)).length]).toEqual([0, 1])
+    expect((await stored(shared)).find(({ owner }) => owner === 'alice')).toEqual(before.find(({ owner }) => owner === 'alice'))
+    await ask('alice', `DELETE /pins/${ofAlice}`)
+  })
+})
+
+describe('counts', () => {
+  it.each(['alice', 'bob', 'reader'] as const)('are those of the pins that %s sees', async (user) => {
+    const client = clientOf(user)
+    const { length } = lines(await ask(user, 'GET /allocations'))
+    expect(json(await ask(user, 'GET /allocations/count'))).toEqual({ count: length })
+    expect(await client.copies()).toMatchObject({ total: length })
+    expect(await client.verify()).toMatchObject({ pins: length })
+    await expect.poll(async () => (await client.id()).pins?.byStatus.pinned, WAIT).toBe(length)
+    expect((await Array.fromAsync(client.peers()))[0]?.pins?.byStatus.pinned).toBe(length)
+  })
+})
+
+describe('content', () => {
+  it('is readable below an own pin, on every API', async () => {
+    expect((await ask('bob', `GET /ipfs/${ofBob}/b.txt`)).text).toBe('only bob')
+    expect((await ask('bob', `GET /ls/${ofBob}`)).text).toContain('b.txt')
+    expect((await ask('bob', `GET /blocks?pin=${ofBob}&cids=${fileOfBob}`)).text).toBe('\0\0\0\bonly bob')
+    expect((await ask('bob', `POST /api/v0/cat?arg=/ipfs/${ofBob}/b.txt`)).text).toBe('only bob')
+  })
+
+  it('is not readable beside an own pin', async () => {
+    expect((await ask('alice', `GET /blocks?pin=${shared}&cids=${fileOfBob}`)).text).toBe('\0\0\0\0')
+    for (const query of [`arg=${shared}/both.txt&arg=${fileOfBob}`, `arg=/ipfs/${shared}/../${fileOfBob}`]) {
+      const { status, text } = await ask('alice', `POST /api/v0/cat?${query}`)
+      expect([status >= 400, text.includes('only bob')]).toEqual([true, false])
+    }
+    const inBody = multipart([{ path: 'stdin', content: fileOfBob }])
+    expect((await ask('alice', 'POST /api/v0/cat', inBody)).status).toBe(400)
+    expect((await ask('alice', `POST /api/v0/cat?arg=${shared}/both.txt`, inBody)).text).toBe('both')
+  })
+
+  it('is only the first block for a direct pin', async () => {
+    await ask('alice', `POST /pins/${ofBob}?mode=direct`)
+    const paths = [`/ipfs/${ofBob}?format=raw`, `/ipfs/${ofBob}/b.txt`, `/blocks?pin=${ofBob}&cids=${fileOfBob}`]
+    expect(await Promise.all(paths.map((path) => statusOf('alice', `GET ${path}`)))).toEqual([200, 404, 404])
+    await ask('alice', `DELETE /pins/${ofBob}`)
+  })
+
+  it('is open for a link only while the signer pins it', async () => {
+    const link = `GET ${signedPath(peer.tokens.alice, CID.parse(ofBob), Date.now() + 600_000, 'b.txt')}`
+    await ask('alice', `POST /pins/${ofBob}`)
+    expect((await ask('bob', link)).text).toBe('only bob')
+    await ask('alice', `DELETE /pins/${ofBob}`)
+    expect(await ask('root', link)).toMatchObject({ status: 403, text: expect.stringContaining('new link') as string })
+  })
+})
+
+describe('events', () => {
+  it.each(['live', 'resumed'])('of a %s stream are about the own pins, with the own names', async (kind) => {
+    const after = cluster.clusterStatus().appliedIndex
+    const stream = clientOf('alice').events({ after })[Symbol.asyncIterator]()
+    if (kind === 'live') await stream.next()
+    const { '': foreign = '' } = await add('bob', 'name=bob-1', { 'a.txt': `foreign ${kind}` })
+    const { '': cid = '' } = await add('bob', 'name=bob-2', { 'a.txt': `shared ${kind}` })
+    await ask('alice', `POST /pins/${cid}?name=mine`)
+    await ask('bob', `POST /pins/${cid}?name=bob-3`)
+    await ask('alice', `DELETE /pins/${cid}`)
+    await ask('alice', `POST /pins/${cid}?name=again`)
+    await ask('bob', `POST /pins/${cid}?name=bob-4`)
+    for (const each of [foreign, cid]) await ask('root', `DELETE /pins/${each}`)
+    const { '': last = '' } = await add('alice', 'name=last', { 'a.txt': `last ${kind}` })
+    const changes: unknown[] = []
+    for await (const event of { [Symbol.asyncIterator]: () => stream }) {
+      expect(JSON.stringify(event)).not.toMatch(new RegExp(`bob|${foreign}`, 'u'))
+      if (event.kind === 'unpin') changes.push(`- ${event.name}`)
+      if (event.kind === 'pin') changes.push(`${event.isNew ? '+' : '~'} ${event.pin.name}`)
+      if (event.kind === 'pin' && event.pin.name === 'last') break
+    }
+    expect(changes).toEqual(['+ mine', '- mine', '+ again', '- again', '+ last'])
+    await ask('alice', `DELETE /pins/${last}`)
+  })
+
+  it('tell the status of an own pin with the own name, and no status of other pins', async () => {
+    const [foreign, cid] = [await cidText('foreign status'), await cidText('own status')]
+    for await (const event of clientOf('alice').events()) {
+      expect(JSON.stringify(event)).not.toMatch(new RegExp(`bob|${foreign}`, 'u'))
+      if (event.kind === 'status' && event.name === 'mine') break
+      // After this event, the peer reports every change of a status.
+      if (event.kind !== 'missed') continue
+      await ask('bob', `POST /pins/${foreign}?name=bob`)
+      await ask('alice', `POST /pins/${cid}?name=mine`)
+      await ask('bob', `POST /pins/${cid}?name=bob`)
+    }
+    for (const each of [foreign, cid]) await ask('root', `DELETE /pins/${each}`)
+  })
+})
+
+describe('a token that can only add', () => {
+  it('adds versions for its owner, and cannot remove, weaken, publish or read them', async () => {
+    const { '': first = '' } = await add('ci', 'name=site', { 'index.html': 'first' })
+    const { '': second = '' } = await add('ci', 'name=site', { 'index.html': 'second' })
+    const versions = async () => [...(await stored(first)), ...(await stored(second))]
+    const before = await versions()
+    expect(before.map(({ owner }) => owner)).toEqual(['alice', 'alice'])
+    const pin = `POST /pins/${first}?name=site`
+    for (const line of [
+      `DELETE /pins/${first}`,
+      ...['expire-in=1h', 'mode=direct', 'keep=1', 'replication=1'].map((each) => `${pin}&${each}`),
+      `POST /pins/${first}?name=other&visibility=public`,
+      'POST /names/prune?name=site',
+      'POST /names/rollback?name=site',
+      `POST /api/v0/pin/update?arg=${first}&arg=${shared}`,
+      `GET /ipfs/${first}/index.html`,
+      `GET ${signedPath(peer.tokens.ci, CID.parse(first), Date.now() + 600_000)}`,
+    ])
+      expect(await statusOf('ci', line), line).toBe(403)
+    await expect(add('ci', 'name=site&keep=1', { 'index.html': 'third' })).rejects.toThrow('can only add')
+    await add('ci', 'name=site', { 'index.html': 'second' })
+    expect(await statusOf('ci', pin)).toBe(200)
+    expect(await versions()).toEqual(before)
+    for (const cid of [first, second]) expect(await statusOf('alice', `DELETE /pins/${cid}`)).toBe(200)
+  })
+})
