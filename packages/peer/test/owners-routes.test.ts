@@ -87,29 +87,38 @@ const firstRevision = cluster.clusterStatus().appliedIndex - 2
 
 async function removePinsOfAlice(): Promise<void> {
   await using view = await cluster.state()
-  for await (const { cid } of view.requests({ by: 'owner', owner: 'alice' })) await cluster.unpin(cid, { owner: 'alice' })
+  for await (const { cid } of view.requests({ by: 'owner', owner: 'alice' }))
+    await cluster.unpin(cid, { owner: 'alice' })
 }
 
 describe('the routes for users who see only their own pins', () => {
-  it.each(ROUTES)('$api $name tells nothing about the pin of another owner, and leaves it', async ({ api, name, route }) => {
-    const [decision] = Object.entries(DECISIONS[api]).find(([, names]) => names.split(/\s+/u).includes(name)) ?? []
-    expect(decision, 'decide what this route shows to a user with the scope `pin`').toBeDefined()
-    for (const user of ['alice', 'ci'] as const) {
-      const respond = async (cid: string): Promise<{ status: number; text: string }> => {
-        const [line, request] = sample(route, api, user, cid)
-        const { status, text } = await ask(user, line, { ...request, api })
-        await removePinsOfAlice()
-        return { status, text: text.replaceAll(cid, 'CID').replaceAll(/hush-file|nothing/gu, (part) => (route.path.startsWith('/names/') ? 'NAME' : part)) }
+  it.each(ROUTES)(
+    '$api $name tells nothing about the pin of another owner, and leaves it',
+    async ({ api, name, route }) => {
+      const [decision] = Object.entries(DECISIONS[api]).find(([, names]) => names.split(/\s+/u).includes(name)) ?? []
+      expect(decision, 'decide what this route shows to a user with the scope `pin`').toBeDefined()
+      for (const user of ['alice', 'ci'] as const) {
+        const respond = async (cid: string): Promise<{ status: number; text: string }> => {
+          const [line, request] = sample(route, api, user, cid)
+          const { status, text } = await ask(user, line, { ...request, api })
+          await removePinsOfAlice()
+          return {
+            status,
+            text: text
+              .replaceAll(cid, 'CID')
+              .replaceAll(/hush-file|nothing/gu, (part) => (route.path.startsWith('/names/') ? 'NAME' : part)),
+          }
+        }
+        const shared = await respond(file)
+        expect(shared.text).not.toMatch(new RegExp(`hush|bob|${folder}`, 'u'))
+        const isAllowed = user === 'alice' || (route.scope !== 'link' && includesScope('add', route.scope as 'add'))
+        if (decision === 'refuses' || !isAllowed) expect(shared.status).toBe(403)
+        else if (decision === 'pins') expect(shared.status, shared.text).not.toBe(403)
+        else expect(comparable(shared, name)).toEqual(comparable(await respond(unknown), name))
       }
-      const shared = await respond(file)
-      expect(shared.text).not.toMatch(new RegExp(`hush|bob|${folder}`, 'u'))
-      const isAllowed = user === 'alice' || (route.scope !== 'link' && includesScope('add', route.scope as 'add'))
-      if (decision === 'refuses' || !isAllowed) expect(shared.status).toBe(403)
-      else if (decision === 'pins') expect(shared.status, shared.text).not.toBe(403)
-      else expect(comparable(shared, name)).toEqual(comparable(await respond(unknown), name))
-    }
-    expect(await requestsOfBob()).toEqual(before)
-  })
+      expect(await requestsOfBob()).toEqual(before)
+    },
+  )
 })
 
 /** These responses have no CID in the request, and change by themselves. `owners.test.ts` checks their numbers. */

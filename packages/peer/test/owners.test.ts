@@ -72,6 +72,20 @@ describe('a CID that two owners pin', () => {
     await ask('bob', `DELETE /pins/${cid}`)
   })
 
+  it.each(['upload', 'pin', 'list'])(
+    'does not publish the next version of alice after her %s, if bob has published it',
+    async (way) => {
+      const files = { 'common.txt': way }
+      const { '': common = '' } = await add('bob', 'visibility=public', files)
+      if (way === 'upload') await add('alice', `name=${way}`, files)
+      else await ask('alice', `POST /pins${way === 'pin' ? `/${common}` : ''}?name=${way}`, { body: `${common}\n` })
+      const { '': next = '' } = await add('alice', `name=${way}`, { 'secret.txt': way })
+      expect(await stored(common)).toHaveLength(2)
+      expect(await stored(next)).toMatchObject([{ visibility: 'private' }])
+      for (const cid of [common, next]) await ask('root', `DELETE /pins/${cid}`)
+    },
+  )
+
   it('stays with the other owner when a list replaces the pins of one', async () => {
     const { '': extra = '' } = await add('bob', 'name=extra', { 'extra.txt': 'extra' })
     const before = await stored(shared)
@@ -80,7 +94,9 @@ describe('a CID that two owners pin', () => {
     for (const query of ['replace=true&dry-run=true', 'replace=true'])
       expect((await ask('bob', `POST /pins?${query}`, { body: list.join('\n') })).text).not.toMatch(/alice|stays/u)
     expect([(await stored(extra)).length, (await stored(ofAlice)).length]).toEqual([0, 1])
-    expect((await stored(shared)).find(({ owner }) => owner === 'alice')).toEqual(before.find(({ owner }) => owner === 'alice'))
+    expect((await stored(shared)).find(({ owner }) => owner === 'alice')).toEqual(
+      before.find(({ owner }) => owner === 'alice'),
+    )
     await ask('alice', `DELETE /pins/${ofAlice}`)
   })
 })

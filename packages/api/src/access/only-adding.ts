@@ -16,7 +16,11 @@ import { checkOwner, findOwn, type Owned } from './owner-view.ts'
 import { pinOwn } from './owner-writes.ts'
 
 /** Like `Cluster.pin`. An existing request only gets more copies, more blocks or a later expiry. */
-export async function addRequest(owned: Owned, request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+export async function addRequest(
+  owned: Owned,
+  request: PinRequest,
+  options: PinWriteOptions = {},
+): Promise<Committed<PinOutcome>> {
   const { cid, name } = request
   checkOwner(owned, request.owner)
   await checkStaysPrivate(owned, request, options)
@@ -40,7 +44,7 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
-  return { ...next, visibility, pinUpdate: null }
+  return { ...next, pinUpdate: null }
 }
 
 /** @throws {ForbiddenError} when the request would publish a private pin of the owner. */

@@ -3,18 +3,18 @@
  *
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner may do with it.
  */
-import type { AddEntry, Cluster, ClusterPeers, ClusterPins, User } from '@pinset/interface'
+import type { AddEntry, Cluster, ClusterPeers, ClusterPins, ClusterVersions, User } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
 import { createQuotaMeter } from '../upload/quota.ts'
-import { addRequest, onlyAdds } from './only-adding.ts'
+import { addRequest, checkStaysPrivate, onlyAdds } from './only-adding.ts'
 import { ownContent } from './owner-content.ts'
 import { countOwn, withOwnCounts } from './owner-counts.ts'
 import { ownEvents, withoutCounts } from './owner-events.ts'
 import { ownStatus, ownStatuses, recoverOwn } from './owner-status.ts'
-import { countOwnPins, findOwn, needsAllPins, openOwnView, type Owned } from './owner-view.ts'
-import { pinManyOwn, pinOwn, unpinOwn } from './owner-writes.ts'
+import { checkOwner, countOwnPins, findOwn, needsAllPins, openOwnView, type Owned } from './owner-view.ts'
+import { pinManyOwn, pinOwn, unpinOwn, writeIf } from './owner-writes.ts'
 
 /** Creates the cluster for one request of this user. Methods that the user may not call throw `ForbiddenError`. */
 export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User, 'owner' | 'scope'>): Cluster {
@@ -22,6 +22,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
   return {
     ...peerMethods(owned),
     ...pinMethods(owned, scope === 'pin'),
+    ...versionMethods(owned, scope === 'pin'),
     get invitations() {
       return needsAdmin()
     },
@@ -47,8 +48,9 @@ function peerMethods(owned: Owned): ClusterPeers {
   return {
     id: async (options) => withOwnCounts(await cluster.id(options), await countOwn(owned, { ...options, local: true })),
     async *peers(options) {
-      const [infos, counts] = await Promise.all([Array.fromAsync(cluster.peers(options)), countOwn(owned, options)])
-      for (const info of infos) yield withOwnCounts(info, counts)
+      const counts = countOwn(owned, options)
+      counts.catch(() => {}) // thrown below
+      for await (const info of cluster.peers(options)) yield withOwnCounts(info, await counts)
     },
     links: (options) => cluster.links(options),
     identify: needsAdmin,
@@ -67,10 +69,13 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     checkPinOptions: (options) => cluster.checkPinOptions(options),
     pin: (request, options) => (mayChange ? pinOwn : addRequest)(owned, request, options),
     pinMany(requests, options) {
-      if (!mayChange) throw onlyAdds('import a list')
+      checkMayChange(mayChange, 'import a list')
       return options?.adopt === true ? needsAdmin() : pinManyOwn(owned, requests, options)
     },
-    unpin: (cid, options) => (mayChange ? unpinOwn(owned, cid, options) : Promise.reject(onlyAdds('remove a pin'))),
+    async unpin(cid, options) {
+      checkMayChange(mayChange, 'remove a pin')
+      return await unpinOwn(owned, cid, options)
+    },
     find: (cids, options) => findOwn(owned, cids, options),
     state: (options) => openOwnView(owned, options),
     status: (cid, options) => ownStatus(owned, cid, options),
@@ -92,6 +97,39 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     collectGarbage: needsAdmin,
     verifyContent: needsAdmin,
   }
+}
+
+function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
+  const { cluster, owner: onlyOwner } = owned
+  return {
+    async addVersion(given, options = {}) {
+      const request = { ...given, owner: checkOwner(owned, given.owner) }
+      if (!mayChange) await checkStaysPrivate(owned, request, options)
+      return await writeIf(owned, request.cid, options, (condition) =>
+        cluster.addVersion(request, { ...condition, onlyAdds: !mayChange }),
+      )
+    },
+    async rollback(target, options) {
+      checkMayChange(mayChange, 'roll back')
+      return await cluster.rollback({ ...target, owner: checkOwner(owned, target.owner) }, options)
+    },
+    prune(target, options) {
+      checkMayChange(mayChange, 'remove old versions')
+      return cluster.prune({ ...target, owner: checkOwner(owned, target.owner) }, options)
+    },
+    async changeRequest(id, change, options) {
+      checkMayChange(mayChange, 'change a pin')
+      return await cluster.changeRequest(id, change, { ...options, onlyOwner })
+    },
+    async rmRequest(id, options) {
+      checkMayChange(mayChange, 'remove a pin')
+      return await cluster.rmRequest(id, { ...options, onlyOwner })
+    },
+  }
+}
+
+function checkMayChange(mayChange: boolean, action: string): void {
+  if (!mayChange) throw onlyAdds(action)
 }
 
 function needsAdmin(): never {

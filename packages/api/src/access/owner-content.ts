@@ -42,7 +42,12 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
     async *blocks(cids, options = {}) {
       const { pin } = options
       if (pin === undefined) for (const cid of cids) await check(cid, options, true)
-      else await check(pin, options, cids.every((cid) => cid.toV1().equals(pin.toV1())))
+      else
+        await check(
+          pin,
+          options,
+          cids.every((cid) => cid.toV1().equals(pin.toV1())),
+        )
       yield* content.blocks(cids, { ...options, within: pin })
     },
     // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.

@@ -89,6 +89,7 @@ function plus(before: PinCounts | undefined, { status, copy, progress }: PinInfo
   const counts: Mutable<PinCounts> = { arrivingBytes: 0, ...before, byStatus }
   if (copy?.state === 'damaged' || copy?.state === 'missing') counts[copy.state] = (counts[copy.state] ?? 0) + 1
   counts.arrivingBytes += progress?.bytes ?? 0
-  if (progress?.totalBytes !== undefined) counts.arrivingTotalBytes = (counts.arrivingTotalBytes ?? 0) + progress.totalBytes
+  if (progress?.totalBytes !== undefined)
+    counts.arrivingTotalBytes = (counts.arrivingTotalBytes ?? 0) + progress.totalBytes
   return counts
 }

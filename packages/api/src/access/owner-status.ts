@@ -60,7 +60,9 @@ async function hasLargeShare({ cluster, owner }: Owned, options: PinStatusOption
 async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOptions): Promise<readonly CID[]> {
   await using view = await openOwnView(owned, options)
   const range = { limit: CIDS_IN_PAGE, signal: options.signal, ...(after && { after }) }
-  return await Array.fromAsync(view.pins(range), ({ pin }) => pin.cid)
+  const cids: CID[] = []
+  for await (const { pin } of view.pins(range)) cids.push(pin.cid)
+  return cids
 }
 
 async function* batchesOf(infos: AsyncIterable<GlobalPinInfo>): AsyncGenerator<readonly GlobalPinInfo[]> {
@@ -97,6 +99,12 @@ function unpinned({ cluster }: Owned, cid: CID, { local = false }: PinStatusOpti
   const nothing = { ipfsPeerId: '', ipfsAddresses: [], error: '', attemptCount: 0, priorityPin: false }
   const peers = members
     .filter(({ peerId }) => !local || peerId === self)
-    .map(({ peerId, name }) => ({ ...nothing, peerId, peerName: name, status: 'unpinned' as const, timestampMs: nowMs }))
+    .map(({ peerId, name }) => ({
+      ...nothing,
+      peerId,
+      peerName: name,
+      status: 'unpinned' as const,
+      timestampMs: nowMs,
+    }))
   return { cid, name: '', allocations: [], origins: [], createdMs: nowMs, metadata: {}, peers, revision }
 }

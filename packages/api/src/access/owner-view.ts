@@ -1,5 +1,14 @@
 /** The pinset as one owner sees it. A CID that only other owners pin looks like a CID that nobody pins. */
-import type { AbortOptions, Cluster, FoundPins, IndexedRequest, PinRecord, PinsetView, PinsOptions, ReadOptions } from '@pinset/interface'
+import type {
+  AbortOptions,
+  Cluster,
+  FoundPins,
+  IndexedRequest,
+  PinRecord,
+  PinsetView,
+  PinsOptions,
+  ReadOptions,
+} from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -15,7 +24,11 @@ export interface Owned {
 }
 
 /** Like `Cluster.find`. */
-export async function findOwn({ cluster, owner }: Owned, cids: readonly CID[], options?: ReadOptions): Promise<FoundPins> {
+export async function findOwn(
+  { cluster, owner }: Owned,
+  cids: readonly CID[],
+  options?: ReadOptions,
+): Promise<FoundPins> {
   const { revision, records } = await cluster.find(cids, options)
   return { revision, records: records.map((record) => ownedBy(record, owner)) }
 }
@@ -76,8 +89,9 @@ async function* ownPins(
 /** The index of names has all owners. So the few requests of one owner are sorted in memory. */
 async function* ownNames(view: PinsetView, owner: string, options?: AbortOptions): AsyncGenerator<IndexedRequest> {
   if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) return yield* view.requests({ by: 'name', owner }, options)
-  const requests = await Array.fromAsync(view.requests({ by: 'owner', owner }, options))
-  const named = requests.flatMap((request) => (request.name === '' ? [] : { request, key: Buffer.from(request.name) }))
+  const named: { readonly request: IndexedRequest; readonly key: Buffer }[] = []
+  for await (const request of view.requests({ by: 'owner', owner }, options))
+    if (request.name !== '') named.push({ request, key: Buffer.from(request.name) })
   for (const { request } of named.sort((a, b) => a.key.compare(b.key))) yield request
 }
 

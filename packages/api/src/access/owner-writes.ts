@@ -19,7 +19,11 @@ import type { CID } from 'multiformats/cid'
 import { checkOwner, findOwn, type Owned } from './owner-view.ts'
 
 /** Like `Cluster.pin`. */
-export async function pinOwn(owned: Owned, request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+export async function pinOwn(
+  owned: Owned,
+  request: PinRequest,
+  options: PinWriteOptions = {},
+): Promise<Committed<PinOutcome>> {
   const own = await asOwn(owned, request, options)
   return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))
 }
@@ -42,7 +46,11 @@ export function pinManyOwn<Request extends ListedPin>(
   return owned.cluster.pinMany(own(), { ...options, onlyOwner: owned.owner })
 }
 
-async function asOwn<Request extends PinRequest>(owned: Owned, request: Request, { signal }: AbortOptions): Promise<Request> {
+async function asOwn<Request extends PinRequest>(
+  owned: Owned,
+  request: Request,
+  { signal }: AbortOptions,
+): Promise<Request> {
   const { pinUpdate } = request
   // The leader lets the owner of the administrators copy the options of any pin.
   if (pinUpdate !== null && owned.owner === '') {

@@ -51,7 +51,11 @@ export async function askNode(
  *
  * @throws {NotFoundError} for a path outside of the pins.
  */
-export async function readOwnFromNode(ipfs: IpfsRpc, { raw, headers, signal }: NodeCall, owned: Owned): Promise<IpfsResponse> {
+export async function readOwnFromNode(
+  ipfs: IpfsRpc,
+  { raw, headers, signal }: NodeCall,
+  owned: Owned,
+): Promise<IpfsResponse> {
   checkCommandPath(raw.url)
   const [name = '', ...rest] = (raw.url ?? '').slice(API_PATH.length).split('?')
   const query = new URLSearchParams(rest.join('?'))
@@ -74,7 +78,10 @@ function checkCommandPath(url = ''): void {
 }
 
 function pick(headers: Call['headers'], names: readonly string[]): Record<string, string> {
-  return Object.fromEntries(names.map((name) => [name, headers[name]]).filter(([, value]) => value)) as Record<string, string>
+  return Object.fromEntries(names.map((name) => [name, headers[name]]).filter(([, value]) => value)) as Record<
+    string,
+    string
+  >
 }
 
 /** The response of the node, for the client. */
