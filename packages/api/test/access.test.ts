@@ -1,6 +1,6 @@
 /** Who may use the API: tokens, scopes, limits and the pages of other origins. */
 import { type RouteDefinition, REST } from '@pinset/endpoints'
-import { LOCAL_USER, type LogFields, SCOPES, silentLogger } from '@pinset/interface'
+import { LOCAL_USER, type LogFields, PIN_MANY_LIMITS, SCOPES, silentLogger } from '@pinset/interface'
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import { afterAll, describe, expect, it } from 'vitest'
 
@@ -189,14 +189,15 @@ describe('a request that takes long', () => {
     const responded = new Promise<IncomingMessage>((resolve, reject) =>
       sent.on('response', resolve).on('error', reject),
     )
-    const cid = await cidText('before')
-    // The first line is recorded when a line for the same CID follows.
-    sent.write(`${cid}\n${JSON.stringify({ cid, name: 'again' })}\n`)
+    const cids = await Promise.all(Array.from({ length: PIN_MANY_LIMITS.maxPins + 1 }, (_, at) => cidText(`${at}`)))
+    // The peer records one operation, and waits for more lines to fill the next one.
+    sent.write(`${cids.join('\n')}\n`)
     const response = await responded
+    await until(() => cluster.records.size > 0)
     await cluster.users.remove('pin')
     for await (const _ of response);
     expect(response.trailers['x-stream-error']).toContain('its user was removed')
-    expect(cluster.records.size).toBe(1)
+    expect(cluster.records.has(cids.at(-1) ?? '')).toBe(false)
     sent.destroy()
   })
 
@@ -251,7 +252,7 @@ describe('each change of the pinset', async () => {
     'by %s %s names the user',
     async (_method, _path, endpoint) => {
       await prepareForSamples(cluster)
-      await cluster.users.add({ name: 'bob', scope: 'pin', expireAtMs: null })
+      await cluster.users.add({ name: 'bob', scope: 'pin', owner: 'local', expireAtMs: null })
       const { path, headers = {}, ...request } = await sampleRequest(endpoint)
       await send(`${url}${path}`, { ...request, headers: { ...headers, ...bearer('token-of-bob') } })
       const changes = cluster.calls.filter(({ method }) => ['pin', 'unpin', 'pinMany'].includes(method))

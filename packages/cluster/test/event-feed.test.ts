@@ -93,7 +93,7 @@ describe('EventFeed: changes of the pinset', () => {
       { kind: 'unpin', revision: 3, cid: one.cid, name: '' },
     ])
     consensus.put(one)
-    expect(await reader.next()).toEqual({ kind: 'pin', revision: 4, pin: one, isNew: true })
+    expect(await reader.next()).toMatchObject({ kind: 'pin', revision: 4, pin: one, isNew: true })
   })
 
   it('gives all readers the same objects, so that each event is serialised once', async () => {

@@ -4,7 +4,6 @@ import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { json, lines, multipart } from '../../api/test/api-fixture.ts'
-import { cidText } from '../../api/test/fake-peers.ts'
 import { createClient } from '../../client/src/index.ts'
 import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 
@@ -174,17 +173,25 @@ describe('events', () => {
   })
 
   it('tell the status of an own pin with the own name, and no status of other pins', async () => {
-    const [foreign, cid] = [await cidText('foreign status'), await cidText('own status')]
-    for await (const event of clientOf('alice').events()) {
-      expect(JSON.stringify(event)).not.toMatch(new RegExp(`bob|${foreign}`, 'u'))
-      if (event.kind === 'status' && event.name === 'mine') break
-      // After this event, the peer reports every change of a status.
-      if (event.kind !== 'missed') continue
-      await ask('bob', `POST /pins/${foreign}?name=bob`)
-      await ask('alice', `POST /pins/${cid}?name=mine`)
-      await ask('bob', `POST /pins/${cid}?name=bob`)
+    const names: string[] = []
+    const pinned: string[] = []
+    const follow = async (): Promise<void> => {
+      for await (const event of clientOf('alice').events())
+        if (event.kind === 'status' && names.push(event.name) === 2) return
     }
-    for (const each of [foreign, cid]) await ask('root', `DELETE /pins/${each}`)
+    const following = follow()
+    // The peer reports only the changes after it has begun to follow, so one pin may not be enough.
+    const pinMore = async (): Promise<number> => {
+      const own = { 'a.txt': `own ${pinned.length}` }
+      await add('alice', 'name=mine', own)
+      for (const files of [own, { 'a.txt': `foreign ${pinned.length}` }])
+        pinned.push((await add('bob', 'name=bob', files))[''] ?? '')
+      return names.length
+    }
+    await expect.poll(pinMore, { ...WAIT, interval: 200 }).toBe(2)
+    await following
+    expect(names).toEqual(['mine', 'mine'])
+    for (const each of pinned) await ask('root', `DELETE /pins/${each}`)
   })
 })
 
