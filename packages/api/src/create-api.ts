@@ -1,5 +1,5 @@
 /** The REST API. Its endpoints are declared in `@pinset/endpoints`. */
-import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USERS } from '@pinset/endpoints'
+import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USAGE, USERS } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
@@ -12,6 +12,7 @@ import { PEER_HANDLERS } from './rest/peers.ts'
 import { PIN_HANDLERS } from './rest/pins.ts'
 import { REQUEST_HANDLERS } from './rest/requests.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
+import { USAGE_HANDLERS } from './rest/usage.ts'
 import { USER_HANDLERS } from './rest/users.ts'
 import { type Api, type ApiComponents, createServer } from './server/create-server.ts'
 
@@ -20,6 +21,7 @@ const REST_API: ApiDefinition = {
     ...endpointsOf(PINS, PIN_HANDLERS),
     ...endpointsOf(REQUESTS, REQUEST_HANDLERS),
     ...endpointsOf(STATUS, STATUS_HANDLERS),
+    ...endpointsOf(USAGE, USAGE_HANDLERS),
     ...endpointsOf(CONTENT, CONTENT_HANDLERS),
     ...endpointsOf(PEERS, PEER_HANDLERS),
     ...endpointsOf(CLUSTER, CLUSTER_HANDLERS),

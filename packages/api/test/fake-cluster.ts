@@ -146,6 +146,7 @@ export class FakeCluster extends FakePinset implements Cluster {
       pins: 2,
       copies: 3,
       bytes: 4_000,
+      unknownSizes: 0,
       changes: this.peerIds.slice(0, 1).map((peerId) => ({ peerId, pins: -2 })),
     }
   }

@@ -30,6 +30,7 @@ export function viewOf(
       owner,
       pins: requests().filter((each) => each.owner === owner).length,
       bytes,
+      unknownSizes: owned.filter(({ pin }) => pin.bytes === undefined).length,
       maxPins: null,
       maxBytes: null,
     }
@@ -38,7 +39,7 @@ export function viewOf(
     revision,
     count: records.length,
     allocatedPeers: [],
-    held: () => ({ allocated: 0, everywhere: records.length }),
+    held: () => ({ allocated: 0, everywhere: records.length, bytes: 0, unknownSizes: records.length }),
     async *pins({ select, after, limit } = {}) {
       const from = records
         .filter((record) => isSelected(record, select))

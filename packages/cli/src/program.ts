@@ -7,6 +7,7 @@ import { addCommand } from './commands/add.ts'
 import { clusterCommand } from './commands/cluster.ts'
 import { completeCommand, completionCommand } from './commands/completion.ts'
 import { configCommand } from './commands/config.ts'
+import { duCommand } from './commands/du.ts'
 import { initCommand } from './commands/init.ts'
 import { invitationsCommand, inviteCommand } from './commands/invite.ts'
 import { ipfsCommand } from './commands/ipfs.ts'
@@ -75,6 +76,7 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       lsCommand(context),
       catCommand(context),
       linkCommand(context),
+      duCommand(context),
       example(removeCommand(context), 'pinset rm photos', 'pinset rm photos --old').alias('remove'),
       pinCommand(context),
     ],

@@ -57,6 +57,7 @@ import type {
   UnpinResult,
 } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
+import type { UsageCalls } from './usage-calls.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
@@ -394,7 +395,7 @@ export interface ContentCalls {
  *
  * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
  */
-export interface PinsetClient extends ClusterCalls, PinCalls, RequestCalls, ContentCalls {
+export interface PinsetClient extends ClusterCalls, PinCalls, RequestCalls, UsageCalls, ContentCalls {
   /** The URL of the API, without credentials and without a slash at its end. */
   readonly url: string
 }

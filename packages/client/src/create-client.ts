@@ -21,6 +21,7 @@ import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed,
 import type { WriteRequest } from './queries.ts'
 import { requestCalls } from './request-calls.ts'
 import { streamOf } from './streamed-body.ts'
+import { usageCalls } from './usage-calls.ts'
 
 const DEFAULT_TIMEOUT_MS = 120_000
 
@@ -43,7 +44,14 @@ export function createClient(init: ClientInit): PinsetClient {
   }
   const fetch = init.fetch ?? globalThis.fetch.bind(globalThis)
   const http = new Http({ url, authorization, fetch, timeoutMs: init.timeoutMs ?? DEFAULT_TIMEOUT_MS })
-  return { url, ...clusterCalls(http), ...pinCalls(http), ...requestCalls(http), ...contentCalls(http, token) }
+  return {
+    url,
+    ...clusterCalls(http),
+    ...pinCalls(http),
+    ...requestCalls(http),
+    ...usageCalls(http),
+    ...contentCalls(http, token),
+  }
 }
 
 /** Takes the credentials out of the URL, because `fetch` refuses them there, and error messages contain the URL. */

@@ -11,6 +11,7 @@ export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
 export type { PruneOptions, RequestCalls, RequestFilters, RollbackOptions } from './request-calls.ts'
+export type { UsageCalls } from './usage-calls.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
 export {
@@ -50,6 +51,8 @@ export type {
   PinStatus,
   RequestChange,
   RequestResult,
+  Usage,
+  UsageGroup,
   User,
   VersionOptions,
 } from '@pinset/interface'

@@ -75,12 +75,19 @@ function leaderOf(consensus: Consensus): PeerId {
 }
 
 /** What a peer tells about itself, or what is known without its response. */
-type Description = Omit<PeerResponse, 'ipfsDisconnected' | 'revision' | 'addedPins' | 'pins'> &
+type Description = Omit<PeerResponse, Internal | 'pins'> &
   Pick<PeerInfo, 'pins'> &
-  Partial<Pick<PeerResponse, 'ipfsDisconnected' | 'revision' | 'addedPins'>>
+  Partial<Pick<PeerResponse, Internal>>
+type Internal = 'ipfsDisconnected' | 'revision' | 'addedPins' | 'queuedBytes'
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const { revision: _revision, addedPins: _added, ipfsDisconnected: _disconnected, ...description } = described
+  const {
+    revision: _revision,
+    addedPins: _added,
+    queuedBytes: _queued,
+    ipfsDisconnected: _disconnected,
+    ...description
+  } = described
   const { members } = consensus.peers().membership
   return {
     ...description,

@@ -18,6 +18,7 @@ it('does not begin a job again that is written to disk while a comparison looks 
       isAllocatedHere: () => true,
       isBehind: () => false,
       hasDisconnections: () => false,
+      onCopy: () => {},
       onChange: () => {},
       signal: new AbortController().signal,
     },

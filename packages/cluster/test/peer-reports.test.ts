@@ -74,8 +74,15 @@ describe('PeerReports', () => {
     await pass(0)
     expect(reports.isReady).toBe(true)
     expect(reports.candidates(clock.nowMs())).toEqual([
-      { peerId: a.peerId, name: 'a', tags: {}, freeBytes: 10 ** 11, problem: null },
-      { peerId: b.peerId, name: 'b', tags: { site: 'berlin' }, freeBytes: 10 ** 9, problem: null },
+      { peerId: a.peerId, name: 'a', tags: {}, freeBytes: 10 ** 11, capacityBytes: 101e9, problem: null },
+      {
+        peerId: b.peerId,
+        name: 'b',
+        tags: { site: 'berlin' },
+        freeBytes: 10 ** 9,
+        capacityBytes: 10 ** 9 + 5,
+        problem: null,
+      },
     ])
   })
 

@@ -30,6 +30,8 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly userAllocations: readonly PeerId[]
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
+  /** The size of the pin. Missing: not known. */
+  readonly bytes?: number | undefined
 }
 
 /**

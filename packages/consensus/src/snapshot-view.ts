@@ -45,10 +45,15 @@ export class SnapshotView implements PinsetView {
     return this.#snapshot.meta.allocatedPeers.map(({ peerId }) => peerId)
   }
 
-  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } {
-    const { allocatedPins, allocatedPeers, pinCount } = this.#snapshot.meta
-    const allocated = allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0
-    return { allocated, everywhere: pinCount - allocatedPins }
+  held(peerId: PeerId): ReturnType<PinsetView['held']> {
+    const { meta } = this.#snapshot
+    const { pins = 0, bytes = 0, unknownSizes = 0 } = meta.allocatedPeers.find((each) => each.peerId === peerId) ?? {}
+    return {
+      allocated: pins,
+      everywhere: meta.pinCount - meta.allocatedPins,
+      bytes: bytes + meta.everywhereBytes,
+      unknownSizes: unknownSizes + meta.everywhereUnknownSizes,
+    }
   }
 
   async *pins({ select, after, limit = Infinity, signal }: PinsOptions = {}): AsyncGenerator<PinRecord> {

@@ -38,6 +38,9 @@ const metadata = nullIfEmpty(textRecord, {})
 /** IPFS Cluster lacks this field. A pin without it is public. */
 const visibility = z.optional(z.enum(['private', 'public']))
 
+/** Addition: the size of all blocks of a pin. Missing: not known yet. */
+const pinBytes = z.optional(integer)
+
 /** The CID and the options of a pin or a request. */
 export const OPTION_FIELDS = {
   replication_factor_min: integer,
@@ -92,7 +95,7 @@ export const PIN_REQUEST: Json<PinRequest> = {
 
 const PIN_SCHEMA = convert(
   renamed(
-    { ...OPTION_FIELDS, allocations: peerIds, timestamp: unixTime, max_depth: fallback(integer, -1) },
+    { ...OPTION_FIELDS, allocations: peerIds, timestamp: unixTime, bytes: pinBytes, max_depth: fallback(integer, -1) },
     OPTION_NAMES,
     { shard_size: 0, type: 'pin', reference: null },
   ),
@@ -106,6 +109,7 @@ export const PIN: Json<Pin> = {
   write(pin) {
     const json = requestToJson(pin, pin.timestampMs)
     json['allocations'] = pin.allocations
+    json['bytes'] = pin.bytes
     json['shard_size'] = 0
     json['type'] = 'pin'
     json['reference'] = null
@@ -188,6 +192,7 @@ export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
       allocations: peerIds,
       origins: texts,
       visibility,
+      bytes: pinBytes,
       created: unixTime,
       metadata,
       peer_map: byPeer(STATUS_ON_PEER),

@@ -211,7 +211,8 @@ export const REBALANCE_PLAN = format<RebalancePlan>(
   z.object({
     pins: integer,
     copies: integer,
-    bytes: z.nullable(integer),
+    bytes: integer,
+    unknownSizes: integer,
     changes: z.array(z.object({ peerId, pins: integer })),
   }),
   'RebalancePlan',

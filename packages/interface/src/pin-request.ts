@@ -3,6 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { PeerId } from './peer.ts'
 import type { PinOptions } from './pin.ts'
+import type { SizeSum } from './usage.ts'
 
 /** The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and import. */
 export type PinRequestId = string
@@ -68,12 +69,10 @@ export type RequestSelection =
   | { readonly by: 'successor'; readonly successor?: PinRequestId | undefined }
 
 /** What the requests of one owner use, and may use. */
-export interface OwnerUsage {
+export interface OwnerUsage extends SizeSum {
   readonly owner: string
   /** The number of requests. */
   readonly pins: number
-  /** The sum of the known sizes. Each CID counts once; blocks that several CIDs share count for each of them. */
-  readonly bytes: number
   /** Null: no limit. */
   readonly maxPins: number | null
   readonly maxBytes: number | null

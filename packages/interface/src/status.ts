@@ -123,6 +123,8 @@ export interface GlobalPinInfo {
   readonly origins: readonly MultiaddrText[]
   /** As in the pin. */
   readonly visibility?: Visibility | undefined
+  /** As in the pin. Missing: not known yet. */
+  readonly bytes?: number | undefined
   readonly createdMs: number
   readonly metadata: Readonly<Record<string, string>>
   readonly peers: readonly PinInfo[]

@@ -1,4 +1,5 @@
 /** Numbers and sizes as text for people. */
+import type { SizeSum } from '@pinset/interface'
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 
@@ -21,6 +22,17 @@ export function bytesText(bytes: number): string {
     unit += 1
   }
   return `${unit === 0 || value >= 99.5 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit]}`
+}
+
+/** The size of a pin, or `unknown`. */
+export function sizeText(bytes: number | null | undefined): string {
+  return bytes === null || bytes === undefined ? 'unknown' : bytesText(bytes)
+}
+
+/** A sum of sizes: `4.1 MB`, `4.1 MB + 2 unknown`, or `unknown` if no bytes are known. */
+export function sumText({ bytes, unknownSizes }: SizeSum): string {
+  if (unknownSizes === 0) return bytesText(bytes)
+  return bytes === 0 ? 'unknown' : `${bytesText(bytes)} + ${numberText(unknownSizes)} unknown`
 }
 
 /** Reads a size such as `500GB`, `1.5 TB` or `64GiB`. @returns bytes, or NaN if the text is no size. */

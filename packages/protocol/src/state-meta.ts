@@ -20,7 +20,9 @@ export const stateMeta = createCodec(
       operationVersion: int({ max: 0xffff_ffff }),
       pinCount: int(),
       allocatedPins: int(),
-      allocatedPeers: list(z.object({ peerId, pins: int({ min: 1 }) }), 4096),
+      allocatedPeers: list(z.object({ peerId, pins: int({ min: 1 }), bytes: int(), unknownSizes: int() }), 4096),
+      everywhereBytes: int(),
+      everywhereUnknownSizes: int(),
     })
     .check((context) => {
       const { appliedIndex, appliedTerm, membershipIndex } = context.value

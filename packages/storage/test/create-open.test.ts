@@ -53,6 +53,8 @@ describe.each(['MemoryDisk', 'LevelEnvironment'])('createStorage on %s', (adapte
       operationVersion: 0,
       pinCount: 0,
       allocatedPins: 0,
+      everywhereBytes: 0,
+      everywhereUnknownSizes: 0,
       allocatedPeers: [],
     }
     expect(storage.state.meta).toEqual(meta(0, empty))

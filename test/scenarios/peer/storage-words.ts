@@ -80,6 +80,8 @@ export function metaAt(index: number, term: number): StateMeta {
     operationVersion: 1,
     pinCount: 1,
     allocatedPins: 0,
+    everywhereBytes: 0,
+    everywhereUnknownSizes: 0,
     allocatedPeers: [],
   }
 }

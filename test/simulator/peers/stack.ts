@@ -107,6 +107,7 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     tags: { site: world.siteOf(peer) },
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
+    queuedBytes: 0,
     revision: consensus?.status().appliedIndex ?? 0,
   }
 }

@@ -1,5 +1,5 @@
 /** `pinset rebalance`. */
-import { bytesText, countText } from '@pinset/model'
+import { countText, sumText } from '@pinset/model'
 import { Command } from 'commander'
 
 import type { Context } from '../context.ts'
@@ -25,9 +25,9 @@ async function rebalance(context: Context, dryRun: boolean): Promise<void> {
   await context.print(
     plan,
     (json) => json,
-    ({ pins, copies, bytes, changes }) => {
+    ({ pins, copies, changes }) => {
       if (pins === 0) return 'Every pin is where it should be.'
-      const size = bytes === null ? '' : `, about ${bytesText(bytes)}`
+      const size = copies === 0 ? '' : `, size ${sumText(plan)}`
       const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
       const lines = changes.map((change) => {
         const name = visible(names.get(change.peerId) ?? change.peerId)

@@ -1,7 +1,7 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
-import { bytesText, hasCopy, isAllocatedTo, nameOf, visibilityOf } from '@pinset/model'
+import { bytesText, hasCopy, isAllocatedTo, nameOf, sizeText, visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
@@ -13,6 +13,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'PINNED ON', least: 9 },
   { title: '', least: 36 },
 ]
+const SIZE_COLUMN: Column = { title: 'SIZE', least: 7 }
 /** Tables have this column only if a pin is public. */
 export const PUBLIC_COLUMN: Column = { title: 'PUBLIC', least: 6 }
 const PEER_COLUMNS: readonly Column[] = [
@@ -27,6 +28,7 @@ const STATES = ['complete', 'incomplete', 'failed', 'being removed'] as const
 interface Row {
   readonly name: string
   readonly cid: string
+  readonly size: string
   readonly pinnedOn: string
   readonly detail: string
   readonly isPublic: boolean
@@ -65,13 +67,22 @@ export async function printStatusTable(context: Context, infos: readonly GlobalP
 }
 
 async function printRows(context: Context, rows: readonly Row[], removing: boolean): Promise<void> {
-  // Scripts rely on the columns, and find the visibility in --json.
-  const arePublic = context.io.stdout.isTTY === true && rows.some((row) => row.isPublic)
+  // Scripts rely on the columns, and find the size and the visibility in --json.
+  const isTerminal = context.io.stdout.isTTY === true
+  const arePublic = isTerminal && rows.some((row) => row.isPublic)
   const cells = rows
     .filter(({ state }) => removing || state !== 'being removed')
     .sort(byName)
-    .map((row) => [row.name, row.cid, row.pinnedOn, ...(arePublic ? [row.isPublic ? 'yes' : 'no'] : []), row.detail])
-  if (cells.length > 0) await context.printTable(arePublic ? COLUMNS.toSpliced(-1, 0, PUBLIC_COLUMN) : COLUMNS, cells)
+    .map((row) => [
+      row.name,
+      row.cid,
+      row.pinnedOn,
+      ...(isTerminal ? [row.size] : []),
+      ...(arePublic ? [row.isPublic ? 'yes' : 'no'] : []),
+      row.detail,
+    ])
+  const columns = COLUMNS.toSpliced(-1, 0, ...(isTerminal ? [SIZE_COLUMN] : []), ...(arePublic ? [PUBLIC_COLUMN] : []))
+  if (cells.length > 0) await context.printTable(columns, cells)
 }
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
@@ -159,6 +170,7 @@ function rowOf(info: GlobalPinInfo): Row {
   return {
     name,
     cid: cid.toString(),
+    size: isRemoving ? '' : sizeText(info.bytes),
     pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
     detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
     isPublic: isPublic(info),

@@ -1,7 +1,7 @@
 /** Chooses the peers that hold a pin. The result depends only on the arguments, and not on their order. */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import { bytesText, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A member of the cluster. */
@@ -10,13 +10,18 @@ export interface Candidate {
   readonly name: string
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
-  /** Null: not known yet. The average of the others is used then. */
+  /** Without the bytes that the peer still has to fetch. Null: not known yet. The average of the others is used then. */
   readonly freeBytes: number | null
+  /** The used and the free space together. Missing: not known. */
+  readonly capacityBytes?: number | undefined
   /** Why this peer cannot get new pins now, for people, such as `no response for 3 min`. Null: it can. */
   readonly problem: string | null
   /** The copies of this peer do not count any more. A short problem is no loss: a peer can restart and keep its pins, and get those for which it is named. */
   readonly isLost: boolean
 }
+
+/** A pin that needs more than this share of the free space is too large to be placed by chance. */
+const LARGE_SHARE = 0.01
 
 interface Ranked {
   readonly candidate: Candidate
@@ -34,19 +39,42 @@ interface Ranked {
  * than `min` of these are left. A current allocation is dropped only if there are more than `max`.
  * Otherwise peers with different tags are preferred, and then peers with more free space.
  *
+ * A peer without room for the pin is chosen only to reach `min`, because it may have most of the blocks from other pins.
+ * A peer whose whole space is too small is never chosen.
+ *
  * @throws {RefusedError} when fewer than `min` peers can hold the pin.
  */
 export function allocate(request: AllocationRequest, candidates: readonly Candidate[]): readonly PeerId[] {
   const { min, max, userAllocations, present } = request
-  const isFit = ({ peerId, problem, isLost }: Candidate): boolean =>
-    problem === null || (!isLost && (present.includes(peerId) || userAllocations.includes(peerId)))
-  const fit = candidates.filter(isFit)
+  const isNamed = ({ peerId }: Candidate): boolean => present.includes(peerId) || userAllocations.includes(peerId)
+  const fit = candidates.filter((each) => problemOf(each, request) === null || (isNamed(each) && mayStay(each)))
   if (fit.length < min) throw tooFewPeers(request, candidates)
   const held = fit.filter(({ peerId }) => present.includes(peerId))
-  const kept = fit.filter(({ peerId }) => present.includes(peerId) || userAllocations.includes(peerId))
-  const count = held.length < min ? max : Math.min(kept.length, max)
+  const kept = fit.filter(isNamed)
+  const suitable = held.length < min ? fit.filter((each) => isNamed(each) || hasRoom(each, request)) : kept
+  const count = Math.max(min, Math.min(suitable.length, max))
   const chosen = count === kept.length ? kept : choose(request, fit, count)
   return chosen.map(({ peerId }) => peerId).sort()
+}
+
+export function hasRoom(
+  { freeBytes }: Pick<Candidate, 'freeBytes'>,
+  { bytes = 0 }: Pick<AllocationRequest, 'bytes'>,
+): boolean {
+  return bytes <= (freeBytes ?? Infinity)
+}
+
+function problemOf({ problem, capacityBytes = Infinity }: Candidate, { bytes = 0 }: AllocationRequest): string | null {
+  return (
+    problem ??
+    (bytes > capacityBytes
+      ? `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
+      : null)
+  )
+}
+
+function mayStay({ problem, isLost }: Candidate): boolean {
+  return problem === null || !isLost
 }
 
 /** Chooses one peer after the other, because the tags of each chosen peer count for the next choice. */
@@ -74,16 +102,20 @@ function isBefore(a: Ranked, b: Ranked): boolean {
 
 /**
  * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free space. If a peer joins or leaves,
- * the scores of the others stay the same.
+ * the scores of the others stay the same. For a large pin, only the free space counts.
  */
-function rank({ cid, userAllocations, present }: AllocationRequest, fit: readonly Candidate[]): Ranked[] {
+function rank(request: AllocationRequest, fit: readonly Candidate[]): Ranked[] {
+  const { cid, userAllocations, present, bytes = 0 } = request
   const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
   const average = known.length === 0 ? 1 : known.reduce((sum, freeBytes) => sum + freeBytes, 0) / known.length
+  const isLarge = known.length > 0 && bytes > average * LARGE_SHARE
   return fit.map((candidate) => ({
     candidate,
-    class: (userAllocations.includes(candidate.peerId) ? 0 : 2) + (present.includes(candidate.peerId) ? 0 : 1),
+    class:
+      (userAllocations.includes(candidate.peerId) ? 0 : 3) +
+      (present.includes(candidate.peerId) ? 0 : hasRoom(candidate, request) ? 1 : 2),
     sharedTags: 0,
-    score: (candidate.freeBytes ?? average) / -Math.log(fractionOf(cid, candidate.peerId)),
+    score: (candidate.freeBytes ?? average) / (isLarge ? 1 : -Math.log(fractionOf(cid, candidate.peerId))),
   }))
 }
 
@@ -103,10 +135,12 @@ function fractionOf({ bytes }: CID, peerId: PeerId): number {
   return (((hash ^ (hash >>> 16)) >>> 0) + 0.5) / 2 ** 32
 }
 
-function tooFewPeers({ cid, min }: AllocationRequest, candidates: readonly Candidate[]): RefusedError {
-  const problems = candidates.flatMap((candidate) =>
-    candidate.problem === null ? [] : `${nameOf(candidate)}: ${candidate.problem}`,
-  )
+function tooFewPeers(request: AllocationRequest, candidates: readonly Candidate[]): RefusedError {
+  const { cid, min } = request
+  const problems = candidates.flatMap((candidate) => {
+    const problem = problemOf(candidate, request)
+    return problem === null ? [] : `${nameOf(candidate)}: ${problem}`
+  })
   const fitCount = candidates.length - problems.length
   const reasons = problems.length === 0 ? '' : ` (${problems.sort().join('; ')})`
   return new RefusedError(

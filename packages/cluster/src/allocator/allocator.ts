@@ -26,7 +26,7 @@ import { cidKey } from '../cid-key.ts'
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate } from './allocate.ts'
 import { PeerReports } from './peer-reports.ts'
-import { averagePinBytes, planRebalancing } from './rebalance.ts'
+import { type Move, reallocate, Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { Successors } from './successors.ts'
 
@@ -77,13 +77,6 @@ interface Attempt extends MoveResult {
   readonly againMs: number
 }
 
-/** How the next allocation of a pin differs from the usual one. */
-interface Move {
-  /** The current allocations do not matter. */
-  readonly isAfresh?: boolean
-  readonly avoided?: readonly PeerId[]
-}
-
 interface RecentCandidates {
   readonly candidates: readonly Candidate[]
   readonly membershipIndex: number
@@ -115,7 +108,7 @@ export class Allocator {
 
   /** Chooses the allocations of a pin, for consensus. */
   allocate(asked: AllocationRequest): readonly PeerId[] {
-    return allocate(this.#successors.applyTo(asked), this.#recentCandidates())
+    return this.#allocate(asked, null)
   }
 
   /** How many copies need another peer, and got none at the last attempt. Has no meaning if this peer does not lead. */
@@ -168,23 +161,31 @@ export class Allocator {
     }
     const stuck = await this.#survey(signal)
     const candidates = this.#candidates()
-    const moveOf = (pin: Pin): Move => ({ isAfresh: true, avoided: this.#avoided(pin, stuck.get(cidKey(pin.cid))) })
-    const allocationsOf = (pin: Pin): readonly PeerId[] => allocationsAfter(pin, candidates, moveOf(pin))
+    const avoidedOf = (pin: Pin): readonly PeerId[] => this.#avoided(pin, stuck.get(cidKey(pin.cid)))
     const plan = await (async () => {
       await using view = await consensus.state({ signal })
-      return await planRebalancing(view, allocationsOf, signal)
+      return await new Rebalancer(candidates, avoidedOf).plan(view, signal)
     })()
     if (!dryRun && plan.pins > 0) {
-      const isMisplaced = (pin: Pin): boolean =>
-        pin.allocations.length > 0 && allocationsOf(pin).join() !== pin.allocations.join()
+      const rebalancer = new Rebalancer(candidates, avoidedOf)
       const { failures, problem } = await this.#moveWhileLeading((pin) =>
-        !signal.aborted && isMisplaced(pin) ? moveOf(pin) : null,
+        signal.aborted ? null : rebalancer.next(pin),
       )
       signal.throwIfAborted()
       if (failures > 0) throw new RefusedError(`${countText(failures, 'pin')} could not be moved: ${problem}`)
     }
-    const pinBytes = averagePinBytes(this.#reports.responses)
-    return { ...plan, bytes: pinBytes === null ? null : Math.round(pinBytes * plan.copies) }
+    return plan
+  }
+
+  /** The next pin does not get the space that this one needs. */
+  #allocate(asked: AllocationRequest, move: Move | null): readonly PeerId[] {
+    const request = this.#successors.applyTo(asked)
+    const candidates = this.#recentCandidates()
+    const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
+    if (request.bytes === undefined) return peers
+    for (const peerId of peers) if (!asked.present.includes(peerId)) this.#reports.reserve(peerId, request.bytes)
+    this.#recent = NO_CANDIDATES
+    return peers
   }
 
   /** The same list for a while, because every write needs it. A removed peer is out of it at once. */
@@ -367,8 +368,8 @@ export class Allocator {
     const { consensus, clock } = this.#components
     for (;;) {
       try {
-        const request = this.#successors.applyTo({ cid, min, max, userAllocations, present })
-        const allocations = max === -1 ? [] : reallocate(request, this.#recentCandidates(), move)
+        const request = { cid, min, max, userAllocations, present, bytes: pin.bytes }
+        const allocations = max === -1 ? [] : this.#allocate(request, move)
         // Somebody may have changed the pin in the meantime. Then that change is right.
         await consensus.logUpdates([{ cid, allocations }], { ifUnchangedSince: modifiedIndex, signal })
         return ''
@@ -378,22 +379,5 @@ export class Allocator {
         await delay(clock, CHECK_MS, signal)
       }
     }
-  }
-}
-
-function reallocate(request: AllocationRequest, candidates: readonly Candidate[], move: Move): readonly PeerId[] {
-  const { isAfresh = false, avoided = [] } = move
-  const fit = candidates.filter(({ peerId, problem }) => !avoided.includes(peerId) && (!isAfresh || problem === null))
-  return allocate(isAfresh ? { ...request, present: [] } : request, fit)
-}
-
-/** The present allocations if too few peers can hold the pin. */
-function allocationsAfter(pin: Pin, candidates: readonly Candidate[], move: Move): readonly PeerId[] {
-  const { cid, replicationFactorMin: min, replicationFactorMax: max, userAllocations, allocations: present } = pin
-  try {
-    return reallocate({ cid, min, max, userAllocations, present }, candidates, move)
-  } catch (error) {
-    if (error instanceof RefusedError) return present
-    throw error
   }
 }

@@ -36,6 +36,8 @@ interface Report {
   failures: number
   /** When to ask again. Infinite while a request is open. */
   dueMs: number
+  /** Bytes that this leader has allocated to the member: in all, before the last request, and as far as `response` knows them. */
+  readonly allocated: { total: number; beforeRequest: number; reported: number }
 }
 
 export class PeerReports {
@@ -58,7 +60,7 @@ export class PeerReports {
       const nowMs = clock.nowMs()
       for (const { peerId } of consensus.peers().membership.members) {
         const known = reports.get(peerId)
-        const report = known ?? { response: null, respondedMs: nowMs, workingMs: nowMs, failures: 0, dueMs: nowMs }
+        const report = known ?? newReport(nowMs)
         if (known === undefined) reports.set(peerId, report)
         if (report.dueMs <= nowMs) void this.#ask(peerId, report, signal)
       }
@@ -76,9 +78,10 @@ export class PeerReports {
     })
   }
 
-  /** The last response of each member. */
-  get responses(): readonly PeerResponse[] {
-    return [...this.#reports.values()].flatMap(({ response }) => response ?? [])
+  /** These bytes are not free any more, although the last response of the member does not know them. */
+  reserve(peerId: PeerId, bytes: number): void {
+    const report = this.#reports.get(peerId)
+    if (report !== undefined) report.allocated.total += bytes
   }
 
   /** The members with a working IPFS node that have pins with one of these statuses. */
@@ -98,7 +101,7 @@ export class PeerReports {
         peerId,
         name,
         tags: report?.response?.tags ?? {},
-        freeBytes: report?.response?.storage?.freeBytes ?? null,
+        ...spaceOf(report),
         // Otherwise its pins would move each time it is switched off.
         problem: problem ?? (member.mayBeAway ? 'it may be away for long' : null),
       }
@@ -119,8 +122,13 @@ export class PeerReports {
   async #ask(peerId: PeerId, report: Report, signal: AbortSignal): Promise<void> {
     const { rpc, clock } = this.#components
     report.dueMs = Infinity
+    // The member needs some time to learn of a pin. So only the response to the second request after it counts.
+    const { allocated } = report
+    const reported = allocated.beforeRequest
+    allocated.beforeRequest = allocated.total
     try {
       report.response = await rpc.call(peerId, INFO, null, { signal })
+      allocated.reported = reported
       report.respondedMs = clock.nowMs()
       if (report.response.ipfs !== null) report.workingMs = report.respondedMs
       report.failures = 0
@@ -145,6 +153,21 @@ export class PeerReports {
     const { storage } = response
     if (storage === null || !isFull(storage)) return null
     return storage.limit === undefined ? 'its disk is full' : `it has reached ${storage.limit}`
+  }
+}
+
+function newReport(nowMs: number): Report {
+  const allocated = { total: 0, beforeRequest: 0, reported: 0 }
+  return { response: null, respondedMs: nowMs, workingMs: nowMs, failures: 0, dueMs: nowMs, allocated }
+}
+
+function spaceOf(report: Report | undefined): Pick<Candidate, 'freeBytes' | 'capacityBytes'> {
+  const storage = report?.response?.storage
+  if (!storage) return { freeBytes: null }
+  const comingBytes = (report.response?.queuedBytes ?? 0) + report.allocated.total - report.allocated.reported
+  return {
+    freeBytes: Math.max(0, storage.freeBytes - comingBytes),
+    capacityBytes: storage.usedBytes + storage.freeBytes,
   }
 }
 

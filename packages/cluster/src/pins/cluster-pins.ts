@@ -24,6 +24,7 @@ import { unpinAfter } from '../versions/cluster-versions.ts'
 import { Adoption } from './adoption.ts'
 import { LogReserve } from './log-reserve.ts'
 import { pinMany } from './pin-many.ts'
+import { withSize } from './upload-size.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
 
 export function clusterPins(components: ClusterComponents, init: ClusterInit, statuses: PinStatusReader): ClusterPins {
@@ -46,7 +47,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkEnoughPeers(consensus, options.replicationFactorMin)
     },
     async pin(given, options) {
-      const valid = validatePinRequest(given)
+      const valid = await withSize(components, validatePinRequest(given), options)
       await reserve.check(options)
       const decided = withVisibility(components, [valid], options)
       return await counters.write(decided.then(([request = valid]) => consensus.logPin(request, options)))

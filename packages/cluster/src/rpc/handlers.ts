@@ -74,7 +74,7 @@ export async function describePeer(
   const { identity: ipfs, error: ipfsError } = await watch.health()
   const revision = tracker.isBehind ? 0 : consensus.status().appliedIndex
   const { here: pins } = await countPins({ consensus, tracker }, peerId, options)
-  const { addedPins } = tracker
+  const { addedPins, queuedBytes } = tracker
   const { storage } = watch
   const addresses = dialer.listenAddresses()
   const ipfsDisconnected = ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId))
@@ -89,6 +89,7 @@ export async function describePeer(
     tags,
     pins,
     addedPins,
+    queuedBytes,
     revision,
   }
 }

@@ -43,6 +43,8 @@ export interface PeerResponse {
   readonly pins: PinCounts
   /** Pins whose content was added on this peer, and that are not pinned yet. */
   readonly addedPins: number
+  /** Bytes that this peer still has to fetch for pins of known size. */
+  readonly queuedBytes: number
   /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
   readonly revision: number
 }
@@ -101,6 +103,7 @@ const infoMessage = createCodec(
     tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
     revision: count,
     addedPins: count,
+    queuedBytes: count,
     ipfsDisconnected: field.list(peerId, MAX_ADDRESSES),
   }),
 )
@@ -326,7 +329,7 @@ const changes = field.list(z.object({ peerId, pins: field.int({ min: -(2 ** 40),
 const rebalancePlan: Codec<RebalancePlan> = createCodec(
   'allocation.rebalance',
   pb.RebalanceResponse,
-  z.object({ pins: count, copies: count, bytes: count.nullable(), changes }),
+  z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes }),
 )
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */

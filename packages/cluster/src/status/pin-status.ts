@@ -208,6 +208,7 @@ class Listing {
       allocations: record?.pin.allocations ?? [],
       origins: record?.pin.origins ?? [],
       ...(record?.pin.visibility && { visibility: record.pin.visibility }),
+      ...(record?.pin.bytes !== undefined && { bytes: record.pin.bytes }),
       createdMs: record?.pin.timestampMs ?? nowMs,
       metadata: record?.pin.metadata ?? {},
       peers: this.#members.flatMap((member, at): PinInfo | [] => {

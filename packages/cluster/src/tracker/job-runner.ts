@@ -19,13 +19,15 @@ import type { AdoptedPins } from './adopted-pins.ts'
 import { type Job, type JobQueue, LINE_NAMES } from './job-queue.ts'
 import type { Jobs } from './jobs.ts'
 import { fetchIfItMayFit } from './needed-space.ts'
-import type { Work } from './work-table.ts'
+import type { Fetch, QuotaGuard } from './quota-guard.ts'
+import { isDamaged, type Work } from './work-table.ts'
 
 export interface JobRunnerComponents {
   readonly jobs: Jobs
   readonly adopted: AdoptedPins
   readonly ipfs: IpfsConnector
   readonly watch: IpfsWatch
+  readonly quotas: QuotaGuard
   readonly logger: Logger
   /** Called when the next batch can begin. */
   readonly onFree: () => void
@@ -41,6 +43,7 @@ const BATCH_JOBS = 512
 export class JobRunner {
   readonly #components: JobRunnerComponents
   #isStopped = false
+  #mayUnpin = false
   #batch: { readonly abort: AbortController; readonly done: Promise<void> } | null = null
   #lastBatchQueue: 'new' | 'unpin' = 'unpin'
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
@@ -54,6 +57,7 @@ export class JobRunner {
   fillSlots({ mayUnpin }: { readonly mayUnpin: boolean }): number {
     const { jobs, watch } = this.#components
     let nextMs = Infinity
+    this.#mayUnpin = mayUnpin
     if (watch.store === null) return nextMs
     this.#startBatch(mayUnpin)
     for (const name of LINE_NAMES) {
@@ -108,12 +112,10 @@ export class JobRunner {
     // After an error, each job gets a call of its own, which reports the reason.
     const [copies, areUnpinned] = await Promise.all([
       name === 'new'
-        ? ipfs
-            .pinPresent(
-              batch.map(({ pin }) => pin as Pin),
-              { signal },
-            )
-            .catch(() => [])
+        ? this.#pinPresent(
+            batch.map(({ pin }) => pin as Pin),
+            signal,
+          ).catch(() => [])
         : [],
       name === 'unpin' &&
         ipfs
@@ -132,6 +134,18 @@ export class JobRunner {
       else jobs.queue(job)
     }
     this.#components.onFree()
+  }
+
+  /** Leaves out the pins that need more than a call of the node. */
+  async #pinPresent(pins: readonly Pin[], signal: AbortSignal): Promise<readonly (CompleteCopy | undefined)[]> {
+    const { ipfs, jobs, quotas } = this.#components
+    const areLimited = await quotas.areLimited(pins)
+    const direct = pins.filter(({ mode }) => mode === 'direct')
+    const tracked = direct.length === 0 ? [] : await jobs.store.find(direct.map(({ cid }) => cid))
+    const weakened = new Set(direct.filter((_, at) => tracked[at]?.copy?.isDirect === false))
+    const plain = pins.filter((pin, at) => areLimited[at] === false && !weakened.has(pin))
+    const copies = new Map((await ipfs.pinPresent(plain, { signal })).map((copy, at) => [plain[at], copy]))
+    return pins.map((pin) => copies.get(pin))
   }
 
   /** The job continues in another queue if a slot is free. Otherwise its attempt ends. */
@@ -163,7 +177,7 @@ export class JobRunner {
   }
 
   async #callIpfs({ work, pin, attempt }: Job, signal: AbortSignal): Promise<CompleteCopy | undefined> {
-    const { ipfs, jobs, watch } = this.#components
+    const { ipfs, jobs, quotas, watch } = this.#components
     try {
       if (!pin) return await this.#unpin(work, signal).then(() => undefined)
       const { cid, mode, name, origins, pinUpdate: oldVersion } = pin
@@ -178,8 +192,28 @@ export class JobRunner {
       jobs.searchBegins(work)
       const copy = await jobs.store.copy(cid)
       const verified = copy?.isDirect === (mode === 'direct') ? copy : undefined
+      if (copy !== undefined && verified === undefined && mode === 'direct') {
+        // The last recursive request was removed. The node would keep its recursive pin, and all blocks.
+        if (!this.#mayUnpin) throw new Error('this peer has not caught up with the cluster yet')
+        await ipfs.unpin(cid, { signal })
+      }
+      const fetch: Fetch = (fetching, onBytes) =>
+        ipfs.pin(cid, {
+          mode,
+          name,
+          origins,
+          oldVersion,
+          verified,
+          onSearch,
+          signal: fetching,
+          onProgress: (progress) => {
+            onProgress(progress)
+            onBytes(progress.bytes)
+          },
+        })
+      const wasComplete = verified !== undefined || isDamaged(work)
       return await fetchIfItMayFit(this.#components, work, () =>
-        ipfs.pin(cid, { mode, name, origins, oldVersion, verified, signal, onProgress, onSearch }),
+        wasComplete ? fetch(signal, () => {}) : quotas.fetch(pin, signal, fetch),
       )
     } catch (error) {
       if (!signal.aborted) await watch.check()

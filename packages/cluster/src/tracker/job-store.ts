@@ -12,6 +12,7 @@ import { type Attempt, currentStatus, type Job } from './job-queue.ts'
 import {
   type CopyChange,
   type CopyRow,
+  hasFailed,
   sectionOf,
   sectionsWith,
   statusOfSection,
@@ -128,6 +129,16 @@ export class JobStore {
         ? { arrivingTotalBytes: arriving.reduce((sum, { totalBytes = 0 }) => sum + totalBytes, 0) }
         : {}),
     }
+  }
+
+  /** Bytes that the jobs in memory still have to fetch, as far as their sizes are known. Failed jobs count only while data arrives. */
+  get queuedBytes(): number {
+    let bytes = 0
+    for (const { state, work, attempt, pin } of this.#inMemory.values()) {
+      if (state === 'done' || work.wanted !== 'pin' || (hasFailed(work) && attempt?.progress === undefined)) continue
+      bytes += Math.max(0, (pin?.bytes ?? 0) - (attempt?.progress?.bytes ?? 0))
+    }
+    return Math.min(bytes, Number.MAX_SAFE_INTEGER)
   }
 
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */

@@ -34,6 +34,8 @@ export interface JobsInit {
   readonly isBehind: () => boolean
   /** Whether the IPFS node of this peer cannot connect to the running node of another member. */
   readonly hasDisconnections: () => boolean
+  /** Called when this peer has a complete copy of a pin. */
+  readonly onCopy: (pin: Pin, copy: CompleteCopy) => void
   /** Called after every change. */
   readonly onChange: () => void
   readonly signal: AbortSignal
@@ -285,6 +287,7 @@ export class Jobs {
     this.#added.delete(job.key)
     if (pin && copy) this.#setCopy(work.cid, pin.mode, copy, work.sinceMs)
     else this.store.setCopy(work.cid, null)
+    if (pin && copy) this.#init.onCopy(pin, copy)
     if (pin && work.wanted === 'pin' && this.wantedOf(pin) !== 'pin')
       return this.change(work.cid, 'hand-over', pin, { damage: 'none' })
     job.state = 'done'

@@ -25,8 +25,11 @@ import { HandOver } from './hand-over.ts'
 import { JobRunner } from './job-runner.ts'
 import { Jobs } from './jobs.ts'
 import { pinInfoOf, withoutCopy } from './pin-info.ts'
+import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
-import { Scrubber, type ScrubSettings } from './scrubber.ts'
+import { Scrubber } from './scrubber.ts'
+import { SizeReporter } from './size-reporter.ts'
+import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
 import { type PeerContentCheck, Verifier } from './verifier.ts'
 
 export interface PinTrackerComponents {
@@ -37,33 +40,6 @@ export interface PinTrackerComponents {
   readonly rpc: Pick<Rpc, 'call'>
   readonly environment: KeyValueEnvironment
   readonly logger: Logger
-}
-
-export interface PinTrackerInit {
-  /** The number of jobs that may run at the same time, for each queue. */
-  readonly concurrency: number
-  /** Whether this peer has to pin the content. */
-  readonly isAllocatedHere: (pin: Pin) => boolean
-  /** The pause before the first retry. It doubles up to `maxRetryDelayMs`. @default 1000 */
-  readonly retryDelayMs?: number
-  /** @default 300000 */
-  readonly maxRetryDelayMs?: number
-  /** The pause between two comparisons of the whole pinset with the IPFS node. @default 3600000 */
-  readonly reconcileIntervalMs?: number
-  /** Time until the temporary pin of an upload is removed if the upload is not in the pinset. @default 600000 */
-  readonly uploadDelayMs?: number
-  /** How long a new pin may run while others wait. @default 2000 */
-  readonly newSliceMs?: number
-  /** After this time without data, the status of a pin says so. @default 10000 */
-  readonly silentMs?: number
-  /** The number of jobs that may wait in memory, for each queue. @default 1000 */
-  readonly capacity?: number
-  /** The pause between two writes to disk. Most pins are complete before the next write, and need no row. @default 100 */
-  readonly writePauseMs?: number
-  /** How long a check of the bytes counts for `check`. @default 600000 */
-  readonly freshMs?: number
-  /** Null: no scrub. @default null */
-  readonly scrub?: ScrubSettings | null
 }
 
 const LONGEST_PAUSE_MS = 60_000
@@ -92,6 +68,8 @@ export class PinTracker implements Startable {
   readonly #reconciler: Reconciler
   readonly #verifier: Verifier
   readonly #scrubber: Scrubber
+  readonly #sizes: SizeReporter
+  readonly #quotas: QuotaGuard
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
   readonly #pause = new Pause()
@@ -103,24 +81,13 @@ export class PinTracker implements Startable {
 
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
     this.#components = components
-    this.#init = {
-      retryDelayMs: 1_000,
-      maxRetryDelayMs: 300_000,
-      reconcileIntervalMs: 3_600_000,
-      uploadDelayMs: 600_000,
-      newSliceMs: 2_000,
-      silentMs: 10_000,
-      capacity: 1_000,
-      writePauseMs: 100,
-      freshMs: 600_000,
-      scrub: null,
-      ...init,
-    }
-    const { isAllocatedHere, reconcileIntervalMs, uploadDelayMs, freshMs, scrub } = this.#init
+    this.#init = { ...TRACKER_DEFAULTS, ...init }
+    const { isAllocatedHere, reconcileIntervalMs, uploadDelayMs, freshMs, scrub, sizeTurnMs } = this.#init
     this.#jobs = new Jobs(components, {
       ...this.#init,
       isBehind: () => this.#reconciler.isBehind,
       hasDisconnections: () => (components.ipfsConnections?.own.length ?? 0) > 0,
+      onCopy: (pin, { bytes }) => this.#sizes.add(pin, bytes),
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
@@ -128,7 +95,10 @@ export class PinTracker implements Startable {
     const parts = { ...components, jobs: this.#jobs, adopted: this.#adopted }
     const { signal } = this.#stopped
     const onFree = (): void => this.#pause.end()
-    this.#runner = new JobRunner({ ...parts, onFree })
+    const onRoom = (cid: CID): void => this.#jobs.change(cid, 'pin', undefined)
+    this.#quotas = new QuotaGuard(components, { onRoom, pauseMs: this.#init.retryDelayMs, signal })
+    this.#sizes = new SizeReporter(parts, { turnMs: sizeTurnMs, capacity: 20 * this.#init.capacity, signal })
+    this.#runner = new JobRunner({ ...parts, quotas: this.#quotas, onFree })
     this.#handOver = new HandOver(parts, { signal, onFree })
     this.#reconciler = new Reconciler(parts, {
       isAllocatedHere,
@@ -174,7 +144,13 @@ export class PinTracker implements Startable {
     this.#reconciler.missed(jobs.writtenRevision, Infinity)
     this.#reconciler.start()
     void watch.health()
-    this.#loop = Promise.all([this.#run(), this.#catchUp(), this.#scrubber.run()])
+    this.#loop = Promise.all([
+      this.#run(),
+      this.#catchUp(),
+      this.#scrubber.run(),
+      this.#sizes.run(),
+      this.#quotas.run(),
+    ])
   }
 
   async stop(): Promise<void> {
@@ -261,6 +237,11 @@ export class PinTracker implements Startable {
   /** See `Jobs.addedPins`. */
   get addedPins(): number {
     return this.#jobs.addedPins
+  }
+
+  /** See `JobStore.queuedBytes`. */
+  get queuedBytes(): number {
+    return this.#jobs.store.queuedBytes
   }
 
   /** See `Jobs.neverFound`. None if the IPFS node does not work. */

@@ -23,10 +23,6 @@ interface Fetch {
   readonly options: IpfsPinOptions
 }
 
-function completeCopy(): CompleteCopy {
-  return { bytes: 1, checkedMs: Date.now() }
-}
-
 export class FakeIpfs implements IpfsConnector {
   readonly pinned = new Map<string, IpfsPin>()
   /** The names of other people's pins, by CID. */
@@ -60,7 +56,7 @@ export class FakeIpfs implements IpfsConnector {
     if (this.broken !== undefined) throw this.broken
     options.signal?.throwIfAborted()
     const key = cid.toString()
-    if (this.pinned.get(key)?.mode === 'recursive') return completeCopy()
+    if (this.pinned.get(key)?.mode === 'recursive') return this.#copy(cid)
     if (this.failing.delete(key)) throw new Error('it did not work this time')
     if (!this.immediate && !this.local.has(key)) {
       const { promise, resolve, reject } = Promise.withResolvers<void>()
@@ -75,7 +71,7 @@ export class FakeIpfs implements IpfsConnector {
     }
     const isOwn = this.pinned.get(key)?.isOwn ?? true
     this.pinned.set(key, { cid, mode: options.mode, isOwn, isUpload: false })
-    return completeCopy()
+    return this.#copy(cid)
   }
 
   async unpin(cid: CID, { isAdopted = false } = {}): Promise<'unpinned' | 'kept'> {
@@ -161,7 +157,7 @@ export class FakeIpfs implements IpfsConnector {
     const states = await this.statuses(pins.map(({ cid }) => cid))
     return states.map((state, at) =>
       state.kind === 'pinned' && (state.mode === 'recursive' || pins[at]?.mode === 'direct')
-        ? { state: 'complete', ...completeCopy() }
+        ? { state: 'complete', ...this.#copy(pins[at]?.cid) }
         : { state: 'missing' },
     )
   }
@@ -193,4 +189,8 @@ export class FakeIpfs implements IpfsConnector {
 
   async restorePins(): Promise<void> {}
   async reconciled(): Promise<void> {}
+
+  #copy(cid: CID | undefined): CompleteCopy {
+    return { bytes: this.bytes.get(String(cid)) ?? 1, checkedMs: Date.now() }
+  }
 }

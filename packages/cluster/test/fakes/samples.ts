@@ -49,6 +49,7 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     tags: {},
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
+    queuedBytes: 0,
     revision: 1,
     ...changes,
   }

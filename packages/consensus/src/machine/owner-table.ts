@@ -6,17 +6,32 @@ import * as z from 'zod'
 
 import { timeMs } from '../codec/fields.ts'
 import type { ChangingRows } from './loaded-rows.ts'
+import { addBytes } from './pin-index.ts'
 import { REFUSALS } from './rows.ts'
 
 const limit = field.int().nullable()
 const ownerRow = createCodec(
   'owner row',
   pb.OwnerRow,
-  z.object({ pins: field.int(), bytes: field.int(), maxPins: limit, maxBytes: limit, lastCreatedMs: timeMs }),
+  z.object({
+    pins: field.int(),
+    bytes: field.int(),
+    unknownSizes: field.int(),
+    maxPins: limit,
+    maxBytes: limit,
+    lastCreatedMs: timeMs,
+  }),
 )
 type OwnerRow = ValueOf<typeof ownerRow>
 
-const UNUSED: OwnerRow = Object.freeze({ pins: 0, bytes: 0, maxPins: null, maxBytes: null, lastCreatedMs: 0 })
+const UNUSED: OwnerRow = Object.freeze({
+  pins: 0,
+  bytes: 0,
+  unknownSizes: 0,
+  maxPins: null,
+  maxBytes: null,
+  lastCreatedMs: 0,
+})
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
 
@@ -27,8 +42,8 @@ export function ownerRowKey(owner: string): RowKey {
 
 /** @param value - undefined: there is no row. @throws {CorruptError} */
 export function decodeUsage(key: Uint8Array, value: Uint8Array | undefined): OwnerUsage {
-  const { pins, bytes, maxPins, maxBytes } = value === undefined ? UNUSED : ownerRow.decode(value)
-  return { owner: Buffer.from(key.subarray(0, -1)).toString(), pins, bytes, maxPins, maxBytes }
+  const { pins, bytes, unknownSizes, maxPins, maxBytes } = value === undefined ? UNUSED : ownerRow.decode(value)
+  return { owner: Buffer.from(key.subarray(0, -1)).toString(), pins, bytes, unknownSizes, maxPins, maxBytes }
 }
 
 export class OwnerTable {
@@ -68,9 +83,13 @@ export class OwnerTable {
     const requests = [...(before?.requests ?? []), ...(after?.requests ?? [])]
     const isSameSize = before?.pin.bytes === after?.pin.bytes && before?.pin.mode === after?.pin.mode
     for (const owner of isSameSize ? changedOwners : new Set(requests.map((request) => request.owner))) {
-      const { pins, bytes } = this.#get(owner)
+      const { pins, bytes, unknownSizes } = this.#get(owner)
       const more = difference(ownedBy(before, owner), ownedBy(after, owner))
-      this.change(owner, { pins: pins + more.pins, bytes: bytes + more.bytes })
+      this.change(owner, {
+        pins: pins + more.pins,
+        bytes: addBytes(bytes, more.bytes),
+        unknownSizes: unknownSizes + more.unknownSizes,
+      })
     }
   }
 
@@ -87,9 +106,15 @@ export class OwnerTable {
   }
 }
 
-function difference(before: PinRecord | undefined, after: PinRecord | undefined): Pick<OwnerRow, 'pins' | 'bytes'> {
+function difference(
+  before: PinRecord | undefined,
+  after: PinRecord | undefined,
+): Pick<OwnerRow, 'pins' | 'bytes' | 'unknownSizes'> {
+  const unknown = (record: PinRecord | undefined): number =>
+    Number(record !== undefined && record.pin.bytes === undefined)
   return {
     pins: (after?.requests.length ?? 0) - (before?.requests.length ?? 0),
     bytes: (after?.pin.bytes ?? 0) - (before?.pin.bytes ?? 0),
+    unknownSizes: unknown(after) - unknown(before),
   }
 }

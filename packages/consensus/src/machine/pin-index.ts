@@ -137,25 +137,47 @@ function textOf({ index, key }: IndexKey): string {
   return `${index} ${bytesKey(key)}`
 }
 
-/** The number of pins, and how many of them each peer has to hold, not counting pins that all peers hold. */
-export function countPins(
-  { pinCount, allocatedPins, allocatedPeers }: StateMeta,
-  changes: readonly PinChange[],
-): Pick<StateMeta, 'pinCount' | 'allocatedPins' | 'allocatedPeers'> {
-  const counts = new Map(allocatedPeers.map(({ peerId, pins }) => [peerId, pins]))
-  let sum = allocatedPins
-  const count = (allocations: readonly PeerId[] = [], by: 1 | -1): void => {
-    if (allocations.length > 0) sum += by
-    for (const peer of allocations) counts.set(peer, (counts.get(peer) ?? 0) + by)
+type Counters = Pick<
+  StateMeta,
+  'pinCount' | 'allocatedPins' | 'allocatedPeers' | 'everywhereBytes' | 'everywhereUnknownSizes'
+>
+
+/** The number of pins, and the number and size of those that each peer has to hold. Pins that all peers hold have their own sum. */
+export function countPins(meta: StateMeta, changes: readonly PinChange[]): Counters {
+  const everywhere = {
+    pins: meta.pinCount - meta.allocatedPins,
+    bytes: meta.everywhereBytes,
+    unknownSizes: meta.everywhereUnknownSizes,
+  }
+  const peers = new Map(meta.allocatedPeers.map((peer) => [peer.peerId, { ...peer }]))
+  const sumOf = (peerId: PeerId): typeof everywhere =>
+    peers.get(peerId) ??
+    (peers.set(peerId, { peerId, pins: 0, bytes: 0, unknownSizes: 0 }).get(peerId) as typeof everywhere)
+  let { pinCount } = meta
+  const count = ({ pin: { allocations, bytes } }: PinRecord, by: 1 | -1): void => {
+    pinCount += by
+    for (const sum of allocations.length === 0 ? [everywhere] : allocations.map(sumOf)) {
+      sum.pins += by
+      if (bytes === undefined) sum.unknownSizes += by
+      else sum.bytes = addBytes(sum.bytes, by * bytes)
+    }
   }
   for (const { before, after } of changes) {
-    pinCount += Number(after !== undefined) - Number(before !== undefined)
-    count(before?.pin.allocations, -1)
-    count(after?.pin.allocations, 1)
+    if (before !== undefined) count(before, -1)
+    if (after !== undefined) count(after, 1)
   }
-  if (sum === allocatedPins && sum === 0) return { pinCount, allocatedPins, allocatedPeers }
-  const sorted = [...counts].filter(([, pins]) => pins > 0).toSorted(([a], [b]) => (a < b ? -1 : 1))
-  return { pinCount, allocatedPins: sum, allocatedPeers: sorted.map(([peerId, pins]) => ({ peerId, pins })) }
+  return {
+    pinCount,
+    allocatedPins: pinCount - everywhere.pins,
+    allocatedPeers: [...peers.values()].filter(({ pins }) => pins > 0).sort((a, b) => (a.peerId < b.peerId ? -1 : 1)),
+    everywhereBytes: everywhere.bytes,
+    everywhereUnknownSizes: everywhere.unknownSizes,
+  }
+}
+
+/** A sum that cannot be encoded would halt every peer. */
+export function addBytes(sum: number, bytes: number): number {
+  return Math.max(0, Math.min(sum + bytes, Number.MAX_SAFE_INTEGER))
 }
 
 /** Build the indexes if they are missing or have another version. Nobody else may write to the state meanwhile. */

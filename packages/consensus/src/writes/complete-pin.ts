@@ -51,8 +51,8 @@ export function completePin(given: LoggedRequest, context: CompletionContext): L
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
   const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
   const present = allocated.length > 0 ? allocated : given.allocations
-  const { cid, userAllocations } = request
-  return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, present: [...new Set(present)] }) }
+  const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
+  return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, bytes, present: [...new Set(present)] }) }
 }
 
 /** The clock of a client may be wrong. A request that only gets other options may have an old time. */

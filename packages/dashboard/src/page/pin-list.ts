@@ -16,7 +16,7 @@ import { together } from './together.ts'
 export type Cid = Pin['cid']
 
 /** What the list shows of a pin. */
-export type ListedPin = Pick<Pin, 'cid' | 'name' | 'allocations' | 'timestampMs' | 'visibility'>
+export type ListedPin = Pick<Pin, 'cid' | 'name' | 'allocations' | 'timestampMs' | 'visibility' | 'bytes'>
 
 export type Filter =
   | { readonly kind: 'everything' }
@@ -31,6 +31,7 @@ const MAX_INCOMPLETE = 500
 /** Changes are shown together after this time, because a list of pins can arrive within a moment. */
 const CHANGES_MS = 100
 const STATUS_MS = 150
+const SIZES_MS = 2_000
 
 export class PinList {
   readonly #client: PinsetClient
@@ -50,6 +51,7 @@ export class PinList {
   #changesTimer: ReturnType<typeof setTimeout> | undefined
   /** Reads the statuses of the visible pins. */
   readonly #askSoon = together(STATUS_MS, (signal) => this.#ask(signal))
+  readonly #askForSizes = together(SIZES_MS, async () => this.#askSoon())
 
   constructor(client: PinsetClient) {
     this.#client = client
@@ -235,6 +237,7 @@ export class PinList {
     if (info === undefined) return
     const peers = info.peers.map((peer) => (peer.peerId === peerId ? { ...peer, ...change } : peer))
     this.#statuses.value = new Map([...this.#statuses.value, [key, { ...info, peers }]])
+    if (lacksSize({ ...info, peers })) this.#askForSizes()
   }
 
   async #ask(signal: AbortSignal): Promise<void> {
@@ -243,5 +246,11 @@ export class PinList {
     if (cids.length > 0)
       for await (const info of this.#client.statusAll({ cids, signal })) statuses.set(info.cid.toString(), info)
     this.#statuses.value = statuses
+    if ([...statuses.values()].some(lacksSize)) this.#askForSizes()
   }
+}
+
+/** The size follows soon after the first complete copy, without an event. */
+function lacksSize({ bytes, peers }: GlobalPinInfo): boolean {
+  return bytes === undefined && peers.some(({ status }) => status === 'pinned')
 }

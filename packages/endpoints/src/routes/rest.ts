@@ -30,6 +30,7 @@ import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
 import { REQUESTS } from './rest-requests.ts'
+import { USAGE } from './rest-usage.ts'
 
 const WRITE_OPTIONS = {
   'if-modified-index': about(
@@ -335,6 +336,7 @@ export const SECTIONS = {
   Pins: PINS,
   'Requests, names and versions': REQUESTS,
   Status: STATUS,
+  Sizes: USAGE,
   'Files and folders': CONTENT,
   Peers: PEERS,
   Cluster: CLUSTER,
@@ -344,4 +346,15 @@ export const SECTIONS = {
 }
 
 /** All endpoints by name. */
-export const REST = { ...PINS, ...REQUESTS, ...STATUS, ...CONTENT, ...PEERS, ...CLUSTER, ...HEALTH, ...USERS, ...PAGE }
+export const REST = {
+  ...PINS,
+  ...REQUESTS,
+  ...STATUS,
+  ...USAGE,
+  ...CONTENT,
+  ...PEERS,
+  ...CLUSTER,
+  ...HEALTH,
+  ...USERS,
+  ...PAGE,
+}

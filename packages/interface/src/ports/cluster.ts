@@ -84,8 +84,10 @@ export interface RebalancePlan {
   readonly pins: number
   /** Copies that peers have to make. */
   readonly copies: number
-  /** The size of these copies, estimated from the average size of all pins. Null: not known. */
-  readonly bytes: number | null
+  /** The sum of the sizes of these copies. A peer fetches less if it has some of their blocks. */
+  readonly bytes: number
+  /** Copies whose size is not known. `bytes` leaves them out. */
+  readonly unknownSizes: number
   /** How many pins each peer gets (or loses, if negative). */
   readonly changes: readonly { readonly peerId: PeerId; readonly pins: number }[]
 }

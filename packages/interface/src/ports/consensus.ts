@@ -10,6 +10,7 @@ import type { IndexedRequest, OwnerUsage, PinRequest, PinRequestId } from '../pi
 import type { RequestSelection, StoredRequest } from '../pin-request.ts'
 import type { Pin, PinRecord, PinUpdate } from '../pin.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
+import type { SizeSum } from '../usage.ts'
 import type { Visibility } from '../visibility.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
@@ -100,7 +101,7 @@ export interface PinsetView extends AsyncDisposable {
   /** All peers that are in the allocations of a pin. Some may have left the cluster. */
   readonly allocatedPeers: readonly PeerId[]
   /** How many pins this peer has to hold: pins that are allocated to it, and pins that all peers hold. */
-  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number }
+  held(peerId: PeerId): { readonly allocated: number; readonly everywhere: number } & SizeSum
   /** Pins in the order of their CID bytes. */
   pins(options?: PinsOptions): AsyncIterable<PinRecord>
   /** The records of these CIDs, in order. Undefined: not pinned. */

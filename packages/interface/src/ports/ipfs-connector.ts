@@ -247,6 +247,10 @@ export const CHECK_THE_CID = 'Check the CID, or name a node that has the content
 /** The error of a pin begins with this text if the peer has no space for it. */
 export const DOES_NOT_FIT = 'The pin does not fit on this peer.'
 
+/** The error of a pin of unknown size that no owner has room for. It names no owner, because all owners of the CID see it. */
+export const OVER_QUOTA =
+  'The pin does not fit into the quota of its owner. Remove pins, or ask an administrator for a larger quota. Then the pin continues by itself.'
+
 /** The disk usage of an IPFS node. */
 export interface IpfsStorage {
   readonly usedBytes: number

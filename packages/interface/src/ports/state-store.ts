@@ -5,6 +5,7 @@
  */
 import type { AbortOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
+import type { SizeSum } from '../usage.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
 export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name'] as const
@@ -73,8 +74,11 @@ export interface StateMeta {
   readonly pinCount: number
   /** The number of pins that only some peers hold. */
   readonly allocatedPins: number
-  /** How many of these pins each peer has to hold, sorted by `peerId`. */
-  readonly allocatedPeers: readonly { readonly peerId: PeerId; readonly pins: number }[]
+  /** How many of these pins each peer has to hold, and their size. Sorted by `peerId`. */
+  readonly allocatedPeers: readonly ({ readonly peerId: PeerId; readonly pins: number } & SizeSum)[]
+  /** The size of the pins that all peers hold. */
+  readonly everywhereBytes: number
+  readonly everywhereUnknownSizes: number
 }
 
 /** The meta data of an empty state. */
@@ -89,6 +93,8 @@ export const EMPTY_STATE_META: StateMeta = Object.freeze({
   operationVersion: 0,
   pinCount: 0,
   allocatedPins: 0,
+  everywhereBytes: 0,
+  everywhereUnknownSizes: 0,
   allocatedPeers: [],
 })
 

@@ -46,6 +46,8 @@ export const meta = (appliedIndex: number, change: Partial<StateMeta> = {}): Sta
   operationVersion: 1,
   pinCount: 3,
   allocatedPins: 0,
+  everywhereBytes: 0,
+  everywhereUnknownSizes: 0,
   allocatedPeers: [],
   ...change,
 })

@@ -1,6 +1,6 @@
 /** The pins as rows and the machines as columns. Only the visible rows are in the page. */
 import type { MemberStatus } from '@pinset/interface'
-import { nameOf, visibilityOf } from '@pinset/model'
+import { nameOf, sizeText, visibilityOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
@@ -39,6 +39,9 @@ export function Pins({ onOpen }: { readonly onOpen: (pin: ListedPin) => void }):
         <div role="row" class="pin-row" aria-rowindex={1}>
           <span role="columnheader" class="pin-name">
             Name
+          </span>
+          <span role="columnheader" class="pin-size">
+            Size
           </span>
           {isWide ? (
             members.map((member) => (
@@ -104,6 +107,9 @@ function Row({ pin, position, top, members, isWide, onOpen }: RowProps): JSX.Ele
           {isPublic && <strong>Public </strong>}
           {pin.timestampMs > 0 && `Added ${timeText(pin.timestampMs)}`}
         </span>
+      </span>
+      <span role="cell" class="pin-size">
+        {sizeText(info?.bytes ?? pin.bytes)}
       </span>
       {isWide ? (
         copies.map(({ member, copy }) => (

@@ -1,0 +1,63 @@
+/** `pinset du`. */
+import { USAGE_LINE } from '@pinset/endpoints'
+import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
+import { bytesText, countText, ownerToName, sizeText, sumText } from '@pinset/model'
+import { Command, Option } from 'commander'
+
+import type { Context } from '../context.ts'
+import { example } from '../options/arguments.ts'
+import { byName, NOTHING_PINNED } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
+
+interface UsageColumn extends Column {
+  readonly text: (usage: Usage) => string
+}
+
+const OWNER: UsageColumn = { title: 'OWNER', least: 8, text: ({ owner = '' }) => ownerToName(owner) }
+const PINS: UsageColumn = { title: 'PINS', least: 9, text: ({ pins }) => String(pins) }
+const SIZE: UsageColumn = { title: 'SIZE', least: 24, text: sumText }
+
+const COLUMNS: Readonly<Record<UsageGroup, readonly UsageColumn[]>> = {
+  name: [{ title: 'NAME', least: 12, text: ({ name }) => name || '(no name)' }, OWNER, PINS, SIZE],
+  owner: [
+    OWNER,
+    PINS,
+    SIZE,
+    { title: 'QUOTA', least: 7, text: ({ maxBytes }) => (maxBytes === undefined ? 'none' : bytesText(maxBytes)) },
+  ],
+  peer: [
+    { title: 'PEER', least: 12, text: ({ name, peerId = '' }) => name || peerId },
+    PINS,
+    SIZE,
+    { title: 'ON DISK', least: 7, text: ({ diskBytes }) => sizeText(diskBytes) },
+    { title: 'FREE', least: 7, text: ({ freeBytes }) => sizeText(freeBytes) },
+  ],
+}
+
+const SHARED = 'SIZE counts shared blocks once for each pin, and versions share most of their blocks.'
+
+export function duCommand(context: Context): Command {
+  const command = new Command('du')
+    .description('Show how large the pins of each name, owner or peer are')
+    .addOption(new Option('--by <group>', 'what to sum by').choices(USAGE_GROUPS).default('name'))
+    .action(({ by }: { readonly by: UsageGroup }) => du(context, by))
+  return example(command, 'pinset du', 'pinset du --by peer')
+}
+
+async function du(context: Context, by: UsageGroup): Promise<void> {
+  const client = await context.client()
+  const lines = client.usage(by, { signal: context.signal })
+  if (context.json) return await context.printAll(lines, USAGE_LINE.write, sumText)
+  const usages: Usage[] = []
+  for await (const usage of lines) usages.push(usage)
+  if (usages.length === 0) return context.note(NOTHING_PINNED)
+  usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
+  await context.printTable(
+    COLUMNS[by],
+    usages.map((usage) => COLUMNS[by].map(({ text }) => text(usage))),
+  )
+  if (by === 'peer') return context.note(`${SHARED} ON DISK counts each block once, and includes garbage.`)
+  const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
+  const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
+  context.note(`${countText(sum('pins'), 'pin')}: ${total}. ${SHARED} See the disks with \`pinset du --by peer\`.`)
+}

@@ -1,0 +1,33 @@
+/** Sums of the sizes of pins. */
+import type { PeerId } from './peer.ts'
+
+/** The size of some pins together. */
+export interface SizeSum {
+  /** The size of one copy of each CID. Blocks that several CIDs share count for each of them, so the disks may need less. */
+  readonly bytes: number
+  /** CIDs whose size is not known, because no peer has had all their blocks yet. `bytes` leaves them out. */
+  readonly unknownSizes: number
+}
+
+/** The groups by which sizes are summed. */
+export const USAGE_GROUPS = ['name', 'owner', 'peer'] as const
+/** A group by which sizes are summed. */
+export type UsageGroup = (typeof USAGE_GROUPS)[number]
+
+/** The size of the pins of one name, owner or peer. */
+export interface Usage extends SizeSum {
+  /** By name: the name; empty for the requests without one. By peer: the name of the peer. */
+  readonly name?: string
+  /** By name and by owner. Empty: the administrators. */
+  readonly owner?: string
+  /** By peer. */
+  readonly peerId?: PeerId
+  /** The number of requests. By peer: the number of CIDs that it has to keep. */
+  readonly pins: number
+  /** By owner: the quota in bytes, if there is one. */
+  readonly maxBytes?: number
+  /** By peer: all that its IPFS node stores, also garbage. Missing if the peer does not respond, or the caller sees only one owner. */
+  readonly diskBytes?: number
+  /** By peer: what its IPFS node can still store. Missing as `diskBytes`. */
+  readonly freeBytes?: number
+}
