@@ -11,12 +11,14 @@ import {
   type PinRequest,
   type RefusedOutcome,
 } from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { describe, expect, it } from 'vitest'
 
 import { pinMany } from '../src/pins/pin-many.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { requestOf as storedRequestOf } from './fakes/samples.ts'
 
 function requestOf(number: number, changes: Partial<PinRequest> = {}): PinRequest {
   const digest = new Uint8Array(32)
@@ -45,14 +47,12 @@ class SlowConsensus extends FakeConsensus {
   }
 }
 
-/** Answers at once, and records the sizes and conditions of the operations. */
+/** Answers at once, and records the sizes of the operations. */
 class CountingConsensus extends FakeConsensus {
   readonly sizes: number[] = []
-  readonly conditions: (number | undefined)[] = []
 
   override logPins(...args: Parameters<FakeConsensus['logPins']>): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
     this.sizes.push(args[0].length)
-    this.conditions.push(args[1]?.ifUnchangedSince)
     return super.logPins(...args)
   }
 }
@@ -86,25 +86,12 @@ describe('pins that exist already', () => {
       ['', {}, null],
     ])
   })
-
-  it.each([{ unchangedSince: 1 }, { replace: true }])(
-    'keep the requests of the Pinning Service if the list has only the CID, with %o',
-    async (options) => {
-      const consensus = new FakeConsensus()
-      const metadata = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}' }
-      consensus.putSilently({ ...requestOf(1, { metadata }), allocations: [], timestampMs: 1 })
-      const bare = { ...requestOf(1), onlyIfAbsent: true }
-      await reportsOf(pinMany(consensus, listOf([bare]), options))
-      expect((await consensus.all())[0]?.metadata).toEqual({ ...metadata, 'pinset.keep': 'always' })
-    },
-  )
 })
 
 describe('a list that is repeated', () => {
-  it('writes only what is different, and keeps the requests of the Pinning Service', async () => {
+  it('writes only what is different', async () => {
     const consensus = new CountingConsensus()
-    const service = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}', 'pinset.keep': 'always' }
-    consensus.putSilently({ ...requestOf(1, { metadata: service }), allocations: [], timestampMs: 1 })
+    await consensus.logPin(requestOf(1))
     const requests = [requestOf(1), requestOf(2, { metadata: { a: '1', b: '2' } }), requestOf(3, { name: 'film' })]
     const recordedAndChanged = async (list: readonly PinRequest[]): Promise<unknown> =>
       (await reportsOf(pinMany(consensus, listOf(list)))).reports.map(({ recorded, changed }) => [recorded, changed])
@@ -123,8 +110,7 @@ describe('a list that is repeated', () => {
 
   it('leaves pins alone that somebody has changed meanwhile', async () => {
     const consensus = new FakeConsensus()
-    for (const name of ['a', 'b'])
-      consensus.putSilently({ ...requestOf(name === 'a' ? 1 : 2), name, allocations: [], timestampMs: 1 })
+    for (const name of ['a', 'b']) await consensus.logPin(requestOf(name === 'a' ? 1 : 2, { name }))
     const requests = [requestOf(1, { name: 'old' }), requestOf(2, { name: 'old' }), requestOf(3)]
     const { reports } = await reportsOf(pinMany(consensus, listOf(requests), { unchangedSince: 1 }))
 
@@ -143,7 +129,8 @@ describe('a peer that is behind', () => {
       override async find(...[cids, options]: Parameters<FakeConsensus['find']>): Promise<FoundPins> {
         if (options?.consistency === 'linearizable') this.#isBehind = false
         if (!this.#isBehind) return await super.find(cids, options)
-        const record = { pin: { ...requestOf(1), allocations: [], timestampMs: 1 }, modifiedIndex: 1 }
+        const pin = { ...requestOf(1), allocations: [], timestampMs: 1 }
+        const record = { pin, requests: [storedRequestOf(pin)], modifiedIndex: 1 }
         return { revision: 1, records: cids.map(() => record) }
       }
     }
@@ -158,8 +145,13 @@ describe('a peer that is behind', () => {
 
 describe('a list that replaces the pinset', () => {
   const named = (number: number, name: string): PinRequest => requestOf(number, { name })
-  const before = [named(1, 'same'), named(2, 'old'), ...Array.from({ length: 600 }, (_, n) => named(1000 + n, 'other'))]
-  const list = [named(1, 'same'), named(2, 'new'), named(3, 'added'), named(3, 'twice')]
+  const before = [named(1, 'same'), named(2, 'new'), ...Array.from({ length: 600 }, (_, n) => named(1000 + n, 'other'))]
+  const list = [
+    named(1, 'same'),
+    { ...named(2, 'new'), metadata: { a: '1' } },
+    named(3, 'added'),
+    { ...named(3, 'added'), metadata: { twice: '1' } },
+  ]
 
   async function pinned(): Promise<CountingConsensus> {
     const consensus = new CountingConsensus()
@@ -178,13 +170,15 @@ describe('a list that replaces the pinset', () => {
     const revision = dry.reports.at(-1)?.revision
     const { reports } = await reportsOf(pinMany(consensus, listOf(list), { replace: true, unchangedSince: revision }))
     expect(reports.at(-1)).toMatchObject({ recorded: 603, changed: 602, refused: [] })
-    expect((await consensus.all()).map(({ name }) => name)).toEqual(['same', 'new', 'added'])
+    expect(await consensus.all()).toEqual(
+      list.slice(0, 3).map((request) => expect.objectContaining(request) as unknown),
+    )
   })
 
-  it('shows what a list would change without replacing the pinset, where the last request counts', async () => {
+  it('shows what a list would change without replacing the pinset', async () => {
     const { reports } = await reportsOf(pinMany(await pinned(), listOf(list), { dryRun: true }))
     const changes = reports.flatMap((report) => report.changes ?? [])
-    expect(changes.map(({ change, name }) => change + name)).toEqual(['+added', '~new', '+twice'])
+    expect(changes.map(({ change, name }) => change + name)).toEqual(['+added', '~new'])
   })
 
   it('leaves what somebody has pinned or changed meanwhile', async () => {
@@ -206,16 +200,6 @@ describe('a list that replaces the pinset', () => {
     const { error } = await reportsOf(pinMany(consensus, listOf(requests, failure), { replace: true }))
     expect((error as Error).message).toMatch(message)
     expect((await consensus.all()).length).toBeGreaterThanOrEqual(before.length)
-  })
-
-  it('takes the requests of the Pinning Service from the list', async () => {
-    const consensus = await pinned()
-    const service = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}' }
-    consensus.putSilently({ ...requestOf(5, { metadata: service }), allocations: [], timestampMs: 1 })
-    await reportsOf(pinMany(consensus, listOf([requestOf(5)]), { replace: true }))
-    expect(await consensus.all()).toMatchObject([{ metadata: {} }])
-    // Without a condition, the log would keep the requests.
-    expect(consensus.conditions).toEqual([before.length + 1])
   })
 })
 
@@ -272,10 +256,13 @@ describe('pinMany()', () => {
     expect(await consensus.all()).toHaveLength(2)
   })
 
-  it('uses the last request if a CID occurs twice, even in different operations', async () => {
+  it('writes the requests for one CID in the order of the list, even in different groups', async () => {
     const consensus = new SlowConsensus()
-    const requests = ['first', 'first', 'second', 'third'].map((name) => requestOf(1, { name }))
-    const done = reportsOf(pinMany(consensus, listOf(requests)))
+    const others = Array.from({ length: PIN_MANY_LIMITS.maxPins }, (_, n) => requestOf(100 + n))
+    const named = (name: string): PinRequest => requestOf(1, { name })
+    const done = reportsOf(
+      pinMany(consensus, listOf([named('first'), named('first'), named('second'), ...others, named('third')])),
+    )
     for (const count of [1, 2, 3]) {
       await consensus.asked(count)
       for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
@@ -283,8 +270,29 @@ describe('pinMany()', () => {
       consensus.operations[count - 1]?.respond()
     }
 
-    expect((await done).reports.map(({ recorded }) => recorded)).toEqual([2, 3, 4])
-    expect((await consensus.all()).map(({ name }) => name)).toEqual(['third'])
+    expect((await done).reports.at(-1)?.recorded).toBe(others.length + 4)
+    const { records } = await consensus.find([requestOf(1).cid])
+    expect(records[0]?.requests.map(({ name }) => name)).toEqual(['first', 'second', 'third'])
+  })
+
+  it('needs no more operations if each CID has two owners', async () => {
+    const consensus = new CountingConsensus()
+    const requests = Array.from({ length: 40 }, (_, n) => requestOf(n >> 1, { owner: n % 2 === 0 ? 'alice' : 'bob' }))
+    await reportsOf(pinMany(consensus, listOf(requests)))
+    expect(consensus.sizes).toEqual([20, 20])
+  })
+
+  it('writes a request after its successor, because the leader forgets a successor that does not exist', async () => {
+    const consensus = new SlowConsensus()
+    const successor = { ...requestOf(2), owner: '', createdMs: 2 }
+    const done = reportsOf(pinMany(consensus, listOf([requestOf(1, { successor: requestIdOf(successor) }), successor])))
+    for (const [at, { cid }] of [successor, requestOf(1)].entries()) {
+      await consensus.asked(at + 1)
+      for (let turn = 0; turn < 10; turn += 1) await new Promise((next) => setImmediate(next))
+      expect(consensus.operations.slice(at).map(({ pins }) => pins)).toMatchObject([[{ cid }]])
+      consensus.operations[at]?.respond()
+    }
+    expect((await done).error).toBeNull()
   })
 
   it('refuses single pins with the reason, and records the others', async () => {

@@ -9,6 +9,8 @@ const DATE_BYTES = 8
 const VERSION_BYTES = 4
 /** Neighbours with the same CID stay together, unless the group would have more requests than this. */
 const MAX_REQUESTS = 8 * PIN_MANY_LIMITS.maxPins
+/** More requests with a successor keep their place in the list. */
+const MAX_POSTPONED = 10_000
 
 /** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {
@@ -48,6 +50,10 @@ export class Group<Request extends ListedPin> {
     return true
   }
 
+  get isEmpty(): boolean {
+    return this.taken.length + this.refused.length === 0
+  }
+
   get #isFull(): boolean {
     return this.taken.length + this.refused.length >= PIN_MANY_LIMITS.maxPins
   }
@@ -60,19 +66,37 @@ export class Group<Request extends ListedPin> {
   }
 }
 
+/** Requests with a successor come last, because the leader forgets a successor that does not exist yet. */
 export async function* groupsOf<Request extends ListedPin>(
   requests: AsyncIterable<Request>,
 ): AsyncGenerator<Group<Request>, void> {
   let group = new Group<Request>()
-  for await (const request of requests) {
+  /** @returns the group that is full now. */
+  const put = (request: Request): Group<Request> | undefined => {
     const reason = refusalOf(request)
-    const put = (): boolean => (reason === null ? group.add(request) : group.refuse(request, reason))
-    if (put()) continue
-    yield group
+    if (reason === null ? group.add(request) : group.refuse(request, reason)) return undefined
+    const full = group
     group = new Group()
-    put()
+    put(request)
+    return full
   }
-  if (group.taken.length + group.refused.length > 0) yield group
+  const postponed: Request[] = []
+  for await (const request of requests) {
+    if (request.successor !== undefined && postponed.length < MAX_POSTPONED) {
+      postponed.push(request)
+      continue
+    }
+    const full = put(request)
+    if (full !== undefined) yield full
+  }
+  if (!group.isEmpty) yield group
+  group = new Group()
+  // A successor may have a successor of its own, which is newer.
+  for (const request of postponed.sort((a, b) => (b.createdMs ?? 0) - (a.createdMs ?? 0))) {
+    const full = put(request)
+    if (full !== undefined) yield full
+  }
+  if (!group.isEmpty) yield group
 }
 
 /** An operation names each CID only once. So the first items of all lists form one round, the second items the next, and so on. */

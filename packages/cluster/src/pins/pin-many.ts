@@ -49,10 +49,11 @@ export async function* pinMany<Request extends ListedPin>(
   const hasNews = (progress: PinManyProgress<Request>): boolean => progress.recorded + progress.refused.length > 0
   try {
     for await (const group of groupsOf(replacement?.read(requests) ?? requests)) {
-      // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their order.
+      // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their order, and a successor must exist.
+      const hasSuccessors = group.taken[0]?.successor !== undefined
       while (
         underWay.length >= MAX_OPERATIONS_UNDER_WAY ||
-        underWay.some(({ cids }) => haveCommonKey(cids, group.byCid))
+        underWay.some(({ cids }) => hasSuccessors || haveCommonKey(cids, group.byCid))
       ) {
         const progress = await oldest()
         if (hasNews(progress)) yield progress

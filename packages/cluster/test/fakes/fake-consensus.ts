@@ -168,6 +168,9 @@ export class FakeConsensus implements Consensus {
   ): Promise<Committed<PinManyOutcome | RefusedOutcome>> {
     const { wanted, refused } = this.#unlessChanged(pins, options)
     for (const pin of wanted) await this.logPin(pin)
+    // One operation has one index.
+    for (const key of wanted.map(({ cid }) => cid.toString()))
+      this.#pins.set(key, { ...(this.#pins.get(key) as PinRecord), modifiedIndex: this.#revision })
     return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
   }
 

@@ -128,7 +128,7 @@ export interface PinsetAgreement {
 
 /** A pin in a list. */
 export interface ListedPin extends PinRequest {
-  /** Leave a pin as it is if it keeps this content for ever already. */
+  /** Change nothing if the owner keeps this content for ever already. */
   readonly onlyIfAbsent?: boolean
   /** An existing pin keeps its visibility. An old backup must not publish a pin that is private now. */
   readonly staysPrivate?: boolean
@@ -139,8 +139,8 @@ export interface PinListOptions extends Pick<WriteOptions, 'actor' | 'signal'> {
   /** Refuse to change pins that somebody has changed after this revision. */
   readonly unchangedSince?: number | undefined
   /**
-   * Unpin what is not in the list, unless somebody has changed it meanwhile. If a pin of the list is refused, unpin nothing. If a CID comes twice, only
-   * the first request counts.
+   * Remove the requests that are not in the list, unless somebody has changed their pin meanwhile. If a request of the list is refused, remove nothing.
+   * If a request comes twice, only the first one counts.
    */
   readonly replace?: boolean | undefined
   /** Only report what would change. */
@@ -170,7 +170,7 @@ export interface AdoptionReport {
   readonly unmeasured: number
 }
 
-/** What a list would change: `+` a new pin, `~` other options, `-` no pin any more. */
+/** What a list would change: `+` a new request, `~` other options, `-` a removed request. */
 export interface ListedChange {
   readonly change: '+' | '~' | '-'
   readonly cid: CID
@@ -296,9 +296,8 @@ export interface ClusterPins {
   pin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
    * Pins many CIDs, with much less work than single calls. Neighbours with equal options become one operation. If a pin cannot be recorded, it is
-   * refused and the others are recorded. If a CID comes twice, the last request wins. Nothing is written for a pin that already has these options and this
-   * date. An impossible date leaves the date of an existing pin as it is. A new pin gets the present time for a date in the future, and the oldest
-   * date for 0 or a date before 1970.
+   * refused and the others are recorded. Each request changes the one with its CID, owner, name and date, or is added. Without a date, or with a new
+   * date in the future, it changes the newest one. Dates before 1970 become the oldest date. Nothing is written for a request that is already as listed.
    *
    * The requests are read only as fast as they are recorded. If reading or recording fails, the last report has the number of recorded pins, and then
    * the error is thrown. It is safe to repeat the whole list.

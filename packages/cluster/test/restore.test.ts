@@ -1,0 +1,135 @@
+import {
+  DEFAULT_PIN_OPTIONS,
+  type ListedPin,
+  type PinListOptions,
+  type PinManyProgress,
+  type StoredRequest,
+} from '@pinset/interface'
+import { requestIdOf } from '@pinset/model'
+import * as fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+
+import { pinMany } from '../src/pins/pin-many.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { pinOf } from './fakes/samples.ts'
+
+function line(content: string, changes: Partial<ListedPin> = {}): ListedPin {
+  return {
+    ...DEFAULT_PIN_OPTIONS,
+    replicationFactorMin: -1,
+    replicationFactorMax: -1,
+    cid: pinOf(content).cid,
+    ...changes,
+  }
+}
+
+async function record(
+  consensus: FakeConsensus,
+  lines: readonly ListedPin[],
+  options?: PinListOptions,
+): Promise<readonly PinManyProgress[]> {
+  const list = async function* (): AsyncGenerator<ListedPin> {
+    yield* lines
+  }
+  return await Array.fromAsync(pinMany(consensus, list(), options))
+}
+
+async function requestsOf(consensus: FakeConsensus): Promise<readonly StoredRequest[]> {
+  await using view = await consensus.state()
+  return (await Array.fromAsync(view.pins())).flatMap(({ requests }) => requests)
+}
+
+/** What a restore must bring back, in an order that does not depend on the writes. */
+function essenceOf(requests: readonly StoredRequest[]): readonly string[] {
+  return requests
+    .map((each) =>
+      JSON.stringify([requestIdOf(each), each.version, each.keep, each.source, each.isPartial, each.metadata]),
+    )
+    .sort()
+}
+
+async function pinsetOf(lines: readonly ListedPin[]): Promise<FakeConsensus> {
+  const consensus = new FakeConsensus()
+  for (const each of lines) await consensus.logPin(each)
+  return consensus
+}
+
+const anyLines = fc.array(
+  fc
+    .record({
+      content: fc.constantFrom('a', 'b', 'c'),
+      owner: fc.constantFrom('', 'alice'),
+      name: fc.constantFrom('', 'photos'),
+      createdMs: fc.integer({ min: 1, max: 3 }),
+      version: fc.nat(1),
+      keep: fc.nat(1),
+      source: fc.constantFrom('', 'nas:/photos'),
+      isPartial: fc.boolean(),
+      metadata: fc.constantFrom({}, { a: '1' }),
+    })
+    .map(({ content, ...fields }) => line(content, fields)),
+  { minLength: 1, maxLength: 20 },
+)
+
+describe('a list of requests', () => {
+  it('restores any pinset exactly, as its dry run has said, and writes nothing the second time', async () => {
+    await fc.assert(
+      fc.asyncProperty(anyLines, anyLines, fc.constantFrom(undefined, 'alice'), async (old, present, onlyOwner) => {
+        const isMeant = ({ owner }: StoredRequest): boolean => owner === (onlyOwner ?? owner)
+        const exported = (await requestsOf(await pinsetOf(old))).filter(isMeant)
+        fc.pre(exported.length > 0)
+        const consensus = await pinsetOf(present)
+        const others = (await requestsOf(consensus)).filter((request) => !isMeant(request))
+        const options = { replace: true, onlyOwner }
+
+        const forecast = (await record(consensus, exported, { ...options, dryRun: true })).at(-1)
+        const result = (await record(consensus, exported, { ...options, unchangedSince: forecast?.revision })).at(-1)
+        expect(essenceOf(await requestsOf(consensus))).toEqual(essenceOf([...exported, ...others]))
+        expect(result?.changed).toBe(forecast?.changed)
+        const { revision } = await consensus.find([])
+        await record(consensus, exported, options)
+        expect(await consensus.find([])).toMatchObject({ revision })
+      }),
+    )
+  })
+
+  it('leaves a request that somebody adds to a pin after the list has changed it', async () => {
+    class BusyConsensus extends FakeConsensus {
+      override async logPins(...args: Parameters<FakeConsensus['logPins']>): ReturnType<FakeConsensus['logPins']> {
+        const { outcome } = await super.logPins(...args)
+        // The same revision for both, as in one log entry.
+        return { outcome, revision: (await this.logPin(line('a', { name: 'meanwhile' }))).revision }
+      }
+    }
+    const consensus = new BusyConsensus()
+    await consensus.logPin(line('a', { name: 'unlisted' }))
+    await record(consensus, [line('a', { name: 'listed' })], { replace: true })
+    expect((await requestsOf(consensus)).map(({ name }) => name)).toEqual(['listed', 'meanwhile'])
+  })
+
+  it('cannot give a request a date in the future, but keeps one that has it', async () => {
+    const createdMs = Date.now() + 3_600_000
+    const present = line('a', { name: 'photos', createdMs })
+    const consensus = await pinsetOf([present])
+    const lines = [present, line('b', { name: 'photos', createdMs })]
+    await record(consensus, lines, { replace: true })
+    const dates = (await requestsOf(consensus)).map((request) => request.createdMs)
+    expect(dates.filter((dateMs) => dateMs > Date.now())).toEqual([createdMs])
+    expect((await record(consensus, lines, { replace: true })).at(-1)).toMatchObject({ recorded: 2, changed: 0 })
+  })
+
+  it('keeps the number and the retention of a version if its line has no date', async () => {
+    const consensus = await pinsetOf([line('a', { name: 'photos', version: 7, keep: 3 })])
+    await record(consensus, [line('a', { name: 'photos', metadata: { a: '1' } })])
+    expect(await requestsOf(consensus)).toMatchObject([{ version: 7, keep: 3, metadata: { a: '1' } }])
+  })
+
+  it('does not publish a private pin, but restores a public request beside a private one', async () => {
+    const published = line('a', { name: 'site', visibility: 'public', staysPrivate: true })
+    const hidden = line('a', { name: 'draft', visibility: 'private' })
+    const [present, empty] = [await pinsetOf([hidden]), new FakeConsensus()]
+    for (const consensus of [present, empty]) await record(consensus, [hidden, published])
+    expect(await present.all()).toMatchObject([{ visibility: 'private' }])
+    expect(await empty.all()).toMatchObject([{ visibility: 'public' }])
+  })
+})
