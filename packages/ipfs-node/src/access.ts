@@ -5,6 +5,7 @@
  * pins after each start of the node. Until then, there are none.
  */
 import type { CID } from 'multiformats/cid'
+import type { SQLInputValue } from 'node:sqlite'
 import { raceSignal } from 'race-signal'
 
 import type { BlockStore } from './blockstore/block-store.ts'
@@ -22,6 +23,7 @@ type Kind = Exclude<RootChange['state'], 'private'>
 /** The node remembers this many CIDs that are not pinned. */
 const MAX_REMEMBERED = 10_000
 const MAX_UNDECIDED = 128
+const INSERT_ROOT = 'INSERT INTO roots (cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?)'
 
 export interface AccessInit {
   /** False: all content is public, as in Kubo. */
@@ -79,7 +81,9 @@ export class Access {
   provenance(cid: CID): 'private' | 'foreign' | 'unknown' {
     const { db } = this.#store
     const { bytes } = cid.multihash
-    if (this.isPublic(cid)) return 'unknown'
+    // Most CIDs of an import are new to the node. One query shows this.
+    const any = 'SELECT 1 FROM blocks WHERE multihash = ? UNION ALL SELECT 1 FROM roots WHERE multihash = ?'
+    if (db.get(any, bytes, bytes) === undefined || this.isPublic(cid)) return 'unknown'
     if (db.get(`SELECT 1 FROM roots WHERE multihash = ? AND kind = 'unpinned'`, bytes) !== undefined) return 'private'
     if (this.#isIn(cid, 'foreign')) return 'foreign'
     return db.get('SELECT 1 FROM blocks WHERE multihash = ?', bytes) === undefined ? 'unknown' : 'private'
@@ -92,7 +96,7 @@ export class Access {
     const isCurrent = this.#isCurrent || isFirst
     this.#isCurrent = false
     db.transaction(() => {
-      if (isFirst) db.run(`DELETE FROM roots WHERE kind = 'public'`)
+      if (isFirst) this.#forgetPublic()
       for (const change of changes) this.#change(change)
       if (changes.every(({ state }) => state === 'public' || state === 'private')) return
       db.run(`DELETE FROM roots WHERE kind <> 'public' AND id <= (
@@ -123,12 +127,20 @@ export class Access {
 
   #change({ cid, state, isRecursive }: RootChange): void {
     const { db } = this.#store
-    const known = db.get<{ readonly kind: Kind }>('SELECT kind FROM roots WHERE cid = ?', cid.bytes)?.kind
+    const wasPublic =
+      state === 'unpinned' && db.get(`SELECT 1 FROM roots WHERE cid = ? AND kind = 'public'`, cid.bytes) !== undefined
     db.run(`DELETE FROM roots WHERE cid = ? OR (multihash = ? AND kind <> 'public')`, cid.bytes, cid.multihash.bytes)
     if (state === 'private') return
-    const kind = state === 'unpinned' && known === 'public' ? 'foreign' : state
-    const sql = 'INSERT INTO roots (cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?)'
-    db.run(sql, cid.bytes, cid.multihash.bytes, cid.code, kind, Number(isRecursive))
+    db.run(INSERT_ROOT, cid.bytes, cid.multihash.bytes, cid.code, wasPublic ? 'foreign' : state, Number(isRecursive))
+  }
+
+  /** SQLite empties a whole table at once. Deleting millions of single rows would block the node for minutes. */
+  #forgetPublic(): void {
+    const { db } = this.#store
+    const sql = `SELECT cid, multihash, codec, kind, isRecursive FROM roots WHERE kind <> 'public' ORDER BY id`
+    const remembered = db.all<Record<string, SQLInputValue>>(sql)
+    db.run('DELETE FROM roots')
+    for (const row of remembered) db.run(INSERT_ROOT, ...Object.values(row))
   }
 
   /** Whether the block is a root of this kind, or below one. */

@@ -1,5 +1,6 @@
 /** Tells the built-in node who may get which content. Kubo has no such commands. */
 import type { AbortOptions, IpfsAccess, Provenance } from '@pinset/interface'
+import { cidText } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { Readable } from 'node:stream'
 
@@ -28,14 +29,14 @@ export function builtInAccess(
     },
     async setRoots(roots, part, options) {
       const items = roots.map(({ cid, state, mode }) => ({
-        Cid: cid.toString(),
+        Cid: cidText(cid),
         State: state,
         Recursive: mode === 'recursive',
       }))
       await send('pinset/roots', items, options, { first: part === 'first', listing: part !== 'changes' })
     },
     provenance: async (cids, options) =>
-      (await send<Provenance>('pinset/provenance', cids.map(String), options)) ?? cids.map(() => 'unknown'),
+      (await send<Provenance>('pinset/provenance', cids.map(cidText), options)) ?? cids.map(() => 'unknown'),
     undecided: async (options) =>
       ((await send<string>('pinset/undecided', [], options)) ?? []).map((text) => CID.parse(text)),
   }

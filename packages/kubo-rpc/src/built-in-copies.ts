@@ -9,6 +9,7 @@ import type {
   VerifyOptions,
   WantedPin,
 } from '@pinset/interface'
+import { cidText } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
 import {
@@ -56,7 +57,7 @@ export class BuiltInCopies implements IpfsCopies {
   }
 
   async copies(pins: readonly WantedPin[], options: AbortOptions = {}): Promise<readonly IpfsCopy[]> {
-    const cids = pins.map(({ cid }) => cid.toString())
+    const cids = pins.map(({ cid }) => cidText(cid))
     const stored = await this.#pins.batch<StoredJson>('pinset/copies', cids, options)
     return stored.map(({ Pin, Copy }, at) =>
       Pin === null || (!Pin.Recursive && pins[at]?.mode === 'recursive') ? { state: 'missing' } : stateOf(Copy),
@@ -64,7 +65,7 @@ export class BuiltInCopies implements IpfsCopies {
   }
 
   async sizes(...[pins, options]: Parameters<IpfsCopies['sizes']>): ReturnType<IpfsCopies['sizes']> {
-    const body = jsonBody(pins.map(({ cid, mode }) => ({ Cid: cid.toString(), Recursive: mode === 'recursive' })))
+    const body = jsonBody(pins.map(({ cid, mode }) => ({ Cid: cidText(cid), Recursive: mode === 'recursive' })))
     const call = { body, idleTimeoutMs: this.#idleTimeoutMs, signal: options?.signal }
     for await (const { Sizes } of this.#rpc.values<{ readonly Sizes?: (number | null)[] }>('pinset/sizes', call))
       if (Sizes !== undefined) return Sizes.map((bytes) => bytes ?? undefined)
@@ -107,7 +108,7 @@ export class BuiltInCopies implements IpfsCopies {
     options: AbortOptions = {},
   ): Promise<readonly (CompleteCopy | undefined)[]> {
     const items = pins.map(({ cid, mode, name, wasComplete }) => ({
-      Cid: cid.toString(),
+      Cid: cidText(cid),
       Recursive: mode === 'recursive',
       Name: this.#pins.ownName(name),
       WasComplete: wasComplete,

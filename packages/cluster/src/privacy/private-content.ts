@@ -45,7 +45,7 @@ export class PrivateContent implements Startable {
   readonly #self: PeerId
   readonly #stopped = new AbortController()
   readonly #ends: (() => void)[] = []
-  readonly #queue: ({ readonly cid: CID } & PromiseWithResolvers<Verdict>)[] = []
+  readonly #queue: ({ readonly cids: readonly CID[] } & PromiseWithResolvers<readonly Verdict[]>)[] = []
   #isAsking = false
   readonly #overdue = new Set<PeerId>()
   /** The different allocations of private pins. Those of removed and moved pins stay until the next scan. */
@@ -98,22 +98,25 @@ export class PrivateContent implements Startable {
       await consensus.find([], { consistency: 'linearizable', signal })
       leadership.hasCaughtUp = true
     }
-    const waiting = cids.map((cid) => ({ cid, ...Promise.withResolvers<Verdict>() }))
-    this.#queue.push(...waiting)
+    const call = { cids, ...Promise.withResolvers<readonly Verdict[]>() }
+    this.#queue.push(call)
     if (!this.#isAsking) void this.#drain()
-    using _ = signal && addAbortListener(signal, () => waiting[0]?.reject(signal.reason))
-    return await Promise.all(waiting.map(({ promise }) => promise))
+    using _ = signal && addAbortListener(signal, () => call.reject(signal.reason))
+    return await call.promise
   }
 
   async #drain(): Promise<void> {
     this.#isAsking = true
     while (this.#queue.length > 0) {
-      const batch = this.#queue.splice(0, MAX_PROVENANCES)
+      const calls = this.#queue.splice(0)
+      const cids = calls.flatMap((call) => call.cids)
       try {
-        const verdicts = await this.#decide(batch.map(({ cid }) => cid))
-        for (const [at, { resolve }] of batch.entries()) resolve(verdicts[at] ?? 'private')
+        const verdicts: Verdict[] = []
+        while (verdicts.length < cids.length)
+          verdicts.push(...(await this.#decide(cids.slice(verdicts.length, verdicts.length + MAX_PROVENANCES))))
+        for (const call of calls) call.resolve(verdicts.splice(0, call.cids.length))
       } catch (err) {
-        for (const { reject } of batch) reject(err)
+        for (const { reject } of calls) reject(err)
       }
     }
     this.#isAsking = false
@@ -121,8 +124,10 @@ export class PrivateContent implements Startable {
 
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const { consensus } = this.#components
-    const { records } = await consensus.find([...cids, ...cids.map(otherVersion)], { signal: this.#stopped.signal })
-    const pins = cids.map((_, at) => (records[at] ?? records[cids.length + at])?.pin)
+    const versions = cids.map(versionsOf)
+    const { records } = await consensus.find(versions.flat(), { signal: this.#stopped.signal })
+    let end = 0
+    const pins = versions.map(({ length }) => records.slice(end, (end += length)).find(Boolean)?.pin)
     const unpinned = await this.#askMembers(cids.filter((_, at) => pins[at] === undefined))
     let next = 0
     return pins.map((pin) => (pin === undefined ? (unpinned[next++] ?? 'private') : visibilityOf(pin)))
@@ -142,9 +147,10 @@ export class PrivateContent implements Startable {
     )
     const isSure =
       !hasPrivatePins || responses.size === members.length || (await this.#haveAllPins([...responses.keys()]))
+    const lists = [...responses.values()]
     return cids.map((_, at) => {
-      const known = new Set([...responses.values()].map((response) => response[at]))
-      return known.has('foreign') || (isSure && !known.has('private')) ? 'foreign' : 'private'
+      const known = lists.map((response) => response[at])
+      return known.includes('foreign') || (isSure && !known.includes('private')) ? 'foreign' : 'private'
     })
   }
 
@@ -218,10 +224,12 @@ function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, pins: read
 }
 
 /** The same block can have a CID of version 0 and one of version 1. */
-function otherVersion(cid: CID): CID {
-  if (cid.version === 0) return cid.toV1()
+function versionsOf(cid: CID): readonly CID[] {
+  if (cid.version === 0) return [cid, cid.toV1()]
   const { code, multihash } = cid
-  return code === DAG_PB && multihash.code === SHA2_256 && multihash.size === 32 ? CID.create(0, code, multihash) : cid
+  return code === DAG_PB && multihash.code === SHA2_256 && multihash.size === 32
+    ? [cid, CID.create(0, code, multihash)]
+    : [cid]
 }
 
 async function briefly(work: Promise<unknown>): Promise<void> {

@@ -3,9 +3,12 @@
  *
  * The node gets the whole pinset after each start, but only when this peer has caught up: a pin may have become
  * private while the peer was away.
+ *
+ * A public pin that the node learns late is only private for longer. So new public pins wait while many more arrive, and do not slow down an import.
  */
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { type Background, inBackground } from '../background.ts'
@@ -20,6 +23,10 @@ const IDLE_MS = 60_000
 const BATCH_ROOTS = 2048
 /** With more waiting changes, the node gets the whole pinset again. */
 const MAX_CHANGES = 100_000
+/** The pause after a batch of public pins grows by a millisecond for each pin that has arrived since the batch before. */
+const PAUSE_MS = { least: 20, most: 1_000 }
+/** With more new pins in one pause, the batch waits for another pause. */
+const MAX_ARRIVALS = 1_000
 
 export interface PublicRootsComponents {
   readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state'>
@@ -30,76 +37,44 @@ export interface PublicRootsComponents {
 }
 
 /** Runs until `stop()`. */
-export function followPublicRoots(components: PublicRootsComponents): Background {
-  const { consensus, access, watch, logger } = components
-  const pause = new Pause()
-  const wake = (): void => pause.end()
-  const changes = new Map<string, IpfsRoot>()
-  /** The instance of the node that has got the whole pinset. */
-  let listed: string | undefined
-  const listAgain = (): void => {
-    listed = undefined
-    wake()
-  }
-  const change = (root: IpfsRoot): void => {
-    if (changes.size >= MAX_CHANGES) {
-      changes.clear()
-      listAgain()
-    }
-    // The node remembers a removed pin as private, unless it knew the pin as public.
-    const wasPublic = root.state === 'unpinned' && changes.get(cidKey(root.cid))?.state === 'public'
-    changes.set(cidKey(root.cid), wasPublic ? { ...root, state: 'foreign' } : root)
-    wake()
-  }
-  const sendChanges = async (signal: AbortSignal): Promise<void> => {
-    const roots = [...changes.values()]
-    changes.clear()
-    for (let at = 0; at < roots.length; at += BATCH_ROOTS)
-      await access.setRoots(roots.slice(at, at + BATCH_ROOTS), 'changes', { signal })
-  }
-  const update = async (signal: AbortSignal): Promise<void> => {
-    const instance = watch.store?.instance
-    if (instance === undefined) return
-    if (!(await access.isSupported({ signal }))) return changes.clear()
-    if (instance !== listed) {
-      listed = instance
-      await access.setRoots([], 'first', { signal })
-      await sendChanges(signal)
-      for await (const pins of pinPages(consensus, signal)) {
-        await access.setRoots(pins.map(rootOf), 'next', { signal })
-        await sendChanges(signal)
-      }
-    }
-    await sendChanges(signal)
-  }
+export function followPublicRoots(components: PublicRootsComponents, maxChanges = MAX_CHANGES): Background {
+  const { consensus, watch, logger } = components
+  const sender = new RootSender(components, maxChanges)
   const ends = [
-    consensus.events.on('pin:apply', ({ pinned, unpinned }) => {
-      for (const pin of pinned) change(rootOf(pin))
-      for (const cid of unpinned) change({ cid, state: 'unpinned', mode: 'recursive' })
+    consensus.events.on('pin:apply', ({ pinned, unpinned, changes }) => {
+      // A change of an existing pin may take rights away, and somebody may wait for an upload.
+      const urgent = new Set(
+        changes.flatMap((each) =>
+          each.kind === 'pin' && each.isNew && !each.isUpload
+            ? []
+            : cidKey(each.kind === 'pin' ? each.pin.cid : each.cid),
+        ),
+      )
+      for (const pin of pinned) {
+        if (pin.visibility === 'private' || (urgent.size > 0 && urgent.has(cidKey(pin.cid)))) sender.change(rootOf(pin))
+        else sender.addPublic(pin)
+      }
+      for (const cid of unpinned) sender.change({ cid, state: 'unpinned', mode: 'recursive' })
     }),
-    consensus.events.on('snapshot:install', () => {
-      changes.clear()
-      listAgain()
-    }),
-    watch.onCheck(wake),
+    consensus.events.on('snapshot:install', () => sender.beginAgain()),
+    watch.onCheck(() => sender.pause.end()),
   ]
   const sending = inBackground(async (signal) => {
-    signal.addEventListener('abort', wake)
+    signal.addEventListener('abort', () => sender.pause.end())
     await consensus.ready({ signal })
     while (!signal.aborted) {
-      pause.reset()
+      sender.pause.reset()
       try {
-        await update(signal)
-        await pause.wait(IDLE_MS)
+        await sender.pause.wait(await sender.send(signal))
       } catch (err) {
         logger.debug('Cannot tell the IPFS node which pins are public; trying again', { err })
-        listed = undefined
+        sender.listAgain()
         await delay(RETRY_MS, undefined, { signal })
       }
     }
   })
   const deciding = inBackground((signal) =>
-    decideReads(components, (root) => changes.has(cidKey(root.cid)) || change(root), signal),
+    decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root), signal),
   )
   return {
     stop: async () => {
@@ -107,6 +82,113 @@ export function followPublicRoots(components: PublicRootsComponents): Background
       await Promise.all([sending.stop(), deciding.stop()])
     },
   }
+}
+
+/** What the node does not know yet. */
+class RootSender {
+  readonly pause = new Pause()
+  readonly #components: PublicRootsComponents
+  readonly #maxChanges: number
+  /** Changes that are sent at once. */
+  readonly #urgent = new Map<string, IpfsRoot>()
+  /** New public pins. They are newer than the urgent changes of the same CIDs. */
+  readonly #published = new Map<string, IpfsRoot>()
+  /** The pages of the pinset that the node still needs. */
+  #pages: AsyncIterator<readonly Pin[], void> | 'all' | 'none' = 'none'
+  /** The instance of the node that has forgotten the public pins of its past. */
+  #instance: string | undefined
+  /** Public pins that have arrived since the last batch began. */
+  #arrivals = 0
+  /** When the next batch of public pins may begin, as in `performance.now()`. */
+  #nextBatchMs = 0
+
+  constructor(components: PublicRootsComponents, maxChanges: number) {
+    this.#maxChanges = maxChanges
+    this.#components = components
+  }
+
+  isWaiting(cid: CID): boolean {
+    return this.#urgent.has(cidKey(cid)) || this.#published.has(cidKey(cid))
+  }
+
+  addPublic(pin: Pin): void {
+    this.pause.end()
+    this.#arrivals += 1
+    if (this.#published.size >= this.#maxChanges) {
+      this.#published.clear()
+      this.#pages = 'all'
+    }
+    // A listing that has not begun will find the pin.
+    if (this.#pages !== 'all') this.#published.set(cidKey(pin.cid), rootOf(pin))
+  }
+
+  change(root: IpfsRoot): void {
+    this.pause.end()
+    if (this.#urgent.size >= this.#maxChanges) this.beginAgain()
+    const key = cidKey(root.cid)
+    // The node remembers a removed pin as private, unless it knew the pin as public.
+    const wasPublic = this.#published.delete(key) || this.#urgent.get(key)?.state === 'public'
+    this.#urgent.set(key, wasPublic && root.state === 'unpinned' ? { ...root, state: 'foreign' } : root)
+  }
+
+  /** The node forgets all public pins, and gets the whole pinset. */
+  listAgain(): void {
+    this.#instance = undefined
+    this.pause.end()
+  }
+
+  /** Like `listAgain`, and drops the changes that wait. */
+  beginAgain(): void {
+    this.#urgent.clear()
+    this.#published.clear()
+    this.listAgain()
+  }
+
+  /** Sends the urgent changes, and one batch of public pins if it is due. @returns when to call this again, in milliseconds. */
+  async send(signal: AbortSignal): Promise<number> {
+    const { access, watch } = this.#components
+    const instance = watch.store?.instance
+    if (instance === undefined) return IDLE_MS
+    if (!(await access.isSupported({ signal }))) {
+      for (const changes of [this.#urgent, this.#published]) changes.clear()
+      return IDLE_MS
+    }
+    if (instance !== this.#instance) {
+      this.#instance = instance
+      this.#pages = 'all'
+      await access.setRoots([], 'first', { signal })
+    }
+    while (this.#urgent.size > 0) await access.setRoots(takeBatch(this.#urgent), 'changes', { signal })
+    if (this.#published.size === 0 && this.#pages === 'none') return IDLE_MS
+    if (performance.now() >= this.#nextBatchMs) await this.#sendPublic(signal)
+    return this.#nextBatchMs - performance.now()
+  }
+
+  async #sendPublic(signal: AbortSignal): Promise<void> {
+    const { access, consensus } = this.#components
+    const arrivals = this.#arrivals
+    this.#arrivals = 0
+    this.#nextBatchMs = performance.now() + (arrivals === 0 ? 0 : Math.min(PAUSE_MS.most, PAUSE_MS.least + arrivals))
+    if (arrivals > MAX_ARRIVALS) return
+    // The listing begins while no urgent change waits. An older change would overwrite a page.
+    if (this.#pages === 'all') this.#pages = pinPages(consensus, signal)
+    const pages = this.#pages
+    if (this.#published.size > 0) await access.setRoots(takeBatch(this.#published), 'changes', { signal })
+    if (pages !== 'none') {
+      const { value: pins } = await pages.next()
+      if (pins !== undefined) await access.setRoots(pins.map(rootOf), 'next', { signal })
+      else if (this.#pages === pages) this.#pages = 'none'
+    }
+  }
+}
+
+function takeBatch(changes: Map<string, IpfsRoot>): readonly IpfsRoot[] {
+  const batch = []
+  for (const [key, root] of changes) {
+    changes.delete(key)
+    if (batch.push(root) === BATCH_ROOTS) break
+  }
+  return batch
 }
 
 /** Finds the foreign CIDs among those that somebody reads and no member sends. */

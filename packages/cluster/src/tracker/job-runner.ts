@@ -39,6 +39,8 @@ const GIVE_WAY = new Error('others wait for this slot')
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 const BATCH_JOBS = 512
+/** After a batch that has found no content, the next pins wait this long for each of its jobs. No peer fetches that many pins in this time. */
+const EMPTY_BATCH_MS = 1
 
 export class JobRunner {
   readonly #components: JobRunnerComponents
@@ -46,6 +48,8 @@ export class JobRunner {
   #mayUnpin = false
   #batch: { readonly abort: AbortController; readonly done: Promise<void> } | null = null
   #lastBatchQueue: 'new' | 'unpin' = 'unpin'
+  /** When the next batch of pins may begin, as in `performance.now()`. */
+  #nextPinsMs = 0
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
 
@@ -59,7 +63,9 @@ export class JobRunner {
     let nextMs = Infinity
     this.#mayUnpin = mayUnpin
     if (watch.store === null) return nextMs
-    this.#startBatch(mayUnpin)
+    const mayPin = performance.now() >= this.#nextPinsMs
+    if (!mayPin) nextMs = this.#nextPinsMs
+    this.#startBatch({ new: mayPin, unpin: mayUnpin })
     for (const name of LINE_NAMES) {
       const queue = jobs.queues[name]
       if (name === 'unpin' && !mayUnpin) continue
@@ -93,10 +99,10 @@ export class JobRunner {
   }
 
   /** Pins and unpins take turns. */
-  #startBatch(mayUnpin: boolean): void {
+  #startBatch(isAllowed: Readonly<Record<'new' | 'unpin', boolean>>): void {
     const { jobs } = this.#components
     for (const name of this.#lastBatchQueue === 'new' ? (['unpin', 'new'] as const) : (['new', 'unpin'] as const)) {
-      if (this.#batch !== null || (name === 'unpin' && !mayUnpin)) continue
+      if (this.#batch !== null || !isAllowed[name]) continue
       const batch = jobs.queues[name].takeBatch(BATCH_JOBS)
       if (batch.length === 0) continue
       const abort = new AbortController()
@@ -127,6 +133,8 @@ export class JobRunner {
     ])
     this.#batch = null
     if (this.#isStopped) return
+    if (name === 'new' && copies.every((copy) => copy === undefined))
+      this.#nextPinsMs = performance.now() + Math.max(10, batch.length * EMPTY_BATCH_MS)
     for (const [at, job] of batch.entries()) {
       if (job.work !== works[at]) continue // a change of the pinset has queued the job again
       job.wasInBatch = true

@@ -12,6 +12,7 @@ import type { Access } from '../access.ts'
 import type { PinTable } from '../pins/pin-table.ts'
 
 const MAX_ANNOUNCED = 8
+const MAX_WAITING = 10_000
 const REPEAT_MS = 12 * 3_600_000
 /** Time after the start to find other DHT nodes. */
 const FIRST_MS = 60_000
@@ -34,8 +35,9 @@ export class Reprovider {
     void this.#repeat().catch(() => {}) // rejects only when the node stops
   }
 
-  /** Announces a new pin in the background. */
+  /** Announces a new pin in the background. If the queue is full, the pin waits for the next round. */
   announce(cid: CID): void {
+    if (this.#limit.pendingCount >= MAX_WAITING || this.#components.table.get(cid) === undefined) return
     void this.#limit(() => this.#provide(cid))
   }
 

@@ -4,6 +4,7 @@
  * The commands without arguments take a JSON array as their body, and respond with one value for each item.
  */
 import { writeBlockStream } from '@pinset/dag'
+import { parseCid } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
 
@@ -71,7 +72,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
       options: { first: 'bool', listing: 'bool' },
       run: async (call) => {
         const changes = (await itemsOf<RootItem>(call)).map(({ Cid, State, Recursive }) => ({
-          cid: CID.parse(Cid),
+          cid: parseCid(Cid),
           state: State,
           isRecursive: Recursive,
         }))
@@ -83,7 +84,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     },
     // Items: CIDs. See `Access.provenance`.
     'pinset/provenance': {
-      run: async (call) => value((await itemsOf<string>(call)).map((text) => access.provenance(CID.parse(text)))),
+      run: async (call) => value((await itemsOf<string>(call)).map((text) => access.provenance(parseCid(text)))),
     },
     // A long poll. See `Access.addUndecided`.
     'pinset/undecided': {
@@ -95,7 +96,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
         const items = await itemsOf<string>(call)
         await store.check()
         const states = items.map((text) => {
-          const cid = CID.parse(text)
+          const cid = parseCid(text)
           const pin = pins.table.get(cid)
           return {
             Pin: pin === undefined ? null : { Recursive: pin.isRecursive, Name: pin.name },
@@ -113,7 +114,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     'pinset/has': {
       options: { blocks: 'bool' },
       run: async (call) => {
-        const cids = (await itemsOf<string>(call)).map((text) => CID.parse(text))
+        const cids = (await itemsOf<string>(call)).map((text) => parseCid(text))
         const isBlock = call.options.bool('blocks', false)
         return value(cids.map((cid) => (isBlock ? store.size(cid) !== undefined : store.isComplete(cid))))
       },
@@ -136,7 +137,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     'pinset/pin': {
       run: async (call) => {
         const wanted = (await itemsOf<PinItem>(call)).map(({ Cid, Recursive, Name, WasComplete = false }) => ({
-          cid: CID.parse(Cid),
+          cid: parseCid(Cid),
           isRecursive: Recursive,
           name: Name,
           wasComplete: WasComplete,
@@ -150,7 +151,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
       argument: { name: 'cid', count: 'one' },
       options: { recursive: 'bool', name: 'string', progress: 'bool' },
       run: ({ args: [root = ''], options, signal }) => {
-        const cid = CID.parse(root)
+        const cid = parseCid(root)
         const known = pins.table.get(cid)
         const isRecursive = known?.isRecursive === true || options.bool('recursive', true)
         const progress: PinProgress = { blocks: 0, bytes: 0 }
@@ -165,7 +166,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
       run: async (call) => {
         const items = await itemsOf<{ readonly Cid: string; readonly Owner: string }>(call)
         const remove = ({ Cid, Owner }: (typeof items)[number]): boolean => {
-          const pin = pins.table.get(CID.parse(Cid))
+          const pin = pins.table.get(parseCid(Cid))
           const isOwn = pin !== undefined && `${pin.name}/`.startsWith(`${Owner}/`)
           if (isOwn) pins.remove(pin.cid, true)
           return isOwn
@@ -184,7 +185,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
 
 /** Sends the figures twice a second. The last line has `Copy`, which is null if blocks are lost. */
 async function* verify(node: IpfsNode, { args: [root = ''], options, signal }: Call): AsyncGenerator {
-  const pin = { cid: CID.parse(root), isRecursive: options.bool('recursive', true) }
+  const pin = { cid: parseCid(root), isRecursive: options.bool('recursive', true) }
   const result = { Blocks: 0, Bytes: 0, Repaired: 0 }
   const lost: string[] = []
   await node.store.check()
@@ -208,7 +209,7 @@ async function* sizes({ store }: IpfsNode, items: readonly PinItem[], signal: Ab
   const found: (number | null)[] = []
   const measure = async (): Promise<void> => {
     for (const { Cid, Recursive } of items)
-      found.push((await dagSize(store, { cid: CID.parse(Cid), isRecursive: Recursive }, signal)) ?? null)
+      found.push((await dagSize(store, { cid: parseCid(Cid), isRecursive: Recursive }, signal)) ?? null)
   }
   yield* whileRunning(measure(), () => [{}])
   yield { Sizes: found }

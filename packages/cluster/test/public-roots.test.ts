@@ -1,0 +1,85 @@
+import { type IpfsAccess, type IpfsRoot, silentLogger } from '@pinset/interface'
+import * as fc from 'fast-check'
+import { once } from 'node:events'
+import { setImmediate as turn } from 'node:timers/promises'
+import { describe, expect, it, vi } from 'vitest'
+
+import { followPublicRoots } from '../src/privacy/public-roots.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { cidOf, pinOf } from './fakes/samples.ts'
+
+const WAIT = { timeout: 20_000, interval: 2 }
+
+/** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
+function start(maxChanges?: number) {
+  const consensus = new FakeConsensus()
+  const roots = new Map<string, string>()
+  const calls: (readonly IpfsRoot[])[] = []
+  const access: IpfsAccess = {
+    isSupported: async () => true,
+    setMembers: async () => {},
+    provenance: async () => [],
+    undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),
+    async setRoots(changes, part) {
+      await turn()
+      calls.push(changes)
+      if (part === 'first') roots.clear()
+      for (const { cid, state, mode } of changes) {
+        if (state === 'public') roots.set(cid.toString(), mode)
+        else roots.delete(cid.toString())
+      }
+    },
+  }
+  const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
+  const watch = { store, onCheck: () => () => {}, check: () => new Promise<never>(() => {}) }
+  const privateContent = { check: async () => [] }
+  const { stop } = followPublicRoots({ consensus, access, watch, privateContent, logger: silentLogger }, maxChanges)
+  return { consensus, roots, calls, [Symbol.asyncDispose]: stop }
+}
+
+describe('followPublicRoots', () => {
+  it('gives the node exactly the public pins in the end, also if more changes wait than it keeps', async () => {
+    const step = fc.record({
+      name: fc.constantFrom('a', 'b', 'c', 'd'),
+      visibility: fc.constantFrom('public', 'public', 'private', null),
+      mode: fc.constantFrom('recursive', 'recursive', 'direct'),
+      turns: fc.nat(2),
+    })
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { maxLength: 20, size: 'max' }),
+        fc.constantFrom(1, 2, 100),
+        async (steps, limit) => {
+          await using node = start(limit)
+          const expected = new Map<string, string>()
+          for (const { name, visibility, mode, turns } of steps) {
+            if (visibility === null) node.consensus.remove(cidOf(name))
+            else node.consensus.put(pinOf(name, { visibility, mode }))
+            if (visibility === 'public') expected.set(cidOf(name).toString(), mode)
+            else expected.delete(cidOf(name).toString())
+            for (let count = 0; count < turns; count++) await turn()
+          }
+          await vi.waitFor(() => expect(node.roots).toEqual(expected), WAIT)
+        },
+      ),
+      { numRuns: 40 },
+    )
+  })
+
+  it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(
+    'sends the change %o before the public pins that wait',
+    async (change) => {
+      await using node = start()
+      node.consensus.put(pinOf('diary'))
+      await vi.waitFor(() => expect(node.roots.size).toBe(1), WAIT)
+      for (let n = 0; n < 3000; n++) node.consensus.put(pinOf(`film ${n}`))
+      node.consensus.put(pinOf('diary', change))
+      await vi.waitFor(() => expect(node.roots.get(cidOf('diary').toString())).not.toBe('recursive'), WAIT)
+      const firstLong = node.calls.findIndex(({ length }) => length > 1)
+      const changed = node.calls.findIndex((call) =>
+        call.some(({ state, mode }) => state === 'private' || mode === 'direct'),
+      )
+      expect(changed).toBeLessThan(firstLong === -1 ? Infinity : firstLong)
+    },
+  )
+})
