@@ -3,6 +3,7 @@ import { type NewUser, silentLogger } from '@pinset/interface'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { vi } from 'vitest'
 
 import { lines, multipart, type RawRequest, type RawResponse, send } from '../../api/test/api-fixture.ts'
 import { initPeer, startPeer } from '../src/index.ts'
@@ -29,6 +30,7 @@ export async function startOwnersPeer() {
   const peer = await startPeer({ directory, logger: silentLogger })
   const { cluster } = peer
   await cluster.ready()
+  await vi.waitUntil(async () => (await cluster.id()).ipfs !== null, { timeout: 120_000 })
   const urls = JSON.parse(await readFile(join(directory, 'run.json'), 'utf8')) as Record<ApiName, string>
   const tokens = {} as Record<UserName, string>
   for (const [name, user] of Object.entries(USERS))

@@ -8,11 +8,11 @@ import type {
   PinWriteOptions,
   StoredRequest,
 } from '@pinset/interface'
-import { isWeaker, withOptions } from '@pinset/model'
+import { isWeaker, newestRequest, versionsIn, withOptions } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
-import { checkOwner, findOwn, type Owned } from './owner-view.ts'
+import { checkOwner, findOwn, openOwnView, type Owned } from './owner-view.ts'
 import { pinOwn } from './owner-writes.ts'
 
 /** Like `Cluster.pin`. An existing request only gets more copies, more blocks or a later expiry. */
@@ -21,16 +21,20 @@ export async function addRequest(
   request: PinRequest,
   options: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
-  const { cid, name } = request
+  const { cid, name, createdMs } = request
+  const { signal } = options
   checkOwner(owned, request.owner)
   await checkStaysPrivate(owned, request, options)
+  await checkSameRetention(owned, request, options)
   for (;;) {
-    const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal: options.signal })).records
-    const named = record?.requests.filter((each) => each.name === name) ?? []
-    const [present] = options.isNew === true ? [] : named.toSorted((a, b) => b.createdMs - a.createdMs)
-    // The next upload would inherit it.
-    if (request.keep && request.keep !== present?.keep) throw onlyAdds('set how many versions stay')
-    if (record === undefined || present === undefined) return await pinOwn(owned, request, { ...options, isNew: true })
+    const [record] = (await findOwn(owned, [cid], { consistency: 'linearizable', signal })).records
+    const present = newestRequest(
+      record,
+      (each) => each.name === name && each.createdMs === (createdMs ?? each.createdMs),
+    )
+    // With `isNew`, a request that is added meanwhile stays as it is. Only the peer gives a date, to the roots of one upload.
+    if (record === undefined || present === undefined || options.isNew === true)
+      return await pinOwn(owned, request, { isNew: createdMs === undefined, ...options })
     // A repeated call finds the request of the first one, so it needs no key.
     const condition = { ifModifiedIndex: options.ifModifiedIndex ?? record.modifiedIndex, idempotencyKey: undefined }
     const written = await pinOwn(owned, strengthened(present, request), { ...options, ...condition })
@@ -45,6 +49,16 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
   return { ...next, pinUpdate: null }
+}
+
+/** The next upload inherits the retention of the newest version, and removes old versions. */
+async function checkSameRetention(owned: Owned, { name, keep }: PinRequest, { signal }: AbortOptions): Promise<void> {
+  if (!keep) return
+  await using view = await openOwnView(owned, { consistency: 'linearizable', signal })
+  for await (const { request: newest } of versionsIn(view, { owner: owned.owner, name }, { signal })) {
+    if (newest.keep === keep) return
+    throw onlyAdds('change how many versions stay')
+  }
 }
 
 /** @throws {ForbiddenError} when the request would publish a private pin of the owner. */

@@ -53,7 +53,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
       return ownPins(view, owner, range)
     },
     requests(select, reading) {
-      if (select.by === 'successor') throw needsAllPins()
+      if (select.by === 'successor') return ownRequests(view.requests(select, reading), owner)
       checkOwner(owned, select.owner)
       if (select.by === 'name' && select.name === undefined) return ownNames(view, owner, reading)
       return view.requests({ ...select, owner }, reading)
@@ -84,6 +84,10 @@ async function* ownPins(
     count += 1
     yield own
   }
+}
+
+async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: string): AsyncGenerator<IndexedRequest> {
+  for await (const request of requests) if (request.owner === owner) yield request
 }
 
 /** The index of names has all owners. So the few requests of one owner are sorted in memory. */

@@ -9,7 +9,7 @@ import { RequestLister } from './list-requests.ts'
 
 export function createPinningService(components: ApiComponents, init?: ApiInit): Api {
   const definition: ApiDefinition = {
-    endpoints: endpointsOf(PINNING_SERVICE, pinningServiceHandlers(new RequestLister())),
+    endpoints: endpointsOf(PINNING_SERVICE, pinningServiceHandlers(new RequestLister(components.cluster))),
     setting: 'api.pinningService',
     failure: ({ status, code, message }) => ({
       status,

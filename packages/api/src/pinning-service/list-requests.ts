@@ -38,11 +38,17 @@ const MAX_COUNTS = 1000
 export class RequestLister {
   /** By everything on which the number depends, except the status of pins. */
   readonly #counts = new Map<string, number>()
+  readonly #whole: Cluster
+
+  /** @param whole - with the pins of all owners. Its counters say at once whether any pin is unfinished, while those of an owner read each pin. */
+  constructor(whole: Cluster) {
+    this.#whole = whole
+  }
 
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
     const { owner, query, signal } = asked
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = ['pinned'] } = query
-    const unfinished = await unfinishedPins(cluster, signal)
+    const unfinished = await unfinishedPins(this.#whole, signal)
     if (unfinished?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
