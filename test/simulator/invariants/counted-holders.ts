@@ -13,6 +13,9 @@ export function checkCounts(
   const everywhere = pins.filter(({ allocations }) => allocations.length === 0).length
   for (const peer of new Set([...expected.keys(), ...allocatedPeers])) {
     const count = held(peer)
+    const sizes = pins
+      .filter(({ allocations }) => allocations.length === 0 || allocations.includes(peer))
+      .map(({ bytes }) => bytes)
     if (
       count.allocated !== (expected.get(peer) ?? 0) ||
       count.everywhere !== everywhere ||
@@ -23,5 +26,11 @@ export function checkCounts(
         `${peer} has ${expected.get(peer) ?? 0} pins and ${everywhere} of all peers, the view says ${count.allocated} and ${count.everywhere}`,
       )
     }
+    const bytes = sizes.reduce((sum: number, size) => sum + (size ?? 0), 0)
+    if (count.bytes !== bytes || count.unknownSizes !== sizes.filter((size) => size === undefined).length)
+      throw new Violation(
+        'counted holders',
+        `${peer} has the sizes [${sizes.join()}], the view says ${JSON.stringify(count)}`,
+      )
   }
 }

@@ -52,13 +52,14 @@ export function strongest({ requests, peers, bytes }: Wanted): Pin | null {
 }
 
 /** Counts the requests of an owner, and each of their CIDs once. */
-export function recount(all: Iterable<Wanted>, owner: string): Pick<OwnerUsage, 'pins' | 'bytes'> {
-  const usage = { pins: 0, bytes: 0 }
-  for (const { requests, bytes = 0 } of all) {
+export function recount(all: Iterable<Wanted>, owner: string): Pick<OwnerUsage, 'pins' | 'bytes' | 'unknownSizes'> {
+  const usage = { pins: 0, bytes: 0, unknownSizes: 0 }
+  for (const { requests, bytes } of all) {
     const own = requests.filter((request) => request.owner === owner)
     usage.pins += own.length
     // The size of all blocks is not that of a direct request.
-    if (own.length > 0 && isRecursive(own) === isRecursive(requests)) usage.bytes += bytes
+    if (own.length > 0 && bytes !== undefined && isRecursive(own) === isRecursive(requests)) usage.bytes += bytes
+    else if (own.length > 0) usage.unknownSizes += 1
   }
   return usage
 }

@@ -119,6 +119,6 @@ function resultOf(request: StoredRequest, info: GlobalPinInfo): RequestResult {
     created: new Date(request.createdMs).toISOString(),
     pin: { cid, name, origins, meta },
     delegates: delegatesOf(info),
-    info: { status_details: detailsOf(info) },
+    info: { status_details: detailsOf(info), ...(info.bytes !== undefined && { dag_size: String(info.bytes) }) },
   }
 }

@@ -1,5 +1,13 @@
 /** What must hold for every log: the same state however it is grouped, a digest of exactly its rows, every request once. */
-import { EMPTY_STATE_META, type PeerId, type PinRecord, type PinsetChange, type StateMeta } from '@pinset/interface'
+import {
+  EMPTY_STATE_META,
+  type PeerId,
+  type Pin,
+  type SizeSum,
+  type PinRecord,
+  type PinsetChange,
+  type StateMeta,
+} from '@pinset/interface'
 import type { Entry } from '@pinset/raft'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
@@ -254,7 +262,7 @@ describe('machine: every log', () => {
         let removedPins = 0
         const queued: string[] = []
         const keys: string[] = []
-        const allocations: (readonly PeerId[])[] = []
+        const stored: Pin[] = []
         const indexed = ['version 03']
         for (const row of machine.store.ordered()) {
           digest.add(row)
@@ -263,7 +271,7 @@ describe('machine: every log', () => {
             const record = decodePinRecord(row.value)
             const { pin } = record
             indexed.push(...indexKeysOf(record).map(({ index, key }) => `${index} ${hex(key)}`))
-            if (pin.allocations.length > 0) allocations.push(pin.allocations)
+            stored.push(pin)
           }
           if (row.table === 'origin')
             removedPins += [...decodeOriginRow(row.value).open.values()].filter(
@@ -276,12 +284,22 @@ describe('machine: every log', () => {
         expect(hex(meta.head)).toBe(hex(log.reduce(extendChain, EMPTY_STATE_META.head)))
         expect(meta.pinCount).toBe(counts.pin)
         expect([...machine.store.index.keys()].sort()).toEqual(indexed.sort())
-        const held = (['a', 'b'] as PeerId[]).map((peerId) => ({
-          peerId,
-          pins: allocations.filter((allocatedPeers) => allocatedPeers.includes(peerId)).length,
-        }))
+        const sumOf = (isHeld: (allocations: readonly PeerId[]) => boolean): SizeSum & { readonly pins: number } => {
+          const sizes = stored.filter(({ allocations }) => isHeld(allocations)).map(({ bytes }) => bytes)
+          const known = sizes.filter((bytes) => bytes !== undefined)
+          return {
+            pins: sizes.length,
+            bytes: known.reduce((a, b) => a + b, 0),
+            unknownSizes: sizes.length - known.length,
+          }
+        }
+        const held = (['a', 'b'] as PeerId[]).map((peerId) => ({ peerId, ...sumOf((peers) => peers.includes(peerId)) }))
         expect(meta.allocatedPeers).toEqual(held.filter((allocatedPeer) => allocatedPeer.pins > 0))
-        expect(meta.allocatedPins).toBe(allocations.length)
+        expect({
+          pins: meta.pinCount - meta.allocatedPins,
+          bytes: meta.everywhereBytes,
+          unknownSizes: meta.everywhereUnknownSizes,
+        }).toEqual(sumOf((peers) => peers.length === 0))
         expect(counts.request).toBe(removedPins)
         expect(queued.sort()).toEqual(keys.sort())
         const queue = decodeExpiryQueue(machine.store.getManyNow([EXPIRY_QUEUE_KEY])[0])
