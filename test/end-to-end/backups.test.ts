@@ -35,7 +35,7 @@ describe('backups', () => {
 
     await first.must('pin', 'rm', A, '--no-status')
     await first.must('pin', 'rm', 'photo.jpg', '--wait')
-    await first.must('pin', 'add', B, '--name', 'wrong', '--no-status')
+    await first.must('pin', 'add', B, '--name', 'b', '--metadata', 'wrong=yes', '--no-status')
     await first.must('pin', 'add', D, '--name', 'new', '--no-status')
     await until('the second peer has the newest pins', async () => (await second.pins()).has(D))
     const restored = await second.cli('state', 'import', '--replace', '--yes', file)
@@ -57,6 +57,32 @@ describe('backups', () => {
     })
   })
 
+  it('bring back the order, the numbers and the ids of versions (N=1)', async () => {
+    await using cluster = await PinsetCluster.of(1)
+    const peer = cluster.peer(1)
+    const call = async (method: string, path: string): Promise<string> =>
+      await (await peer.fetch(path, { method })).text()
+    for (const owner of ['local', 'alice'])
+      for (const cid of [D, A, B, A, C]) await call('POST', `/pins/${cid}?name=site&new-version=true&owner=${owner}`)
+    await call('DELETE', `/pins/${D}`)
+    await call('POST', '/names/prune?name=site&owner=alice&keep=2')
+    const before = await call('GET', '/requests')
+    expect(
+      before
+        .match(/"version":\d/gu)
+        ?.join('')
+        .replaceAll(/\D/gu, ''),
+    ).toBe('54325432')
+    expect(before.match(/"successor":"/gu)).toHaveLength(2)
+    const file = join(cluster.directory, 'pins.ndjson')
+    await peer.must('state', 'export', file)
+
+    for (const cid of [A, B, C]) await call('DELETE', `/pins/${cid}`)
+    await peer.must('state', 'import', file)
+    expect(await call('GET', '/requests')).toBe(before)
+    expect((await peer.cli('state', 'import', '--replace', file)).stderr).toContain('has all pins of the list already')
+  })
+
   it('an export of a stopped peer also has changes that only its log has (N=2)', async () => {
     await using cluster = await PinsetCluster.of(2)
     const [leader, follower] = [await cluster.leader(), await cluster.follower()]
@@ -75,7 +101,7 @@ describe('backups', () => {
 
     const stopped = await leader.cli('state', 'export')
     expect(stopped).toMatchObject({ code: 0, stderr: expect.stringContaining('is stopped') as string })
-    expect(pinsIn(stopped.stdout).sort()).toEqual([`${A} a`, `${B} later`, `${C} c`].sort())
+    expect(pinsIn(stopped.stdout).sort()).toEqual([`${A} a`, `${B} b`, `${B} later`, `${C} c`].sort())
     // The peer can still start, and has not changed.
     await Promise.all([leader.start(), follower.start()])
     await cluster.allVoters(2)

@@ -85,7 +85,7 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     await cluster.allVoters(3)
     const file = join(cluster.directory, 'pins.json')
     writeFileSync(file, lines.join(''))
-    await first.must('users', 'add', 'alice', '--scope', 'pin')
+    const token = (await first.must('users', 'add', 'alice', '--scope', 'pin')).trim()
     const takeOver = ['state', 'import', '--adopt', '--owner', 'alice', file]
 
     await third.kill()
@@ -123,6 +123,12 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     }
     expect(exported.map(essence).sort()).toEqual(lines.map(essence).sort())
     expect(exported.filter((line) => !line.includes('"owner":"alice"') || line.includes('"private"'))).toEqual([])
+    const service = async (path: string): Promise<unknown> =>
+      await (
+        await fetch(`${first.runFile.pinningService}${path}`, { headers: { authorization: `Bearer ${token}` } })
+      ).json()
+    expect(await service('/pins?limit=100')).toMatchObject({ results: cids.map((cid) => ({ pin: { cid } })).reverse() })
+    expect(await service(`/pins/${named}`), 'the old request id').toMatchObject({ pin: { cid: named } })
 
     await first.must('pin', 'add', diary, '--replication', 'all', '--wait')
     await third.kill()
@@ -131,14 +137,22 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
     await third.start()
     for (const cid of cids.slice(1))
       for (const kubo of kubos) await until(`${cid} is unpinned`, async () => !(await isPinned(kubo, cid)))
-    await until('all peers have collected garbage', async () => (await first.cli('ipfs', 'gc')).code === 0)
-    expect(await all(), 'only the other pins and their blocks are left').toEqual(ownContents)
+    await until('only the other pins and their blocks are left', async () => {
+      await first.must('ipfs', 'gc')
+      expect(await all()).toEqual(ownContents)
+      return true
+    })
     await until('the status names the pin that keeps the content', async () =>
       (await first.must('status', named)).includes(`ipfs pin rm ${named}`),
     )
 
     const surplus = await add(kubos, 'surplus')
     writeFileSync(file, lineOf(surplus, 2, 0))
+    // A take-over that stops after it has recorded a pin leaves the same state.
+    await until(
+      'the pin is recorded',
+      async () => (await first.cli(...takeOver.filter((word) => word !== '--adopt'))).code === 0,
+    )
     expect((await first.cli(...takeOver)).stderr).toContain('1 copy is more than the pins need')
     await until('the third copy is handed over', async () => {
       const arePinned = await Promise.all(kubos.map((kubo) => isPinned(kubo, surplus)))

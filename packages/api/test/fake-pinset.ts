@@ -56,7 +56,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
     const row = this.#rowOf(request.cid)
     const stopped = this.#stopped(row, options)
     if (stopped !== null) return this.#committed(stopped as PinOutcome)
-    if (request.name.length > 255) throw new InvalidRequestError('the name is longer than 255 bytes')
+    if (request.name.length > 1024) throw new InvalidRequestError('the name is longer than 1024 bytes')
     const { replicationFactorMin: min, replicationFactorMax: max } = request
     const given = {
       ...toLoggedRequest({ ...request, replicationFactorMin: min || -1, replicationFactorMax: max || -1 }),

@@ -89,11 +89,11 @@ describe('POST /pins', () => {
   it('replaces the pinset, and first says what would change', async () => {
     const c = await cidText('c')
     await pinList([a, b].join('\n'))
-    const list = `${JSON.stringify({ cid: a, name: 'n' })}\n${c}\n`
+    const list = `${JSON.stringify({ cid: a, metadata: { k: 'v' } })}\n${c}\n`
     const dry = lines(await pinList(list, '?replace=true&dry-run=true'))
     expect(dry.flatMap(({ changes }) => changes)).toEqual([
       { change: '+', cid: c, name: '' },
-      { change: '~', cid: a, name: 'n' },
+      { change: '~', cid: a, name: '' },
       { change: '-', cid: b, name: '' },
     ])
     const refusals = { [`${list}nonsense\n`]: 'because line 3 is wrong', [list.trimEnd()]: 'may be cut off: line 2' }
@@ -106,7 +106,7 @@ describe('POST /pins', () => {
     expect(refusedOf(await pinList(list, `?replace=true&unchanged-since=${String(dry.at(-1)?.['revision'])}`))).toEqual(
       [],
     )
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['n', ''])
+    expect([...cluster.records.values()].map(({ pin }) => pin.metadata)).toEqual([{ k: 'v' }, {}])
   })
 
   it('refuses wrong lines with their line numbers, and pins the others', async () => {
@@ -119,7 +119,7 @@ describe('POST /pins', () => {
       [`{"cid":"x"}`, /cid: not a CID: "x"/],
       [`{"cid":"${a}","type":"bad-type"}`, /^the type must be "pin"/],
       [`{"cid":"${a}","mode":"sideways"}`, /^the mode must be recursive or direct/],
-      [`{"cid":"${a}","name":"${'n'.repeat(256)}"}`, /^the name is longer than 255 bytes/],
+      [`{"cid":"${a}","name":"${'n'.repeat(1025)}"}`, /^the name is longer than 1024 bytes/],
     ]
     const response = await pinList(['', ...wrong.map(([text]) => text), b].join('\n'))
 
@@ -128,17 +128,45 @@ describe('POST /pins', () => {
     expect([...cluster.records.keys()]).toEqual([b])
   })
 
-  it('takes requests of the Pinning Service only from an administrator, because they name their user', async () => {
-    for (const scope of ['pin', 'admin'] as const) await cluster.users.add({ name: scope, scope, expireAtMs: null })
-    const metadata = { [`pinset.request.${'0'.repeat(32)}`]: '{"owner":"alice"}', 'pinset.keep': 'always' }
-    const list = `${JSON.stringify({ cid: a, metadata })}\n${b}\n`
-    const importAs = (user: string): Promise<RawResponse> =>
-      pinList(list, '', { authorization: `Bearer token-of-${user}` })
+  it('restores an export with owners, dates and versions, and gives it to another owner', async () => {
+    const version = { name: 'site', owner: 'alice', version: 3, keep: 2, source: 'nas:/site', partial: true }
+    const successor = `${b}-${'0'.repeat(16)}`
+    const listed = [
+      { cid: a, owner: '', timestamp: '2020-01-01T00:00:00.001Z' },
+      { cid: a, ...version, successor, timestamp: '2020-01-01T00:00:00.002Z' },
+    ]
+    expect(refusedOf(await pinList(listed.map((line) => JSON.stringify(line)).join('\n')))).toEqual([])
+    const exported = await send(`${url}/state`)
+    expect(lines(exported)).toMatchObject(listed)
+    expect(lines(await pinList(exported.text)).at(-1)).toMatchObject({ recorded: 2, changed: 0 })
 
-    expect(refusedOf(await importAs('pin'))).toEqual([[1, expect.stringContaining('only an administrator')]])
-    expect([...cluster.records.keys()]).toEqual([b])
-    expect(refusedOf(await importAs('admin'))).toEqual([])
-    expect(cluster.records.get(a)?.pin.metadata).toEqual(metadata)
+    Object.assign(cluster, new FakeCluster())
+    await pinList(exported.text, '?owner=bob')
+    const given = lines(await send(`${url}/state`))
+    expect(given.map(({ owner, successor }) => [owner, successor])).toEqual([
+      ['bob', undefined],
+      ['bob', undefined],
+    ])
+  })
+
+  it('lets a user with the scope pin import and replace only their own requests, without sizes', async () => {
+    await cluster.users.add({ name: 'alice', scope: 'pin', expireAtMs: null })
+    await pinList([a, b].join('\n'), '?owner=bob')
+    await pinList(b, '?owner=alice')
+    const asAlice = (line: object, query = ''): Promise<RawResponse> =>
+      pinList(`${JSON.stringify(line)}\n`, query, { authorization: 'Bearer token-of-alice' })
+
+    for (const owner of ['bob', ''])
+      expect(refusedOf(await asAlice({ cid: a, owner }))).toEqual([[1, expect.stringContaining('--owner alice')]])
+    expect((await asAlice({ cid: a }, '?owner=bob')).text).toContain('administrator')
+    expect((await asAlice({ cid: a }, '?adopt=true')).status).toBe(403)
+    expect(refusedOf(await asAlice({ cid: a, bytes: 1 }, '?replace=true'))).toEqual([])
+    expect(
+      [...cluster.records.values()].map(({ pin, requests }) => [pin.bytes, requests.map(({ owner }) => owner)]),
+    ).toEqual([
+      [undefined, ['bob', 'alice']],
+      [undefined, ['bob']],
+    ])
   })
 
   it('refuses the whole list when the options of the query are wrong', async () => {

@@ -70,7 +70,7 @@ describe('endpoints/pins.ts', () => {
     'shard-size=-1',
     'if-modified-index=-1',
     'if-modified-index=x',
-    `name=${'n'.repeat(256)}`,
+    `name=${'n'.repeat(1025)}`,
   ])('POST /pins/{cid}?%s is refused and nothing is pinned', async (query) => {
     const response = await post(`/pins/${cid}?${query}`)
 

@@ -34,13 +34,14 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true })
 })
 
+/** The name of each pin, or its note if it has one. */
 const namesOf = (): Record<string, string> =>
-  Object.fromEntries([...fixture.cluster.records].map(([cid, { pin }]) => [cid, pin.name]))
+  Object.fromEntries([...fixture.cluster.records].map(([cid, { pin }]) => [cid, pin.metadata['note'] ?? pin.name]))
 
 /** Exports the pins, then changes one, adds one and removes one. */
 async function exportThenChange(): Promise<void> {
   await pinset(['state', 'export', file])
-  await pinset(['pin', 'add', a, '--name', 'changed'])
+  await pinset(['pin', 'add', a, '--name', 'a', '--metadata', 'note=changed'])
   await pinset(['pin', 'rm', b])
   await pinset(['pin', 'add', c, '--name', 'new'])
 }
