@@ -5,15 +5,15 @@ export const userMutants: readonly Mutant[] = [
   {
     id: 'u-expired-token',
     file: 'packages/peer/src/auth/users.ts',
-    find: ' || (user.expireAtMs !== null && user.expireAtMs <= Date.now())',
+    find: ' && !hasExpired(user, Date.now())',
     replace: '',
     harm: 'A token works after it has expired.',
   },
   {
     id: 'u-any-token',
     file: 'packages/peer/src/auth/users.ts',
-    find: 'return this.#find(({ tokenHash }) => timingSafeEqual(tokenHash, given))',
-    replace: 'return this.#find(({ tokenHash }) => tokenHash.length === given.length)',
+    find: '({ tokenHash }) => timingSafeEqual(tokenHash, given)',
+    replace: '({ tokenHash }) => tokenHash.length === given.length',
     harm: 'A wrong token is accepted.',
   },
 ]

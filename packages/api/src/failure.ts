@@ -26,6 +26,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
   ERR_FORBIDDEN: 403,
   ERR_NOT_FOUND: 404,
   ERR_REFUSED: 409,
+  ERR_QUOTA_EXCEEDED: 409,
   ERR_CONFLICT: 409,
   ERR_NOT_ADMITTED: 409,
   ERR_IDEMPOTENCY_EXPIRED: 410,

@@ -301,9 +301,9 @@ describe('GET /users/me', () => {
   it('tells a page what its user may do', async () => {
     await using fixture = await startApi()
     await addUsers(fixture.cluster)
-    expect(json(await send(`${fixture.url}/users/me`))).toEqual({ name: 'local', scope: 'admin', owner: '' })
+    expect(json(await send(`${fixture.url}/users/me`))).toMatchObject({ name: 'local', scope: 'admin', owner: '' })
     const response = await send(`${fixture.url}/users/me`, { headers: bearer('token-of-read') })
-    expect(json(response)).toEqual({ name: 'read', scope: 'read', owner: 'read' })
+    expect(json(response)).toMatchObject({ name: 'read', scope: 'read', owner: 'read' })
   })
 })
 

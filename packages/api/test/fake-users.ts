@@ -1,6 +1,14 @@
 /** The users of `FakeCluster`. */
 import { signatureCode } from '@pinset/endpoints'
-import { type AddedUser, type NewUser, NotFoundError, type SignedLink, type User, type Users } from '@pinset/interface'
+import {
+  type AddedUser,
+  type NewUser,
+  NotFoundError,
+  type QuotaChange,
+  type SignedLink,
+  type User,
+  type Users,
+} from '@pinset/interface'
 import { ownerOfNewUser } from '@pinset/model'
 import { hash } from 'node:crypto'
 
@@ -12,6 +20,26 @@ export class FakeUsers implements Users {
   constructor(enter: (method: string, details: object) => Promise<void>, nextRevision: () => number) {
     this.#enter = enter
     this.#nextRevision = nextRevision
+  }
+
+  get count(): number {
+    return this.byToken.size
+  }
+
+  find(name: string): User | undefined {
+    return this.list().find((user) => user.name === name)
+  }
+
+  async setQuota(name: string, quota: QuotaChange): ReturnType<Users['setQuota']> {
+    await this.#enter('setQuota', { name, ...quota })
+    const user = this.find(name)
+    if (user === undefined) throw new NotFoundError(`there is no user ${name}`)
+    return { user, revision: this.#nextRevision() }
+  }
+
+  /** These users have no passwords. */
+  async tokenOfPassword(): Promise<null> {
+    return null
   }
 
   list(): readonly User[] {

@@ -14,11 +14,13 @@ describe('commands/users.ts', () => {
   it('add prints the token alone on standard output, and ls shows no token', async () => {
     const added = await pinset(['users', 'add', 'ci', '--expire-in', '90d'], { env })
     expect(added).toMatchObject({ code: 0, stdout: 'token-of-ci\n' })
-    expect(added.stderr).toMatch(/^ci may see everything, pin, unpin and add files until 20\d\d-/)
+    expect(added.stderr).toMatch(/^ci may see, add and remove their own pins until 20\d\d-/)
     const asJson = await pinset(['--json', 'users', 'add', 'backup', '--scope', 'read'], { env })
     expect(jsonLines(asJson)[0]).toMatchObject({ name: 'backup', scope: 'read', token: 'token-of-backup' })
     const list = await pinset(['users', 'ls'], { env })
-    expect(list.stdout).toMatch(/^admin\tadmin\tnever\t.*\nci\tpin\t20\d\d-.*\nbackup\tread\tnever\t/)
+    expect(list.stdout).toMatch(
+      /^admin\tadmin\tlocal\t0\t0 B\tnever\t.*\nci\tpin\tci\t0\t0 B\t20\d\d-.*\nbackup\tread\tbackup\t0\t0 B\tnever\t/,
+    )
     expect(list.stdout).not.toContain('token')
     expect(await pinset(['users', 'rm', 'ci'], { env })).toEqual({ code: 0, stdout: 'removed ci\n', stderr: '' })
     expect((await pinset(['users', 'rm', 'ci'], { env })).stderr).toBe('pinset: there is no user ci\n')

@@ -2,7 +2,6 @@
 import type { AddedRoot } from '@pinset/endpoints'
 import type {
   AbortOptions,
-  AddedUser,
   AddSource,
   ClusterEvent,
   ClusterStatus,
@@ -34,7 +33,6 @@ import type {
   RemovalProgress,
   RemoveOptions,
   ReplicationFactors,
-  User,
   WatchOptions,
   UnpinOptions,
   WriteOptions,
@@ -48,7 +46,6 @@ import type {
   ClientAddOptions,
   ClientPinOptions,
   ListOptions,
-  NewUser,
   PinFilters,
   PinListOptions,
   PinListSource,
@@ -58,6 +55,7 @@ import type {
 } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
 import type { UsageCalls } from './usage-calls.ts'
+import type { UserCalls } from './user-calls.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
@@ -121,8 +119,6 @@ export interface ClusterCalls {
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
   setVisibility(cid: CidInput, visibility: Visibility, options?: AbortOptions): Promise<Pin>
-  /** The user whose token this client has, and what this user may do. */
-  me(options?: AbortOptions): Promise<Pick<User, 'name' | 'scope' | 'owner'>>
   /**
    * Lets this voter lead, or the voter with the newest log if `to` is null. Needs the scope `admin`.
    *
@@ -156,24 +152,6 @@ export interface ClusterCalls {
    * @throws {RefusedError} when the last change of the secret is not complete, because a member is away.
    */
   newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
-  /** Lists all users, without their tokens. Needs the scope `admin`. */
-  users(options?: AbortOptions): AsyncIterable<User>
-  /**
-   * Adds a user. Keep the token in the result: nobody can read it later. A write; needs the scope `admin`.
-   *
-   * @throws {RefusedError} when another user has this name, or there are too many users.
-   * @example
-   * ```ts
-   * const { token } = await client.addUser({ name: 'backup', scope: 'read' })
-   * ```
-   */
-  addUser(user: NewUser, options?: AbortOptions): Promise<AddedUser>
-  /**
-   * Removes a user and revokes the token. A write; needs the scope `admin`.
-   *
-   * @throws {NotFoundError} when there is no user with this name.
-   */
-  rmUser(name: string, options?: AbortOptions): Promise<void>
   /**
    * Follows everything that happens in the cluster, on one connection. `follow()` also reconnects.
    *
@@ -395,7 +373,7 @@ export interface ContentCalls {
  *
  * A read with `minRevision` can throw `RevisionTimeoutError`, and a `linearizable` read `NoLeaderError`.
  */
-export interface PinsetClient extends ClusterCalls, PinCalls, RequestCalls, UsageCalls, ContentCalls {
+export interface PinsetClient extends ClusterCalls, UserCalls, PinCalls, RequestCalls, UsageCalls, ContentCalls {
   /** The URL of the API, without credentials and without a slash at its end. */
   readonly url: string
 }

@@ -22,6 +22,7 @@ import type { WriteRequest } from './queries.ts'
 import { requestCalls } from './request-calls.ts'
 import { streamOf } from './streamed-body.ts'
 import { usageCalls } from './usage-calls.ts'
+import { userCalls } from './user-calls.ts'
 
 const DEFAULT_TIMEOUT_MS = 120_000
 
@@ -47,6 +48,7 @@ export function createClient(init: ClientInit): PinsetClient {
   return {
     url,
     ...clusterCalls(http),
+    ...userCalls(http),
     ...pinCalls(http),
     ...requestCalls(http),
     ...usageCalls(http),
@@ -114,11 +116,6 @@ function clusterCalls(http: Http): ClusterCalls {
       }
       throw new ApiUnreachableError(`the API at ${http.url} has ended the stream of events; follow again`, false)
     },
-    me: async ({ signal } = {}) => (await http.call(REST.me, { signal })).value,
-    users: ({ signal } = {}) => http.lines(REST.users, { signal }),
-    addUser: async ({ expireAtMs = null, ...user }, { signal } = {}) =>
-      (await http.call(REST.addUser, { body: { ...user, expireAtMs }, signal })).value,
-    rmUser: async (name, { signal } = {}) => void (await http.call(REST.rmUser, { params: { name }, signal })),
     health: async ({ signal } = {}) => void (await http.call(REST.health, { signal })),
     ready: async ({ signal } = {}) => void (await http.call(REST.ready, { signal })),
   }

@@ -28,6 +28,7 @@ export {
   OverloadedError,
   PeerUnreachableError,
   PinsetError,
+  QuotaExceededError,
   RefusedError,
   RevisionGoneError,
   RevisionTimeoutError,
@@ -54,5 +55,9 @@ export type {
   Usage,
   UsageGroup,
   User,
+  UserWithUsage,
+  QuotaChange,
+  OwnerUsage,
   VersionOptions,
 } from '@pinset/interface'
+export type { UserCalls } from './user-calls.ts'

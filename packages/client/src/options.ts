@@ -8,6 +8,7 @@ import type {
   Pin,
   PinOptions,
   ReadOptions,
+  QuotaChange,
   User,
   VersionOptions,
 } from '@pinset/interface'
@@ -47,8 +48,10 @@ export interface Reply extends Pick<Response, 'ok' | 'status' | 'statusText' | '
 /** The part of `Headers` that the client uses. */
 export type ResponseHeaders = Pick<Headers, 'get'>
 
-/** The argument of `addUser`. */
-export interface NewUser extends Pick<User, 'name' | 'scope'> {
+/** The argument of `addUser`. The limits change the quota of the owner. */
+export interface NewUser extends Pick<User, 'name' | 'scope'>, QuotaChange {
+  /** Basic authentication accepts this password, in addition to the token. At most 1,024 bytes. */
+  readonly password?: string | undefined
   /** The owner of the user's pins; `local`: the administrators. Default: `local` for the scope `admin`, otherwise the name of the user. */
   readonly owner?: string | undefined
   /** Unix milliseconds. @default null: the token never expires */

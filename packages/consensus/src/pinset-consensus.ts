@@ -25,6 +25,9 @@ import {
   type StateMeta,
   StoppedError,
   type UnpinOutcome,
+  type UserChange,
+  type UserDirectory,
+  type UserOutcome,
   type PinUpdate,
   type PinWriteOptions,
   type UnpinWriteOptions,
@@ -238,6 +241,14 @@ export class PinsetConsensus implements Consensus {
 
   async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<{ readonly revision: number }> {
     return await this.#change(change, signal)
+  }
+
+  async logUserChange(change: UserChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+    return await this.#write({ kind: 'user', change }, options)
+  }
+
+  users(): UserDirectory {
+    return this.#replica.users
   }
 
   settings(): Omit<Membership, 'members'> {

@@ -15,6 +15,7 @@ import {
   type StateMeta,
   type StateSnapshot,
   StoppedError,
+  type UserDirectory,
 } from '@pinset/interface'
 import { haltedText } from '@pinset/model'
 import {
@@ -188,6 +189,10 @@ export class Replica {
     return this.#applier.meta
   }
 
+  get users(): UserDirectory {
+    return this.#applier.users
+  }
+
   get appliedIndex(): number {
     return this.meta.appliedIndex
   }
@@ -239,7 +244,9 @@ export class Replica {
     this.storage.onFailure((failure) => {
       if (!this.#isStopped) this.driver.halt(failure)
     })
-    const reading = buildIndexes(this.storage.state).then(() => this.#countKeys())
+    const reading = buildIndexes(this.storage.state)
+      .then(() => this.#applier.loadUsers())
+      .then(() => this.#countKeys())
     this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
     await reading
     if (this.#isStopped) return

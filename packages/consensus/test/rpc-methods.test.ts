@@ -17,7 +17,6 @@ import {
   peer,
   START_MS,
   ticketOf,
-  userOf,
   verdict,
 } from './fakes/samples.ts'
 
@@ -118,8 +117,6 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
       { change: { kind: 'change-member', peerId: peer('b'), vote: null, mayBeAway: false }, requestId },
       { change: { kind: 'demote-peer', peerId: peer('b') }, requestId },
       { change: { kind: 'set-replication', replication: { min: -1, max: -1 } }, requestId },
-      { change: { kind: 'add-user', user: userOf('alice', { expireAtMs: START_MS }) }, requestId },
-      { change: { kind: 'rm-user', userName: 'alice' }, requestId },
       { change: { kind: 'new-secret', secret: bytes(1) }, requestId },
       { change: { kind: 'rm-old-secret' }, requestId },
       { change: { kind: 'add-invitation', invitation: invitationOf(ticketOf('bob')) }, requestId },

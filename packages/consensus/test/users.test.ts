@@ -1,35 +1,85 @@
-import { NotFoundError, RefusedError } from '@pinset/interface'
+import type { QuotaChange, StoredUser, UserChange } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { userOf } from './fakes/samples.ts'
-import { requestOf, TestCluster, until } from './support/test-cluster.ts'
+import { requestOf, TestCluster, type TestPeer, until } from './support/test-cluster.ts'
+
+function adding(user: StoredUser, quota: QuotaChange = {}, expired: readonly string[] = []): UserChange {
+  return { kind: 'add-user', user, quota, expired }
+}
+
+function namesAt({ consensus }: TestPeer): string[] {
+  return [...consensus.users().byName.keys()].sort()
+}
 
 describe('the users of a cluster', () => {
-  it('are the same on all peers after changes at the same time, which disturb no leader', async ({
+  it('are the same on all peers after changes at the same time, which change no membership', async ({
     onTestFinished,
   }) => {
     const cluster = await TestCluster.start(3)
     onTestFinished(() => cluster.stop())
-    const leader = await cluster.leader()
-    const { term } = leader.status
-    const names = Array.from({ length: 12 }, (_, at) => `user ${at + 10}`)
-    await Promise.all(
-      names.map((name, at) =>
-        cluster.peers[at % 3]?.consensus.changeSettings({ kind: 'add-user', user: userOf(name) }),
-      ),
-    )
-    const [removed = '', ...others] = names
     const { consensus } = await cluster.follower()
-    await consensus.changeSettings({ kind: 'rm-user', userName: removed })
-    expect(consensus.settings().users).toEqual(others.map((name) => userOf(name)))
+    const names = Array.from({ length: 12 }, (_, at) => `user ${at + 10}`)
+    const results = await Promise.all(
+      cluster.peers.flatMap((peer) => names.map((name) => peer.consensus.logUserChange(adding(userOf(name))))),
+    )
+    expect(results.filter(({ outcome }) => outcome.kind === 'done')).toHaveLength(names.length)
+    const [removed = '', ...others] = names
+    const removal = { kind: 'rm-user', name: removed } as const
+    expect((await consensus.logUserChange(removal)).outcome.kind).toBe('done')
+    expect(consensus.users().withTokenId(userOf(removed).tokenHash)).toBeUndefined()
+    for (const name of others) expect(consensus.users().withTokenId(userOf(name).tokenHash)).toEqual(userOf(name))
+    expect((await consensus.logUserChange(removal)).outcome.kind).toBe('refused')
     await until(
-      () => cluster.peers.every((each) => each.consensus.settings().users.length === others.length),
+      () => cluster.peers.every((peer) => namesAt(peer).join() === others.join()),
       () => cluster.describe(),
     )
-    await expect(consensus.changeSettings({ kind: 'rm-user', userName: removed })).rejects.toThrow(NotFoundError)
-    const again = { ...userOf('user 20'), tokenHash: new Uint8Array(32) }
-    await expect(consensus.changeSettings({ kind: 'add-user', user: again })).rejects.toThrow(RefusedError)
-    expect(leader.status).toMatchObject({ role: 'leader', term })
+    expect(consensus.peers().index).toBeLessThan(Math.min(...results.map(({ revision }) => revision)))
+  })
+
+  it('lose only expired users when a user is added, and a refused user changes no quota', async ({
+    onTestFinished,
+  }) => {
+    const cluster = await TestCluster.start(1)
+    onTestFinished(() => cluster.stop())
+    const peer = await cluster.leader()
+    const { consensus } = peer
+    const quotaOfAnna = async (): Promise<unknown> => {
+      await using view = await consensus.state()
+      const { maxPins, maxBytes } = await view.usage('anna')
+      return [maxPins, maxBytes]
+    }
+    const expired = userOf('anna', { expireAtMs: 1 })
+    await consensus.logUserChange(adding(expired, { maxPins: 0, maxBytes: 2 ** 50 }))
+    await consensus.logUserChange(adding(userOf('ben', { expireAtMs: 1 })))
+    await consensus.logUserChange(adding(userOf('carl', { expireAtMs: Date.now() + 3_600_000 })))
+    const again = userOf('anna', { tokenHash: new Uint8Array(32) })
+    await consensus.logUserChange(adding(again, {}, ['ben', 'carl', 'nobody']))
+    expect(namesAt(peer)).toEqual(['anna', 'carl'])
+    expect(consensus.users().withTokenId(expired.tokenHash)).toBeUndefined()
+    expect((await consensus.logUserChange(adding(again, { maxPins: 5 }))).outcome.kind).toBe('refused')
+    expect(await quotaOfAnna()).toEqual([0, 2 ** 50])
+    await consensus.logUserChange({ kind: 'set-quota', owner: 'anna', quota: { maxPins: null } })
+    expect(await quotaOfAnna()).toEqual([null, 2 ** 50])
+  })
+
+  it('come with a snapshot, and are there after a crash without a quorum', async ({ onTestFinished }) => {
+    const cluster = await TestCluster.start(3, { limits: { compactAfterEntries: 30, trailingEntries: 5 } })
+    onTestFinished(() => cluster.stop())
+    const away = await cluster.follower()
+    await away.consensus.logUserChange(adding(userOf('removed')))
+    await away.stop()
+    const { consensus } = await cluster.leader()
+    await consensus.logUserChange({ kind: 'rm-user', name: 'removed' })
+    const names = Array.from({ length: 80 }, (_, at) => `user ${at + 10}`)
+    for (const name of names) await consensus.logUserChange(adding(userOf(name)))
+    await away.start()
+    await away.consensus.logUserChange({ kind: 'rm-user', name: names.pop() ?? '' })
+    expect(namesAt(away)).toEqual(names)
+    expect(away.consensus.users().withTokenId(userOf('removed').tokenHash)).toBeUndefined()
+    for (const peer of [away, ...cluster.peers.filter((other) => other !== away)]) await peer.crash()
+    await away.start()
+    expect(namesAt(away)).toEqual(names)
   })
 
   it('are named with their changes of the pinset', async ({ onTestFinished }) => {

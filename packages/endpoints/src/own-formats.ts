@@ -1,6 +1,5 @@
 /** Formats that IPFS Cluster does not have. */
 import {
-  type AddedUser,
   type ClusterEvent,
   type ClusterStatus,
   type CopyCounts,
@@ -13,25 +12,20 @@ import {
   type RebalancePlan,
   type RemovalProgress,
   type ReplicationFactors,
-  SCOPES,
   type MemberSettingsChange,
   VOTE_SETTINGS,
-  type NewUser,
-  type User,
 } from '@pinset/interface'
 import * as z from 'zod/mini'
 
-import { cid, integer, peerId, peerIds, status, text, texts, time, unixTime } from './fields.ts'
+import { cid, integer, peerId, peerIds, status, text, texts, unixTime } from './fields.ts'
 import { convert, format, omitEmpty, optional, renamed } from './format.ts'
 import { PIN, PROGRESS } from './formats.ts'
-import { ZERO_TIME } from './values.ts'
 
 /** How many peers keep a pin. -1: all. */
 export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, max: integer }), 'Replication')
 
 const suffrage = z.enum(['voter', 'learner'])
 const vote = z.enum(VOTE_SETTINGS)
-const scope = z.enum(SCOPES)
 
 /** The body of `POST /peers/{peer}/settings`. */
 export const MEMBER_SETTINGS = format<MemberSettingsChange>(
@@ -67,27 +61,6 @@ export const CREATED_INVITATION = format<CreatedInvitation>(
     ({ invitation, ...rest }) => ({ ...invitation, ...rest }),
   ),
   'CreatedInvitation',
-)
-
-const USER_FIELDS = { name: text, scope, owner: text, created: unixTime, expire_at: time }
-
-/** A user, without the token. */
-export const USER = format<User>(renamed(USER_FIELDS, TIME_NAMES), 'User')
-/** The user who makes the request. */
-export const ME = format<Pick<User, 'name' | 'scope' | 'owner'>>(z.object({ name: text, scope, owner: text }))
-/** The body of `POST /users`. */
-export const NEW_USER = format<NewUser>(
-  renamed({ name: text, scope, owner: z.optional(text), expire_at: z.prefault(time, ZERO_TIME) }, TIME_NAMES),
-  'NewUser',
-)
-/** A user with the token. */
-export const ADDED_USER = format<AddedUser>(
-  convert(
-    renamed({ ...USER_FIELDS, token: text, revision: integer }, TIME_NAMES),
-    ({ token, revision, ...user }) => ({ user, token, revision }),
-    ({ user, ...rest }) => ({ ...user, ...rest }),
-  ),
-  'AddedUser',
 )
 
 const MEMBERS = z.array(

@@ -6,13 +6,13 @@
  */
 import { hmac } from '@noble/hashes/hmac.js'
 import { sha256 } from '@noble/hashes/sha2.js'
-import type { SignedLink } from '@pinset/interface'
+import { type SignedLink, TOKEN_ID_BYTES } from '@pinset/interface'
 import { base64url } from 'multiformats/bases/base64'
 import type { CID } from 'multiformats/cid'
 
 /** Half of an HMAC-SHA256, the shortest length that RFC 2104 allows. It keeps links short. */
 const CODE_BYTES = 16
-const SIGNATURE = /^(\d{1,12})-([\w-]{22})$/u
+const SIGNATURE = /^(\d{1,12})-([\w-]{34})$/u
 
 /**
  * @param expireAtMs - rounded up to a whole second.
@@ -30,7 +30,9 @@ export function signedPath(token: string, cid: CID, expireAtMs: number, path = '
 /** @param tokenHash - the SHA-256 hash of the token of the user who signs. */
 export function signatureCode(tokenHash: Uint8Array, { cid, path, expireAtMs }: Omit<SignedLink, 'code'>): string {
   const text = `pinset link ${expireAtMs} ${cid.toString()}${path ? `/${path}` : ''}`
-  return base64url.baseEncode(hmac(sha256, tokenHash, new TextEncoder().encode(text)).subarray(0, CODE_BYTES))
+  const code = hmac(sha256, tokenHash, new TextEncoder().encode(text)).subarray(0, CODE_BYTES)
+  // The id of the token tells a peer which user to check.
+  return base64url.baseEncode(Uint8Array.of(...tokenHash.subarray(0, TOKEN_ID_BYTES), ...code))
 }
 
 /** Reads the part `SIGNATURE`. Null: it is not complete. */

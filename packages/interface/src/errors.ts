@@ -45,6 +45,12 @@ export class RefusedError extends PinsetError {
   readonly code = 'ERR_REFUSED'
 }
 
+/** The pin or upload does not fit into the quota of its owner. Nothing was pinned. */
+export class QuotaExceededError extends PinsetError {
+  override readonly name = 'QuotaExceededError'
+  readonly code = 'ERR_QUOTA_EXCEEDED'
+}
+
 /** The change was proposed, but the result is unknown: it may have taken effect, or may still do so. Never report it as failed. */
 export class CommitOutcomeUnknownError extends PinsetError {
   override readonly name = 'CommitOutcomeUnknownError'
@@ -143,6 +149,7 @@ const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => Pi
     ERR_NO_LEADER: (message: string) => new NoLeaderError(message),
     ERR_OVERLOADED: (message: string) => new OverloadedError(message),
     ERR_REFUSED: (message: string) => new RefusedError(message),
+    ERR_QUOTA_EXCEEDED: (message: string) => new QuotaExceededError(message),
     ERR_COMMIT_OUTCOME_UNKNOWN: (message: string) => new CommitOutcomeUnknownError(message),
     ERR_REVISION_TIMEOUT: (message: string, fields: ErrorFields) =>
       new RevisionTimeoutError(message, fields.appliedIndex ?? 0),

@@ -1,7 +1,6 @@
 /** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
 import type { MemberSettings, Suffrage } from './suffrage.ts'
-import type { StoredUser } from './user.ts'
 import type { Visibility } from './visibility.ts'
 
 /** A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs create this type. */
@@ -43,8 +42,6 @@ export interface Membership {
   readonly replication: ReplicationFactors
   /** For added content without a visibility of its own. Missing: private. */
   readonly visibility?: Visibility | undefined
-  /** Sorted by name. */
-  readonly users: readonly StoredUser[]
   /** The secrets that let peers connect, the newest first. The old one stays until all members have the new one. */
   readonly secrets: readonly Uint8Array[]
   /** The oldest first. */
@@ -62,7 +59,6 @@ export interface Membership {
 export const NO_MEMBERS: Membership = Object.freeze({
   members: [],
   replication: EVERYWHERE,
-  users: [],
   secrets: [],
   invitations: [],
   returning: [],
@@ -73,8 +69,6 @@ export const NO_MEMBERS: Membership = Object.freeze({
 export type SettingsChange =
   | { readonly kind: 'set-replication'; readonly replication: ReplicationFactors }
   | { readonly kind: 'set-visibility'; readonly visibility: Visibility }
-  | { readonly kind: 'add-user'; readonly user: StoredUser }
-  | { readonly kind: 'rm-user'; readonly userName: string }
   | { readonly kind: 'new-secret'; readonly secret: Uint8Array }
   | { readonly kind: 'add-invitation'; readonly invitation: StoredInvitation }
   /** `invited`: the name or the id of an invitation. Takes back all invitations with this name. */

@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from './options.ts'
+import type { OwnerUsage } from './pin-request.ts'
 
 /**
  * What a user may do.
@@ -33,8 +34,21 @@ export interface User {
   readonly expireAtMs: number | null
 }
 
-/** The argument of `Users.add`. */
-export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'> {
+/** A user, with the usage and the quota of the user's owner. */
+export interface UserWithUsage extends User, OwnerUsage {}
+
+/** New limits for an owner. A missing limit stays as it is. Null: no limit. */
+export interface QuotaChange {
+  /** The number of pin requests. Each version counts. */
+  readonly maxPins?: number | null | undefined
+  /** Counted as `OwnerUsage.bytes`. */
+  readonly maxBytes?: number | null | undefined
+}
+
+/** The argument of `Users.add`. The limits change the quota of the owner. */
+export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'>, QuotaChange {
+  /** Basic authentication accepts this password, in addition to the token. */
+  readonly password?: string | undefined
   /** `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */
   readonly owner?: string | undefined
 }
@@ -43,7 +57,34 @@ export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'> {
 export interface StoredUser extends User {
   /** SHA-256 of the token. */
   readonly tokenHash: Uint8Array
+  /** The token is the scrypt hash of a password with this salt. Null: the token is random. */
+  readonly passwordSalt: Uint8Array | null
 }
+
+/** The first bytes of the hash of a token identify the token. They are not secret. */
+export const TOKEN_ID_BYTES = 9
+
+/** The users in the state of one peer. Also contains users whose tokens have expired. */
+export interface UserDirectory {
+  readonly byName: ReadonlyMap<string, StoredUser>
+  /** The user whose `tokenHash` begins with the first `TOKEN_ID_BYTES` of these bytes. The caller must compare the rest. */
+  withTokenId(bytes: Uint8Array): StoredUser | undefined
+}
+
+/** The argument of `Consensus.logUserChange`. */
+export type UserChange =
+  /** Also replaces an expired user with this name, and removes the users in `expired` if their tokens have expired. */
+  | {
+      readonly kind: 'add-user'
+      readonly user: StoredUser
+      readonly quota: QuotaChange
+      readonly expired: readonly string[]
+    }
+  | { readonly kind: 'rm-user'; readonly name: string }
+  | { readonly kind: 'set-quota'; readonly owner: string; readonly quota: QuotaChange }
+
+/** The outcome of `Consensus.logUserChange`. */
+export type UserOutcome = { readonly kind: 'done' } | { readonly kind: 'refused'; readonly reason: string }
 
 /** A link to a CID that works without a token. It is signed with the token of a user. */
 export interface SignedLink {
@@ -63,23 +104,47 @@ export interface AddedUser {
   readonly revision: number
 }
 
-/** The users of a cluster. `add` and `remove` are writes: they throw the same errors as `Consensus.changeSettings`. */
+/** The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as `Consensus.logUserChange`. */
 export interface Users {
+  readonly count: number
   /** Sorted by name. Reads only memory, as `authenticate`. */
   list(): readonly User[]
+  find(name: string): User | undefined
   /**
    * Adds a user and creates its token, which every peer then accepts.
    *
    * @throws {RefusedError} when another user has this name, or there are too many users.
    */
   add(user: NewUser, options?: AbortOptions): Promise<AddedUser>
-  /** Removes a user. Each peer refuses the token as soon as it has applied this. @throws {NotFoundError} */
+  /** Removes a user. Each peer refuses the token as soon as it has applied this. The pins and the quota of the owner stay. @throws {NotFoundError} */
   remove(name: string, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /**
+   * Changes the quota of this user's owner. A quota below the usage removes nothing.
+   *
+   * @throws {NotFoundError} when there is no such user.
+   * @throws {InvalidRequestError} when the user's pins belong to the administrators, who have no quota.
+   */
+  setQuota(
+    name: string,
+    quota: QuotaChange,
+    options?: AbortOptions,
+  ): Promise<{ readonly user: User; readonly revision: number }>
+  /**
+   * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the password was right before.
+   *
+   * @throws {OverloadedError} when too many passwords wait for their check.
+   */
+  tokenOfPassword(name: string, password: string): Promise<string | null>
   /** The user with this token. Null if the token is wrong or has expired. */
   authenticate(token: string): User | null
   /** The user who has signed this link. Null if the signature is wrong or the token of the user is not valid any more. Does not check `expireAtMs`. */
   signerOf(link: SignedLink): User | null
 }
 
-/** The state is written with all users in each batch, about 60 bytes for each user. */
-export const USER_LIMITS = Object.freeze({ maxUsers: 64, maxNameBytes: 64 })
+/** Each peer keeps all users in memory. `maxExpiredPerChange`: a new user removes at most so many expired users. */
+export const USER_LIMITS = Object.freeze({
+  maxUsers: 100_000,
+  maxNameBytes: 64,
+  maxPasswordBytes: 1024,
+  maxExpiredPerChange: 64,
+})

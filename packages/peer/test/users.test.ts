@@ -1,69 +1,130 @@
 import { parseSignature, signedPath } from '@pinset/endpoints'
-import { InvalidRequestError, type SignedLink, USER_LIMITS } from '@pinset/interface'
+import {
+  InvalidRequestError,
+  NotFoundError,
+  OverloadedError,
+  RefusedError,
+  type SignedLink,
+  USER_LIMITS,
+} from '@pinset/interface'
 import { CID } from 'multiformats/cid'
-import { describe, expect, it } from 'vitest'
+import { hash, scryptSync } from 'node:crypto'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
-import { createToken, ClusterUsers } from '../src/auth/users.ts'
+import { TestCluster } from '../../consensus/test/support/test-cluster.ts'
+import { createToken } from '../src/auth/tokens.ts'
+import { ClusterUsers } from '../src/auth/users.ts'
 
 const A = CID.parse('bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4')
 const B = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 const forever = { scope: 'pin', expireAtMs: null } as const
+const local = createToken()
+
+let cluster: TestCluster
+let consensus: TestCluster['peers'][number]['consensus']
+let users: ClusterUsers
+
+beforeEach(async () => {
+  cluster = await TestCluster.start(1)
+  ;({ consensus } = await cluster.leader())
+  users = new ClusterUsers(consensus, local)
+})
+afterEach(async () => {
+  vi.useRealTimers()
+  await cluster.stop()
+})
+
+function linkWith(token: string): SignedLink {
+  const [, , signature = ''] = signedPath(token, A, Date.now() + 60_000).split('/')
+  return { code: '', expireAtMs: 0, ...parseSignature(signature), cid: A }
+}
 
 describe('ClusterUsers', () => {
   it('knows a user by its token, and the administrator of this machine without any user', async () => {
-    const consensus = new FakeConsensus()
-    const local = createToken()
-    const users = new ClusterUsers(consensus, local)
-    expect(users.authenticate(local)).toMatchObject({ name: 'local', scope: 'admin' })
+    expect(users.authenticate(local)).toMatchObject({ name: 'local', scope: 'admin', owner: '' })
     const { user, token } = await users.add({ name: 'alice', ...forever })
     expect(token).toMatch(/^pinset_[0-9a-f]{64}$/)
     expect(users.authenticate(token)).toEqual(user)
     expect(users.list()).toEqual([user])
-    expect(JSON.stringify(consensus.settings())).not.toContain(token)
+    expect(JSON.stringify([...consensus.users().byName])).not.toContain(token)
     for (const wrong of ['', createToken(), token.slice(0, -1), `${token} `, 'x'.repeat(100_000)])
       expect(users.authenticate(wrong)).toBeNull()
+    await expect(users.add({ name: 'alice', ...forever })).rejects.toThrow(RefusedError)
+    await expect(users.remove('bob')).rejects.toThrow(NotFoundError)
   })
 
-  it('refuses a token that has expired', async () => {
-    const consensus = new FakeConsensus()
-    const users = new ClusterUsers(consensus, createToken())
-    const { token } = await users.add({ name: 'alice', scope: 'pin', expireAtMs: Date.now() + 60_000 })
-    expect(users.authenticate(token)?.name).toBe('alice')
-    const [alice] = consensus.storedUsers
-    if (alice !== undefined) consensus.storedUsers[0] = { ...alice, expireAtMs: Date.now() }
+  it('gives each user an owner', async () => {
+    await users.add({ name: 'alice', ...forever })
+    await users.add({ name: 'ci', ...forever, scope: 'add', owner: 'alice' })
+    await users.add({ name: 'deploy', ...forever, owner: 'local' })
+    await users.add({ name: 'boss', ...forever, scope: 'admin' })
+    expect(users.list().map(({ name, owner }) => `${name}:${owner}`)).toEqual([
+      'alice:alice',
+      'boss:',
+      'ci:alice',
+      'deploy:',
+    ])
+  })
+
+  it('refuses the token, the password and the links of an expired user, and removes it with the next new user', async () => {
+    const expireAtMs = Date.now() + 60_000
+    const { token } = await users.add({ name: 'alice', scope: 'pin', password: 'sesame', expireAtMs })
+    expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
+    vi.setSystemTime(expireAtMs)
     expect(users.authenticate(token)).toBeNull()
+    expect(users.signerOf(linkWith(token))).toBeNull()
+    expect(await users.tokenOfPassword('alice', 'sesame')).toBeNull()
+    await users.add({ name: 'bob', ...forever })
+    expect(users.list()).toMatchObject([{ name: 'bob' }])
   })
 
   it('knows who has signed a link, as long as the token is valid', async () => {
-    const consensus = new FakeConsensus()
-    const local = createToken()
-    const users = new ClusterUsers(consensus, local)
     const { token } = await users.add({ name: 'alice', ...forever })
-    const linkWith = (secret: string): SignedLink => {
-      const [, , signature = ''] = signedPath(secret, A, Date.now() + 60_000).split('/')
-      return { code: '', expireAtMs: 0, ...parseSignature(signature), cid: A }
-    }
     const link = linkWith(token)
     expect(users.signerOf(link)?.name).toBe('alice')
     expect(users.signerOf(linkWith(local))?.name).toBe('local')
     expect(users.signerOf({ ...link, cid: B })).toBeNull()
     expect(users.signerOf({ ...link, expireAtMs: link.expireAtMs + 1000 })).toBeNull()
-    for (const code of ['', link.code.slice(1), `é${link.code.slice(1)}`])
+    for (const code of ['', link.code.slice(1), link.code.slice(0, 12), `é${link.code.slice(1)}`])
       expect(users.signerOf({ ...link, code })).toBeNull()
-    const [alice] = consensus.storedUsers
-    if (alice !== undefined) consensus.storedUsers[0] = { ...alice, expireAtMs: Date.now() }
-    expect(users.signerOf(link)).toBeNull()
-    consensus.storedUsers.length = 0
+    await users.remove('alice')
     await users.add({ name: 'alice', ...forever })
     expect(users.signerOf(link)).toBeNull()
   })
 
-  it('refuses names that clients could not send or terminals not show, and times in the past', async () => {
-    const users = new ClusterUsers(new FakeConsensus(), createToken())
+  it('stores a salted slow hash of a password, and forgets the password with its user', async () => {
+    await users.add({ name: 'alice', ...forever, password: 'sesame' })
+    const { passwordSalt, tokenHash = [] } = consensus.users().byName.get('alice') ?? {}
+    const token = `pinset_${scryptSync('sesame', passwordSalt ?? '', 32, { N: 16_384, r: 8, p: 5 }).toString('hex')}`
+    expect(Buffer.from(tokenHash).toString('hex')).toBe(hash('sha256', token))
+    expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
+    expect(users.authenticate('sesame')).toBeNull()
+    await users.remove('alice')
+    expect((await users.add({ name: 'alice', ...forever, password: 'other' })).token).not.toBe(token)
+    expect(await users.tokenOfPassword('alice', 'sesame')).toBeNull()
+  })
+
+  it('checks a right password once, and only a few wrong ones at a time', async () => {
+    const { token } = await users.add({ name: 'alice', ...forever, password: 'sesame' })
+    const right = await Promise.all(Array.from({ length: 100 }, () => users.tokenOfPassword('alice', 'sesame')))
+    expect(new Set(right)).toEqual(new Set([token]))
+    const guesses = Promise.allSettled(
+      Array.from({ length: 100 }, (_, at) => users.tokenOfPassword('alice', `guess ${at}`)),
+    )
+    expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
+    const results = (await guesses).map((each) => (each.status === 'fulfilled' ? each.value : (each.reason as unknown)))
+    expect(results.filter((each) => each === null)).toHaveLength(3)
+    expect(results.filter((each) => each instanceof OverloadedError)).toHaveLength(97)
+  })
+
+  it('refuses names that clients could not send or terminals not show, times in the past, and wrong quotas', async () => {
     for (const name of ['', 'a:b', 'a\nb', 'local', '.', '..', 'x'.repeat(USER_LIMITS.maxNameBytes + 1)])
       await expect(users.add({ name, ...forever }), name).rejects.toThrow(InvalidRequestError)
     const late = users.add({ name: 'alice', scope: 'pin', expireAtMs: Date.now() - 1 })
     await expect(late).rejects.toThrow('the token would expire')
+    for (const wrong of [{ maxPins: -1 }, { maxBytes: 0.5 }, { maxPins: 1, owner: 'local' }, { password: '' }])
+      await expect(users.add({ name: 'alice', ...forever, ...wrong })).rejects.toThrow(InvalidRequestError)
+    await expect(users.setQuota('local', { maxPins: 1 })).rejects.toThrow('have no quota')
+    await expect(users.setQuota('alice', { maxPins: 1 })).rejects.toThrow(NotFoundError)
   })
 })

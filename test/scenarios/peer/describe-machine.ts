@@ -31,6 +31,7 @@ export function describeOutcome(outcome: OperationOutcome): string {
       return `refused: ${outcome.reason}`
     case 'pinned-many':
       return ['pinned', ...outcome.refused.map(({ cid, reason }) => `but not ${nameOfCid(cid)}: ${reason}`)].join(', ')
+    case 'done':
     case 'not-pinned':
     case 'expired':
       return outcome.kind
@@ -97,6 +98,8 @@ export function describeRow({ table, key, value }: Row): string {
       const { revision, outcome, dueMs } = decodeIdempotencyRow(value)
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
     }
+    case 'user':
+      return `user ${textOf(key)}`
     case 'expiry':
       return describeExpiry(key, value)
   }

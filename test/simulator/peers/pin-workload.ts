@@ -25,20 +25,24 @@ function setReplication(world: World, calls: Calls, random: Random): string | nu
   return `${factors.min} to ${factors.max}, ${peer.name}`
 }
 
+const USER_NAMES = ['alice', 'bob', 'carol']
+
 /** Several peers add and remove the same users. Each user has a token of its own. */
 function changeUsers(world: World, calls: Calls, random: Random): string | null {
   const peer = anyPeer(world, random)
   if (peer === null) return null
-  const name = random.pick(['alice', 'bob', 'carol'])
+  const name = random.pick(USER_NAMES)
   const tokenHash = new Uint8Array(32)
   new DataView(tokenHash.buffer).setUint32(0, world.newNumber())
   const expireAtMs = random.chance(0.5) ? null : peer.wallClock.ms + random.int(10_000)
-  const user = { name, tokenHash, scope: 'pin', owner: name, createdMs: 0, expireAtMs } as const
+  const user = { name, tokenHash, scope: 'pin', owner: name, passwordSalt: null, createdMs: 0, expireAtMs } as const
   const isNew = random.chance(0.6)
   calls.watch(
     `${isNew ? 'add' : 'rm'}-user at ${peer.name}`,
     peer.ask((consensus) =>
-      consensus.changeSettings(isNew ? { kind: 'add-user', user } : { kind: 'rm-user', userName: name }),
+      consensus.logUserChange(
+        isNew ? { kind: 'add-user', user, quota: {}, expired: USER_NAMES } : { kind: 'rm-user', name },
+      ),
     ),
   )
   return `${isNew ? 'add' : 'remove'} ${name}, ${peer.name}`

@@ -1,7 +1,7 @@
 /**
  * Decides who may use an endpoint.
  *
- * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. Programs on this machine need none. If they
+ * Clients send their token as `Authorization: Bearer TOKEN`, or as the password of basic authentication. A user may also have a real password. Programs on this machine need none. If they
  * send a wrong one, it is ignored, because clients of the Pinning Service API always send one.
  *
  * A link has a signature in its path instead. It must always be right.
@@ -74,8 +74,8 @@ function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options
 }
 
 async function admitToken(request: FastifyRequest, scope: Permission, options: Options): Promise<Recheck> {
-  const given = credentialsOf(request.headers)
   const needsToken = mustLogIn(request, options)
+  const given = await withToken(request, needsToken, options)
   const check = (user: User | null): void => {
     if (user !== null) checkScope(user, scope)
     else if (needsToken) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
@@ -85,6 +85,15 @@ async function admitToken(request: FastifyRequest, scope: Permission, options: O
   else if (needsToken && given !== null) await request.server.limitWrongTokens(request)
   check(request.user)
   return () => check(findUser(given, options))
+}
+
+/** The credentials of the request, with a right password replaced by its token. */
+async function withToken(request: FastifyRequest, needsToken: boolean, options: Options): Promise<Credentials | null> {
+  const given = credentialsOf(request.headers)
+  if (given === null || given.name === null || findUser(given, options) !== null) return given
+  // People choose passwords that can be guessed. So an address that has guessed too often gets no more checks.
+  if (needsToken) await request.server.limitWrongTokens(request, { increment: false })
+  return { ...given, token: (await options.cluster.users.tokenOfPassword(given.name, given.token)) ?? '' }
 }
 
 async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<Recheck> {
@@ -132,11 +141,11 @@ function findUser(given: Credentials | null, { cluster }: Options): User | null 
 }
 
 const WRONG_TOKEN =
-  'this token is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
+  'this token or password is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
 
 function howToLogIn({ cluster, requireLogin }: Options): string {
   const how =
-    cluster.users.list().length === 0
+    cluster.users.count === 0
       ? 'this cluster has no users yet. On the machine of a peer, create the first one with `pinset users add NAME --scope admin`'
       : 'this needs a token, as "Authorization: Bearer TOKEN" or as a password. An administrator creates one with `pinset users add NAME`, and `pinset` takes it from PINSET_TOKEN'
   return requireLogin

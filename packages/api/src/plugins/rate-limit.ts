@@ -6,8 +6,11 @@ import { fastifyPlugin } from 'fastify-plugin'
 import type { ApiSettings } from '../api-init.ts'
 import { TooManyRequestsError } from '../failure.ts'
 
-/** Counts a request, or takes it back with `refund`. @throws {TooManyRequestsError} */
-type Limit = (request: FastifyRequest, options?: { readonly refund: true }) => Promise<void>
+/** Counts a request, or takes it back with `refund`. With `increment: false`, only checks the limit. @throws {TooManyRequestsError} */
+type Limit = (
+  request: FastifyRequest,
+  options?: { readonly refund?: true; readonly increment?: false },
+) => Promise<void>
 
 declare module 'fastify' {
   interface FastifyInstance {

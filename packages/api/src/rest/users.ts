@@ -1,14 +1,23 @@
-/** Handlers for users and their tokens. */
+/** Handlers for users, their tokens and their quotas. */
 import type { USERS } from '@pinset/endpoints'
-import { LOCAL_USER, type User } from '@pinset/interface'
+import { type Cluster, LOCAL_USER, type OwnerUsage, type UserWithUsage } from '@pinset/interface'
 
 import { type Handlers, revisionHeader } from '../endpoint.ts'
 import { credentialsOf } from '../plugins/authentication.ts'
 
+const UNUSED = { pins: 0, bytes: 0, unknownSizes: 0, maxPins: null, maxBytes: null }
+
 export const USER_HANDLERS: Handlers<typeof USERS> = {
-  users(_call, { cluster }) {
-    const users = async function* (): AsyncGenerator<User> {
-      yield* cluster.users.list()
+  users({ query: { name }, signal }, { cluster }) {
+    const users = async function* (): AsyncGenerator<UserWithUsage> {
+      if (name !== undefined) {
+        const user = cluster.users.find(name)
+        if (user !== undefined) yield { ...(await readUsage(cluster, user.owner, signal)), ...user }
+        return
+      }
+      // A slow client must not keep a view open.
+      const usages = await readUsages(cluster)
+      for (const user of cluster.users.list()) yield { ...(usages.get(user.owner) ?? UNUSED), ...user }
     }
     return { kind: 'lines', items: users() }
   },
@@ -18,11 +27,39 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
     return { kind: 'json', headers: revisionHeader(added), value: added }
   },
 
-  me: ({ actor, scope, owner }) => ({ kind: 'json', value: { name: actor || LOCAL_USER, scope, owner } }),
+  async me({ actor, scope, owner, signal }, { cluster }) {
+    return { kind: 'json', value: { ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope } }
+  },
+
+  async setQuota({ params, body, signal }, { cluster }) {
+    const changed = await cluster.users.setQuota(params.name, body, { signal })
+    const usage = await readUsage(cluster, changed.user.owner, signal)
+    return { kind: 'json', headers: revisionHeader(changed), value: { ...usage, ...changed.user } }
+  },
 
   async rmUser({ params, signal }, { cluster }) {
     return { kind: 'empty', headers: revisionHeader(await cluster.users.remove(params.name, { signal })) }
   },
 
-  token: ({ headers }) => ({ kind: 'json', value: { token: credentialsOf(headers)?.token ?? '' } }),
+  async token({ headers, actor }, { cluster }) {
+    const { name = null, token = '' } = credentialsOf(headers) ?? {}
+    const isPassword = actor !== '' && name !== null && cluster.users.authenticate(token)?.name !== name
+    // The check of the password is cached.
+    return {
+      kind: 'json',
+      value: { token: isPassword ? ((await cluster.users.tokenOfPassword(name, token)) ?? '') : token },
+    }
+  },
+}
+
+async function readUsage(cluster: Cluster, owner: string, signal: AbortSignal): Promise<OwnerUsage> {
+  await using view = await cluster.state({ signal })
+  return await view.usage(owner)
+}
+
+async function readUsages(cluster: Cluster): Promise<ReadonlyMap<string, OwnerUsage>> {
+  await using view = await cluster.state()
+  const usages = new Map<string, OwnerUsage>()
+  for await (const usage of view.usages()) usages.set(usage.owner, usage)
+  return usages
 }

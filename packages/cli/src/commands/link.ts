@@ -1,5 +1,5 @@
 /** `pinset link`: lets somebody without a token see a file or folder. */
-import type { PinsetClient } from '@pinset/client'
+import { createClient, type PinsetClient } from '@pinset/client'
 import { timeToText } from '@pinset/endpoints'
 import type { AbortOptions, IpfsLink } from '@pinset/interface'
 import { seesAllOwners } from '@pinset/model'
@@ -39,7 +39,9 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
   const fileName = isFolder || name === cid.toString() ? '' : `?filename=${encodeURIComponent(name)}`
   // The peer checks the link of such a user against the user's pins. So the link must name the pin.
   const needsPin = !cid.equals(root) && !seesAllOwners((await client.me({ signal: context.signal })).scope)
-  const signed = needsPin ? client.link(root, { expireAtMs, path }) : client.link(cid, { expireAtMs })
+  // A link is signed with the token, also if the URL of the API has a password.
+  const signer = createClient({ url: client.url, token: await client.token({ signal: context.signal }) })
+  const signed = needsPin ? signer.link(root, { expireAtMs, path }) : signer.link(cid, { expireAtMs })
   const url = `${signed.replace(client.url, base)}${isFolder ? '/' : fileName}`
   await context.print(
     { url, cid: cid.toString(), expire_at: timeToText(expireAtMs) },

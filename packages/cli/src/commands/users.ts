@@ -1,57 +1,87 @@
-/** `pinset users`: who may use the HTTP API from other machines. */
-import { ADDED_USER, USER } from '@pinset/endpoints'
-import { type Scope, SCOPES, type User } from '@pinset/interface'
-import { Command, Option } from 'commander'
+/** `pinset users`: who may use the HTTP API from other machines, and how much they may store. */
+import type { PinsetClient } from '@pinset/client'
+import { ADDED_USER, ME, USER } from '@pinset/endpoints'
+import { type OwnerUsage, type QuotaChange, type Scope, SCOPES, type UserWithUsage } from '@pinset/interface'
+import { bytesText, numberText, ownerToName, parseBytes, usageText } from '@pinset/model'
+import { Command, InvalidArgumentError, Option } from 'commander'
 
+import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, expireInOption } from '../options/arguments.ts'
-import { dateText, visible } from '../output/format.ts'
+import { passwordFrom } from '../options/secrets.ts'
+import { dateText, quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },
   { title: 'SCOPE', least: 5 },
+  { title: 'OWNER', least: 5 },
+  { title: 'PINS', least: 4 },
+  { title: 'SIZE', least: 7 },
   { title: 'EXPIRES', least: 20 },
   { title: 'ADDED', least: 20 },
 ]
 
-const MAY: Readonly<Record<Scope, string>> = {
-  read: 'see everything',
-  add: 'add files and pins, and list them',
-  pin: 'see everything, pin, unpin and add files',
-  admin: 'do everything',
+const NO_LIMIT = 'none'
+
+interface QuotaFlags {
+  readonly maxBytes?: number | typeof NO_LIMIT
+  readonly maxPins?: number | typeof NO_LIMIT
 }
 
-interface AddFlags {
+interface AddFlags extends QuotaFlags {
   readonly scope: Scope
   readonly owner?: string
   readonly expireIn?: number
+  readonly passwordStdin?: boolean
 }
 
 export function usersCommand(context: Context): Command {
-  const list = new Command('ls').description('List the users').action(() => listUsers(context))
+  const list = new Command('ls')
+    .description('List the users, with their usage and quota')
+    .action(() => listUsers(context))
+  const me = new Command('me').description('Show your own scope, usage and quota').action(() => showMe(context))
   const add = new Command('add')
     .description('Add a user, and print a token. With this token, the user can use the HTTP API of every peer.')
     .argument('<name>', 'a name for the user or program')
     .addOption(
       new Option(
         '--scope <scope>',
-        'read: only look; add: only add; pin: also pin, unpin and add files; admin: everything',
+        'read: see everything; add: only add; pin: manage their own pins; admin: everything',
       )
         .choices(SCOPES)
         .default('pin'),
     )
-    .option('--owner <name>', 'the pins of this user belong to another owner; local: the administrators')
+    .option('--owner <name>', 'share the pins and the quota of another user; local: of the administrators')
     .addOption(expireInOption('refuse the token'))
+    .option('--password-stdin', 'read a password for basic authentication from standard input, and print no token')
     .action((name: string, flags: AddFlags) => addUser(context, name, flags))
+  const set = new Command('set')
+    .description('Change the quota of a user. All users with the same owner share it. A smaller quota removes no pins.')
+    .argument('<name>', 'name of the user')
+    .action((name: string, flags: QuotaFlags) => setQuota(context, name, flags))
+  for (const command of [add, set]) {
+    command
+      .option('--max-bytes <size>', `the quota for content, such as 10GB, or ${NO_LIMIT}`, limit(parseBytes, '10GB'))
+      .option('--max-pins <count>', `the quota for pins and their versions, or ${NO_LIMIT}`, limit(parseCount, '1000'))
+  }
   const remove = new Command('rm')
-    .description('Remove a user. The token of this user stops working at once.')
+    .description('Remove a user. The token of this user stops working at once. The pins stay.')
     .argument('<name>', 'name of the user')
     .action((name: string) => removeUser(context, name))
   return new Command('users')
-    .description('List, add and remove the users of the HTTP API')
+    .description('Manage the users of the HTTP API, and their quotas')
     .addCommand(example(list, 'pinset users ls'))
-    .addCommand(example(add, 'pinset users add backup --scope read', 'pinset users add ci --expire-in 90d'))
+    .addCommand(example(me, 'pinset users me'))
+    .addCommand(
+      example(
+        add,
+        'pinset users add alice --max-bytes 10GB',
+        'pinset users add backup --scope read',
+        'pinset users add ci --scope add --owner alice --expire-in 90d',
+      ),
+    )
+    .addCommand(example(set, 'pinset users set alice --max-bytes 50GB --max-pins none'))
     .addCommand(example(remove, 'pinset users rm ci'))
 }
 
@@ -63,32 +93,121 @@ async function listUsers(context: Context): Promise<void> {
     return
   }
   const rows: string[][] = []
-  for await (const { name, scope, expireAtMs, createdMs } of users)
-    rows.push([name, scope, expiryText(expireAtMs), dateText(createdMs)])
+  for await (const { name, scope, owner, pins, maxPins, bytes, maxBytes, expireAtMs, createdMs } of users) {
+    const usage = [shareText(pins, maxPins, numberText), shareText(bytes, maxBytes, bytesText)]
+    rows.push([name, scope, ownerToName(owner), ...usage, expiryText(expireAtMs), dateText(createdMs)])
+  }
   if (rows.length === 0) context.note('there are no users; add one with `pinset users add NAME`')
   else await context.printTable(COLUMNS, rows)
 }
 
-async function addUser(context: Context, name: string, { scope, owner, expireIn }: AddFlags): Promise<void> {
+async function showMe(context: Context): Promise<void> {
+  const me = await (await context.client()).me({ signal: context.signal })
+  await context.print(me, ME.write, () => visible(`${me.name} may ${rightsText(me)}. ${ownerUsageText(me)}`))
+}
+
+async function addUser(context: Context, name: string, flags: AddFlags): Promise<void> {
+  const { scope, owner, expireIn } = flags
+  const password = flags.passwordStdin === true ? await passwordFrom(context.io) : undefined
   const client = await context.client()
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
-  const added = await client.addUser({ name, scope, owner, expireAtMs }, { signal: context.signal })
-  await context.print(added, ADDED_USER.write, ({ token }) => token)
-  if (context.json) return
-  context.note(
-    `${name} may ${MAY[scope]}${expireAtMs === null ? '' : ` until ${dateText(expireAtMs)}`}. Keep the token now, because it is not shown again. ` +
-      `On another machine: \`export PINSET_API=URL PINSET_TOKEN=TOKEN\``,
+  const added = await client.addUser(
+    { name, scope, owner, password, expireAtMs, ...quotaOf(flags) },
+    { signal: context.signal },
   )
+  await context.print(added, ADDED_USER.write, ({ token }) =>
+    password === undefined ? token : visible(`added ${name}`),
+  )
+  if (context.json) return
+  const how =
+    password === undefined
+      ? 'Keep the token now, because it is not shown again. On another machine: `export PINSET_API=URL PINSET_TOKEN=TOKEN`'
+      : 'Clients log in with this name and the password.'
+  context.note(
+    visible(
+      `${name} may ${rightsText(added.user)}${expireAtMs === null ? '' : ` until ${dateText(expireAtMs)}`}. ${how}`,
+    ),
+  )
+  // A removed user of the same name may have left pins.
+  const usage = await tryFindUser(client, name, context)
+  if (
+    usage !== undefined &&
+    usage.owner !== '' &&
+    (usage.pins > 0 || usage.maxPins !== null || usage.maxBytes !== null)
+  )
+    context.note(visible(ownerUsageText(usage)))
+}
+
+async function setQuota(context: Context, name: string, flags: QuotaFlags): Promise<void> {
+  if (flags.maxBytes === undefined && flags.maxPins === undefined)
+    throw new CommandError(`say what to change, for example: \`pinset users set ${quoted(name)} --max-bytes 10GB\``)
+  const user = await (await context.client()).setQuota(name, quotaOf(flags), { signal: context.signal })
+  await context.print(user, USER.write, () => visible(ownerUsageText(user)))
+  if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity))
+    context.note('This is more than the quota. The pins stay, but new ones are refused.')
 }
 
 async function removeUser(context: Context, name: string): Promise<void> {
   const client = await context.client()
+  const user = await tryFindUser(client, name, context)
   await client.rmUser(name, { signal: context.signal })
   await context.print(
     name,
-    (removed: User['name']) => ({ removed }),
+    (removed) => ({ removed }),
     (removed) => visible(`removed ${removed}`),
   )
+  if (user?.owner === name && user.pins > 0) {
+    const list = `pinset ls --owner ${quoted(name)}`
+    context.note(visible(`The pins of ${name} stay, and a new user with this name gets them. \`${list}\` lists them.`))
+  }
+}
+
+/** Only for notes, so a failure does not matter. */
+async function tryFindUser(
+  client: PinsetClient,
+  name: string,
+  { signal }: Context,
+): Promise<UserWithUsage | undefined> {
+  try {
+    for await (const user of client.users({ name, signal })) return user
+  } catch {
+    signal.throwIfAborted()
+  }
+  return undefined
+}
+
+function limit(parse: (text: string) => number, sample: string): (text: string) => number | typeof NO_LIMIT {
+  return (text) => {
+    if (text === NO_LIMIT) return text
+    if (Number.isSafeInteger(parse(text))) return parse(text)
+    throw new InvalidArgumentError(`Write it like ${sample}, or write ${NO_LIMIT}.`)
+  }
+}
+
+function parseCount(text: string): number {
+  return /^\d+$/u.test(text) ? Number(text) : Number.NaN
+}
+
+function quotaOf({ maxBytes, maxPins }: QuotaFlags): QuotaChange {
+  return { maxBytes: maxBytes === NO_LIMIT ? null : maxBytes, maxPins: maxPins === NO_LIMIT ? null : maxPins }
+}
+
+function rightsText({ name, scope, owner }: Pick<UserWithUsage, 'name' | 'scope' | 'owner'>): string {
+  const whose = owner === name ? 'their own pins' : `the pins of ${owner || 'the administrators'}`
+  return {
+    read: 'see everything',
+    add: `add and list ${whose}`,
+    pin: `see, add and remove ${whose}`,
+    admin: 'do everything',
+  }[scope]
+}
+
+function ownerUsageText(usage: OwnerUsage): string {
+  return `${usage.owner === '' ? 'The administrators use' : `${usage.owner} uses`} ${usageText(usage)}.`
+}
+
+function shareText(used: number, max: number | null, toText: (amount: number) => string): string {
+  return max === null ? toText(used) : `${toText(used)} of ${toText(max)}`
 }
 
 function expiryText(expireAtMs: number | null): string {

@@ -12,7 +12,20 @@ export async function invitationFrom(text: string, io: Io): Promise<string> {
   return text.startsWith('pinset1') ? text : await textFrom(text, io, 'invitation')
 }
 
+/** Reads standard input. A password may begin or end with a space, so this removes only the final line break. */
+export async function passwordFrom(io: Io): Promise<string> {
+  if ('isTTY' in io.stdin && io.stdin.isTTY === true)
+    throw new CommandError(
+      'the terminal would show the password; read it from a file or a pipe: `--password-stdin < FILE`',
+    )
+  return (await untrimmedTextFrom('-', io, 'password')).replace(/\r?\n$/u, '')
+}
+
 export async function textFrom(file: string, io: Io, what: string): Promise<string> {
+  return (await untrimmedTextFrom(file, io, what)).trim()
+}
+
+async function untrimmedTextFrom(file: string, io: Io, what: string): Promise<string> {
   const chunks: Uint8Array[] = []
   let bytes = 0
   try {
@@ -27,5 +40,5 @@ export async function textFrom(file: string, io: Io, what: string): Promise<stri
     const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a directory' : message
     throw new CommandError(`cannot read the ${what} from ${file}: ${reason}`, { cause: error })
   }
-  return Buffer.concat(chunks).toString('utf8').trim()
+  return Buffer.concat(chunks).toString('utf8')
 }

@@ -24,6 +24,7 @@ import { unpinAfter } from '../versions/cluster-versions.ts'
 import { Adoption } from './adoption.ts'
 import { LogReserve } from './log-reserve.ts'
 import { pinMany } from './pin-many.ts'
+import { throwIfOverQuota } from './quota-refusal.ts'
 import { withSize } from './upload-size.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './validate-pin.ts'
 
@@ -50,7 +51,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       const valid = await withSize(components, validatePinRequest(given), options)
       await reserve.check(options)
       const decided = withVisibility(components, [valid], options)
-      return await counters.write(decided.then(([request = valid]) => consensus.logPin(request, options)))
+      const written = await counters.write(decided.then(([request = valid]) => consensus.logPin(request, options)))
+      if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
+      return written
     },
     async *pinMany(requests, options = {}) {
       const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {

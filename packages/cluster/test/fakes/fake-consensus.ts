@@ -19,7 +19,8 @@ import {
   type ReadOptions,
   type RefusedOutcome,
   type SettingsChange,
-  type StoredUser,
+  type UserDirectory,
+  type UserOutcome,
   type StoredRequest,
   type UnpinOutcome,
   type UnpinWriteOptions,
@@ -45,7 +46,6 @@ export class FakeConsensus implements Consensus {
   readonly #quotas = new Map<string, Quota>()
   readonly #listeners = new Map<string, Set<(event: never) => void>>()
   readonly members: Member[] = []
-  readonly storedUsers: StoredUser[] = []
   /** Whether the members answer. */
   isReachable = true
   openViews = 0
@@ -223,13 +223,20 @@ export class FakeConsensus implements Consensus {
     }
   }
 
-  async changeSettings(change: SettingsChange): Promise<{ readonly revision: number }> {
-    if (change.kind === 'add-user') this.storedUsers.push(change.user)
+  async changeSettings(_change: SettingsChange): Promise<{ readonly revision: number }> {
     return { revision: this.#revision }
   }
 
   settings(): ReturnType<Consensus['settings']> {
-    return { ...NO_MEMBERS, users: this.storedUsers }
+    return NO_MEMBERS
+  }
+
+  async logUserChange(): Promise<Committed<UserOutcome>> {
+    return { outcome: { kind: 'refused', reason: 'this fake has no users' }, revision: this.#revision }
+  }
+
+  users(): UserDirectory {
+    return { byName: new Map(), withTokenId: () => undefined }
   }
 
   /** This peer always leads. */

@@ -14,6 +14,7 @@ import { actor, hash, idempotencyKey, index, requestId, timeMs } from './fields.
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
 import { loggedRequest, manyPins, type PinsetRequest, removal, removals, updates } from './pin-codec.ts'
+import { userChange } from './user-codec.ts'
 
 const envelope = z.object({
   requestId,
@@ -44,6 +45,8 @@ export function cidsOf(request: PinsetRequest): readonly CID[] {
       return request.removals.map(({ cid }) => cid)
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
+    case 'user':
+      return []
   }
 }
 
@@ -64,6 +67,7 @@ const MESSAGES = {
   'pin-many': createCodec('operation', pb.PinManyOperation, common.extend({ pins: manyPins }), maxOperation),
   'unpin-many': createCodec('operation', pb.UnpinManyOperation, common.extend({ removals }), maxOperation),
   'update-many': createCodec('operation', pb.UpdateManyOperation, common.extend({ updates }), maxOperation),
+  user: createCodec('operation', pb.UserOperation, common.extend({ change: userChange }), maxOperation),
 } as Record<Operation['kind'], MessageCodec<Operation>>
 
 /** @throws {InvalidRequestError} a field is invalid, or the operation is larger than 32 KiB. */

@@ -17,7 +17,6 @@ export const timeMs = field.int()
 /** −1: all peers. */
 export const replicationFactor = field.int({ min: -1, max: LOG_LIMITS.maxMembers })
 export const memberName = field.text({ max: LOG_LIMITS.maxMemberNameBytes })
-export const userName = field.text({ min: 1, max: USER_LIMITS.maxNameBytes })
 /** Empty: for everybody. */
 export const invitedName = field.text({ max: INVITATION_LIMITS.maxNameBytes })
 /** The user who asked for an operation. Empty: not known. */

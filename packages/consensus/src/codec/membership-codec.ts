@@ -4,7 +4,7 @@
  * Each entry contains all members, in the order of their peer ids. A peer can read the members of an entry that a newer version wrote; it
  * needs that version to apply the entry.
  */
-import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS, USER_LIMITS } from '@pinset/interface'
+import { EVERYWHERE, INVITATION_LIMITS, type Member, type Membership, NO_MEMBERS } from '@pinset/interface'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { RaftMembership } from '@pinset/raft'
 import * as z from 'zod'
@@ -20,7 +20,6 @@ import {
   requestId,
   storageId,
   timeMs,
-  userName,
   optionalVisibility,
 } from './fields.ts'
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
@@ -36,15 +35,6 @@ export const newcomer = z.object({ peerId, storageId, name: memberName, site, ad
 export const members = field.list(newcomer.extend({ suffrage, vote, mayBeAway: z.boolean() }), LOG_LIMITS.maxMembers)
 export const replicationFactors = z.object({ min: replicationFactor, max: replicationFactor })
 export const secret = field.bytes({ min: 32, max: 32 })
-
-export const user = z.object({
-  name: userName,
-  tokenHash: hash,
-  scope: field.word(pb.Scope),
-  owner: field.text({ max: USER_LIMITS.maxNameBytes }),
-  createdMs: timeMs,
-  expireAtMs: timeMs.nullable(),
-})
 
 export const invitation = z.object({
   name: invitedName,
@@ -63,9 +53,6 @@ const content = z
       decode: (factors) => factors ?? EVERYWHERE,
       encode: (factors: Membership['replication']) => (factors === EVERYWHERE ? null : factors),
     }),
-    users: field
-      .list(user, USER_LIMITS.maxUsers)
-      .refine((users) => field.isAscending(users.map(({ name }) => name)), 'a name is out of order or twice'),
     secrets: field.list(secret, 2),
     invitations: field.list(invitation, INVITATION_LIMITS.maxInvitations),
     returning: members,

@@ -11,6 +11,7 @@ import {
   REQUEST_LIMITS,
   type StoredRequest,
   type UnpinOutcome,
+  type UserOutcome,
 } from '@pinset/interface'
 import { cidOfRequestId, haveSameOptions } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
@@ -20,6 +21,7 @@ import * as z from 'zod'
 import { cid, cids, index, optional, optionalVisibility, origins, owner, peerId, pinRequestId } from './fields.ts'
 import { replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
+import { userChange } from './user-codec.ts'
 
 /** A request in an operation. With `createdMs` 0, the machine chooses the time. Until the leader has chosen the allocations, they are the holders. */
 export interface LoggedRequest extends Omit<StoredRequest, 'bytes'> {
@@ -194,13 +196,14 @@ export const pinsetRequest = field.oneof({
   'pin-many': ['pins', manyPins],
   'unpin-many': z.object({ removals }),
   'update-many': z.object({ updates }),
+  user: ['change', userChange],
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>
 
 /** The outcome of an operation that may have an idempotency key. */
 export type KeyedOutcome = PinOutcome | UnpinOutcome
-export type OperationOutcome = KeyedOutcome | PinManyOutcome
+export type OperationOutcome = KeyedOutcome | PinManyOutcome | UserOutcome
 
 export const outcome = field.oneof({
   pinned: z.object({

@@ -26,7 +26,6 @@ import {
   requestId,
   storageId,
   timeMs,
-  userName,
 } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
 import {
@@ -37,7 +36,6 @@ import {
   newcomer,
   replicationFactors,
   secret,
-  user,
   vote,
 } from './membership-codec.ts'
 import { pinsetRequest } from './pin-codec.ts'
@@ -141,8 +139,6 @@ const change = field.oneof({
   'update-peer': ['newcomer', newcomer],
   'set-replication': ['replication', replicationFactors],
   'set-visibility': ['visibility', field.word(pb.Visibility)],
-  'add-user': ['user', user],
-  'rm-user': ['userName', userName],
   'new-secret': ['secret', secret],
   'rm-old-secret': field.empty,
   'add-invitation': ['invitation', invitation],

@@ -16,6 +16,7 @@ import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from
 import { decodeEntries } from '../codec/entry-codec.ts'
 import { loadRows } from '../machine/loaded-rows.ts'
 import { type Applied, applyEntries } from '../machine/machine.ts'
+import { isUserRow, UserCache } from '../machine/user-table.ts'
 import type { Clock, ConsensusStorage } from '../ports.ts'
 import type { ConsensusLimits } from '../settings.ts'
 import { toError } from '../waiting.ts'
@@ -54,6 +55,7 @@ export class Applier {
   readonly #components: ApplierComponents
   readonly #init: ApplierInit
   #meta: StateMeta
+  #users = new UserCache()
   /** Committed entries that wait. */
   #entries: Entry[] = []
   /** The received state that the peer has to switch to. */
@@ -79,6 +81,17 @@ export class Applier {
   /** The meta data of the state that can be read now. */
   get meta(): StateMeta {
     return this.#meta
+  }
+
+  /** The users in the state that can be read now. */
+  get users(): UserCache {
+    return this.#users
+  }
+
+  /** Call this before the first entry is applied. */
+  async loadUsers(): Promise<void> {
+    await using snapshot = await this.#components.storage.state.snapshot()
+    this.#users = await UserCache.load(snapshot)
   }
 
   /** To apply some entries together costs little more than to apply one. So entries wait for others, unless a caller waits for them. */
@@ -187,9 +200,11 @@ export class Applier {
       const { meta } = applied.write
       const compact = this.#compactIndex(meta.appliedIndex)
       const hasNewMembership = meta.membershipIndex > this.#meta.membershipIndex
+      const hasNewUsers = applied.write.puts.some(isUserRow) || applied.write.deletes.some(isUserRow)
       // Sync before the log is compacted, because it must keep all entries that a crash could remove from the state. Sync new members, too: a peer
-      // that has lost its log needs them to find its cluster.
-      await storage.state.write(applied.write, { sync: compact !== null || hasNewMembership })
+      // that has lost its log needs them to find its cluster. And a crash must not bring back a revoked token.
+      await storage.state.write(applied.write, { sync: compact !== null || hasNewMembership || hasNewUsers })
+      if (hasNewUsers) this.#users.apply(applied.write)
       this.#meta = meta
       if (this.#closed) return
       handler.applied(applied)
@@ -221,6 +236,7 @@ export class Applier {
   async #restore({ index, term }: SnapshotMeta): Promise<void> {
     const { storage, handler, logger, input } = this.#components
     await storage.adoptState()
+    await this.loadUsers()
     const { meta } = storage.state
     invariant(
       meta.appliedIndex === index && meta.appliedTerm === term && index >= this.#meta.appliedIndex,

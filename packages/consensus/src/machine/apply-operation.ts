@@ -27,6 +27,7 @@ import {
   REFUSALS,
   refused,
 } from './rows.ts'
+import { changeUsers } from './user-table.ts'
 
 const REASONS: readonly string[] = Object.values(REFUSALS)
 
@@ -63,6 +64,8 @@ function applyNewRequest(run: MachineRun, index: number, operation: Operation): 
   const { envelope } = operation
   const known = run.idempotency.lookUp(envelope)
   if (known !== null) return { operation, revision: index, repeated: false, ...known }
+  if (operation.kind === 'user')
+    return decided(operation, index, changeUsers(run.rows, run.owners, operation.change, envelope.timeMs))
   const writing = writingOf(run, index, envelope)
   if (operation.kind !== 'pin' && operation.kind !== 'unpin')
     return decided(operation, index, changeMany(run, operation, writing))
@@ -86,6 +89,7 @@ function writingOf({ owners }: MachineRun, index: number, { actor, isNew, isUplo
 }
 
 type SingleOperation = Extract<Operation, { readonly kind: 'pin' | 'unpin' }>
+type ManyOperation = Extract<Operation, { readonly kind: `${string}-many` }>
 
 function changeOne({ pins, rows }: MachineRun, operation: SingleOperation, writing: Writing): KeyedOutcome {
   const { ifModifiedIndex, ifNameUnchangedSince } = operation.envelope
@@ -105,7 +109,7 @@ function changeOne({ pins, rows }: MachineRun, operation: SingleOperation, writi
   return outcome
 }
 
-function changeMany(run: MachineRun, operation: Exclude<Operation, SingleOperation>, writing: Writing): PinManyOutcome {
+function changeMany(run: MachineRun, operation: ManyOperation, writing: Writing): PinManyOutcome {
   const { pins, members } = run
   const since = operation.envelope.ifModifiedIndex
   const refusals: { cid: CID; reason: string }[] = []
@@ -184,6 +188,8 @@ function firstOutcome(
       return refused(reason)
     case 'expired':
       return { kind: 'expired' }
+    case 'done':
+      return operation.kind === 'user' ? { kind: 'done' } : null
     case 'pinned-many': {
       if (operation.kind === 'pin' || operation.kind === 'unpin') return null
       // The state keeps only the first refusal. So every pin that the operation has not visibly written counts as refused.

@@ -28,6 +28,7 @@ import {
   pinRowKey,
   removedPinRowKey,
 } from './rows.ts'
+import { rowsOfUserChange } from './user-table.ts'
 
 /** A short text that identifies a row. Most rows are pins, and no CID begins with a letter. */
 export function rowId({ table, key }: RowKey): string {
@@ -196,6 +197,7 @@ function wantOperation(operation: Operation, origins: Map<string, OriginUse>, wa
     want(pinRowKey(cidOfRequestId(operation.removal.ifRequestExists) as CID))
   const pins = operation.kind === 'pin' ? [operation.pin] : operation.kind === 'pin-many' ? operation.pins : []
   for (const owner of new Set(pins.map((pin) => pin.owner))) want(ownerRowKey(owner))
+  if (operation.kind === 'user') for (const key of rowsOfUserChange(operation.change)) want(key)
   if (idempotencyKey !== null) want(idempotencyRowKey(idempotencyKey))
   const text = `${requestId.peerId} ${requestId.storageId}`
   const use = origins.get(text) ?? { key: originRowKey(requestId), lowWater: 0, serials: new Set() }

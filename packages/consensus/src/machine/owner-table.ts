@@ -1,5 +1,5 @@
 /** The usage and the quota of each owner. */
-import type { OwnerUsage, PinRecord, RowKey } from '@pinset/interface'
+import type { OwnerUsage, PinRecord, QuotaChange, RowKey } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
@@ -54,15 +54,15 @@ export class OwnerTable {
     this.#rows = rows
   }
 
-  /** Changes some fields of the row of an owner. */
-  change(owner: string, fields: Partial<OwnerRow>): void {
-    this.#changed.set(owner, { ...this.#get(owner), ...fields })
+  setQuota(owner: string, { maxPins, maxBytes }: QuotaChange): void {
+    if (maxPins !== undefined) this.#change(owner, { maxPins })
+    if (maxBytes !== undefined) this.#change(owner, { maxBytes })
   }
 
   /** The creation time for the next request of this owner. @param nowMs - the clock of the leader. */
   nextCreatedMs(owner: string, nowMs: number): number {
     const lastCreatedMs = Math.min(Math.max(nowMs, this.#get(owner).lastCreatedMs + 1), nowMs + MAX_AHEAD_MS)
-    this.change(owner, { lastCreatedMs })
+    this.#change(owner, { lastCreatedMs })
     return lastCreatedMs
   }
 
@@ -85,7 +85,7 @@ export class OwnerTable {
     for (const owner of isSameSize ? changedOwners : new Set(requests.map((request) => request.owner))) {
       const { pins, bytes, unknownSizes } = this.#get(owner)
       const more = difference(ownedBy(before, owner), ownedBy(after, owner))
-      this.change(owner, {
+      this.#change(owner, {
         pins: pins + more.pins,
         bytes: addBytes(bytes, more.bytes),
         unknownSizes: unknownSizes + more.unknownSizes,
@@ -96,6 +96,10 @@ export class OwnerTable {
   /** Write the changed rows to the state. */
   flush(): void {
     for (const [owner, row] of this.#changed) this.#rows.put(ownerRowKey(owner), ownerRow.encode(row))
+  }
+
+  #change(owner: string, fields: Partial<OwnerRow>): void {
+    this.#changed.set(owner, { ...this.#get(owner), ...fields })
   }
 
   #get(owner: string): OwnerRow {

@@ -3,6 +3,7 @@
  *
  * - `pin`: CID → requests, allocations, size and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
  * - `owner`: owner → usage and quota.
+ * - `user`: name → scope, owner and the hash of the token.
  * - `name`: hash of owner and name → the last entry that wrote a version.
  * - `origin`: peer and database → the low-water mark and the responses above it.
  * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
@@ -98,6 +99,8 @@ export const REFUSALS = Object.freeze({
   changedMeanwhile: 'somebody else has changed this pin meanwhile',
   pinQuota: QUOTA_REFUSALS.pins,
   byteQuota: QUOTA_REFUSALS.bytes,
+  userExists: 'there is already a user with this name',
+  unknownUser: 'there is no user with this name',
 })
 
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {

@@ -184,7 +184,6 @@ export class MembershipChanges {
 function refusalError(refusal: MembershipDecision & { readonly kind: 'refused' }): Error {
   switch (refusal.why) {
     case 'unknown-peer':
-    case 'unknown-user':
     case 'unknown-invitation':
       return new NotFoundError(refusal.reason)
     case 'invalid':
@@ -192,7 +191,6 @@ function refusalError(refusal: MembershipDecision & { readonly kind: 'refused' }
     case 'last-voter':
     case 'full':
     case 'other-database':
-    case 'user-exists':
     case 'unfinished':
     case 'not-invited':
   }

@@ -39,10 +39,8 @@ type Refused = {
   readonly kind: 'refused'
   readonly why:
     | 'unknown-peer'
-    | 'unknown-user'
     | 'unknown-invitation'
     | 'not-invited'
-    | 'user-exists'
     | 'unfinished'
     | 'last-voter'
     | 'full'
@@ -129,8 +127,6 @@ function decide(
       return updatePeer(current, change.newcomer)
     case 'set-replication':
     case 'set-visibility':
-    case 'add-user':
-    case 'rm-user':
     case 'new-secret':
     case 'rm-old-secret':
     case 'add-invitation':

@@ -1,11 +1,5 @@
-/** Computes the next settings of a cluster: its replication factors, users, invitations and secrets. */
-import {
-  INVITATION_LIMITS,
-  type Membership,
-  type SettingsChange,
-  type StoredUser,
-  USER_LIMITS,
-} from '@pinset/interface'
+/** Computes the next settings of a cluster: its replication factors, invitations and secrets. */
+import { INVITATION_LIMITS, type Membership, type SettingsChange } from '@pinset/interface'
 
 import { bytesEqual } from '../codec/fields.ts'
 import { addInvitation, removeInvitation } from './invitations.ts'
@@ -15,12 +9,12 @@ type SettingsDecision =
   | { readonly kind: 'unchanged' }
   | {
       readonly kind: 'refused'
-      readonly why: 'unknown-user' | 'unknown-invitation' | 'user-exists' | 'full' | 'unfinished'
+      readonly why: 'unknown-invitation' | 'full' | 'unfinished'
       readonly reason: string
     }
 
 export function nextSettings(current: Membership, change: SettingsChange, passedMs: number): SettingsDecision {
-  const { users, secrets } = current
+  const { secrets } = current
   switch (change.kind) {
     case 'set-replication': {
       const { min, max } = current.replication
@@ -30,14 +24,6 @@ export function nextSettings(current: Membership, change: SettingsChange, passed
     case 'set-visibility':
       if (change.visibility === (current.visibility ?? 'private')) return { kind: 'unchanged' }
       return { kind: 'changed', next: { ...current, visibility: change.visibility } }
-    case 'add-user':
-      return addUser(current, change.user, passedMs)
-    case 'rm-user': {
-      const { userName } = change
-      const others = users.filter(({ name }) => name !== userName)
-      if (others.length < users.length) return withUsers(current, others)
-      return { kind: 'refused', why: 'unknown-user', reason: `there is no user ${JSON.stringify(userName)}` }
-    }
     case 'add-invitation': {
       const { invitation } = change
       if (current.invitations.some(({ ticketHash }) => bytesEqual(ticketHash, invitation.ticketHash)))
@@ -59,30 +45,6 @@ export function nextSettings(current: Membership, change: SettingsChange, passed
       if (secrets.length < 2) return { kind: 'unchanged' }
       return { kind: 'changed', next: { ...current, secrets: secrets.slice(0, 1) } }
   }
-}
-
-/** A new user evicts the expired ones. */
-function addUser(current: Membership, user: StoredUser, passedMs: number): SettingsDecision {
-  const { name, tokenHash } = user
-  const users = current.users.filter(({ expireAtMs }) => expireAtMs === null || expireAtMs > passedMs)
-  const known = users.find((each) => each.name === name)
-  if (known !== undefined) {
-    if (bytesEqual(known.tokenHash, tokenHash)) return { kind: 'unchanged' }
-    const reason = `there is already a user ${JSON.stringify(name)}; remove it first, or choose another name`
-    return { kind: 'refused', why: 'user-exists', reason }
-  }
-  if (users.length >= USER_LIMITS.maxUsers) {
-    const reason = `the cluster has the maximum of ${USER_LIMITS.maxUsers} users; remove one before you add ${JSON.stringify(name)}`
-    return { kind: 'refused', why: 'full', reason }
-  }
-  return withUsers(
-    current,
-    [...users, user].sort((a, b) => (a.name < b.name ? -1 : 1)),
-  )
-}
-
-function withUsers(current: Membership, users: readonly StoredUser[]): SettingsDecision {
-  return { kind: 'changed', next: { ...current, users } }
 }
 
 /** The old secret stays until all members have the new one. Otherwise a member that is away could not come back. */

@@ -61,8 +61,17 @@ export function member(name: string, options: Partial<Member> = {}): Member {
 }
 
 export function userOf(name: string, options: Partial<StoredUser> = {}): StoredUser {
-  const tokenHash = new Uint8Array(32).fill(name.length)
-  return { name, tokenHash, scope: 'pin', owner: name, createdMs: START_MS, expireAtMs: null, ...options }
+  const tokenHash = new Uint8Array(hash('sha256', name, 'buffer'))
+  return {
+    name,
+    tokenHash,
+    scope: 'pin',
+    owner: name,
+    passwordSalt: null,
+    createdMs: START_MS,
+    expireAtMs: null,
+    ...options,
+  }
 }
 
 /** The ticket of an invitation. */

@@ -11,7 +11,7 @@ import {
   type MembershipDecision,
   nextMembership,
 } from '../../src/membership/next-membership.ts'
-import { invitationOf, member, peer, START_MS, ticketOf, userOf } from '../fakes/samples.ts'
+import { invitationOf, member, peer, START_MS, ticketOf } from '../fakes/samples.ts'
 
 const learner = { suffrage: 'learner' } as const
 
@@ -246,13 +246,6 @@ describe('nextMembership', () => {
         storageId: fc.constantFrom('s1', 's2'),
       }),
       fc.record({ kind: fc.constant('update-peer' as const), newcomer: newcomers }),
-      fc.record({
-        kind: fc.constant('add-user' as const),
-        user: fc
-          .record({ name, expireAtMs: fc.constantFrom(null, START_MS, START_MS + 1) })
-          .map(({ name, expireAtMs }) => userOf(name, { expireAtMs })),
-      }),
-      fc.record({ kind: fc.constant('rm-user' as const), userName: name }),
       fc.record({ kind: fc.constant('add-invitation' as const), invitation: invitations }),
       fc.record({ kind: fc.constant('rm-invitation' as const), invited: name }),
     )

@@ -1,44 +1,13 @@
-import { type Membership, type StoredUser, USER_LIMITS, NO_MEMBERS } from '@pinset/interface'
+import { type Membership, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { nextSettings } from '../../src/membership/next-settings.ts'
-import { member, START_MS, userOf } from '../fakes/samples.ts'
+import { member, START_MS } from '../fakes/samples.ts'
 
 const one: Membership = { ...NO_MEMBERS, members: [member('a')] }
 
-function add(current: Membership, user: StoredUser): ReturnType<typeof nextSettings> {
-  return nextSettings(current, { kind: 'add-user', user }, START_MS)
-}
-
 describe('nextSettings', () => {
-  const bob = userOf('bob')
-  const two: Membership = { ...one, replication: { min: 1, max: 2 }, users: [userOf('alice'), bob] }
-
-  it('adds a user in its place by name, and removes one, and leaves the other settings', () => {
-    const next = { ...two, users: [userOf('alice'), userOf('anna'), bob] }
-    expect(add(two, userOf('anna'))).toEqual({ kind: 'changed', next })
-    expect(nextSettings(next, { kind: 'rm-user', userName: 'anna' }, START_MS)).toEqual({ kind: 'changed', next: two })
-    expect(nextSettings(two, { kind: 'rm-user', userName: 'anna' }, START_MS)).toMatchObject({ why: 'unknown-user' })
-    expect(add(one, bob)).toEqual({ kind: 'changed', next: { ...one, users: [bob] } })
-  })
-
-  it('changes nothing when a request comes again, and refuses a name that another token has', () => {
-    expect(add(two, bob)).toEqual({ kind: 'unchanged' })
-    expect(add(two, { ...bob, tokenHash: new Uint8Array(32) })).toMatchObject({ why: 'user-exists' })
-  })
-
-  it('replaces expired users, and refuses more users than the limit', () => {
-    const users = Array.from({ length: USER_LIMITS.maxUsers }, (_, at) => userOf(`user ${at + 10}`))
-    expect(add({ ...one, users }, bob)).toMatchObject({ why: 'full' })
-    const [first, ...others] = users as [StoredUser, ...StoredUser[]]
-    const expired = { ...first, expireAtMs: START_MS }
-    expect(add({ ...one, users: [expired, ...others] }, bob)).toEqual({
-      kind: 'changed',
-      next: { ...one, users: [bob, ...others] },
-    })
-    const again = { ...first, tokenHash: new Uint8Array(32) }
-    expect(add({ ...one, users: [expired] }, again)).toEqual({ kind: 'changed', next: { ...one, users: [again] } })
-  })
+  const two: Membership = { ...one, replication: { min: 1, max: 2 } }
 
   it('keeps the old secret until it is removed, and refuses a third one', () => {
     const [first, second, third] = [1, 2, 3].map((value) => new Uint8Array(32).fill(value)) as [

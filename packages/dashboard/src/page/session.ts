@@ -48,6 +48,7 @@ export class Session {
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
+      await this.#replacePassword()
       const { scope } = await this.client.me()
       this.#mayPin.value = includesScope(scope, 'add')
       this.#mayRemove.value = includesScope(scope, 'pin')
@@ -85,6 +86,14 @@ export class Session {
   /** Call this with the status of every response. */
   responded(status: number): void {
     if (status === 401) this.#isLocked.value = true
+  }
+
+  /** Links are signed with the token. And the browser need not keep a password. */
+  async #replacePassword(): Promise<void> {
+    const given = this.#credentials.value
+    if (given === null || given.token.startsWith('pinset_')) return
+    const token = await this.client.token()
+    if (token !== '' && token !== given.token && this.#credentials.value === given) this.signIn({ ...given, token })
   }
 
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {

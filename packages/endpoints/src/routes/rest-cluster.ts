@@ -6,21 +6,17 @@ import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
 import {
   MEMBER_SETTINGS,
-  ADDED_USER,
   CLUSTER_STATUS,
   COPY_COUNTS,
   CREATED_INVITATION,
   EVENT,
   INVITATION,
-  ME,
   NEW_INVITATION,
-  NEW_USER,
   PEER_IDENTITY,
   PINSET_AGREEMENT,
   REBALANCE_PLAN,
   REMOVAL_PROGRESS,
   REPLICATION,
-  USER,
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
 import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
@@ -214,26 +210,6 @@ export const HEALTH = {
     summary: 'One metric of all peers: `ping` or `freespace`',
     scope: 'list',
     response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
-  }),
-}
-
-/** The endpoints for users and their tokens. */
-export const USERS = {
-  users: get({ path: '/users', summary: 'Everybody who has a token', scope: 'admin', response: lines(USER) }),
-  addUser: post({
-    path: '/users',
-    summary: 'Add a user. Only this response contains the token',
-    scope: 'admin',
-    body: NEW_USER,
-    response: json(ADDED_USER),
-  }),
-  me: get({ path: '/users/me', summary: 'Who you are, and what you may do', scope: 'list', response: json(ME) }),
-  rmUser: remove({ path: '/users/:name', summary: 'Remove a user and its token', scope: 'admin', response: EMPTY }),
-  token: post({
-    path: '/token',
-    summary: 'The token with which this request is made, for clients that begin with basic authentication',
-    scope: 'list',
-    response: json(format(z.object({ token: text }))),
   }),
 }
 

@@ -28,9 +28,10 @@ import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../pin-options.ts'
 import { READ_OPTIONS } from '../read-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
-import { PEERS, CLUSTER, HEALTH, USERS, PAGE } from './rest-cluster.ts'
+import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
 import { REQUESTS } from './rest-requests.ts'
 import { USAGE } from './rest-usage.ts'
+import { USERS } from './rest-users.ts'
 
 const WRITE_OPTIONS = {
   'if-modified-index': about(

@@ -11,6 +11,7 @@ import type { RequestSelection, StoredRequest } from '../pin-request.ts'
 import type { Pin, PinRecord, PinUpdate } from '../pin.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { SizeSum } from '../usage.ts'
+import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
 import type { Visibility } from '../visibility.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
@@ -327,13 +328,24 @@ export interface Consensus extends Startable {
 
   /**
    * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication factors do not change existing
-   * pins. A new user replaces all users whose tokens have expired.
+   * pins.
    *
-   * @throws {NotFoundError} when there is no user with this name.
-   * @throws {RefusedError} when another user has this name, or there are too many users.
+   * @throws {NotFoundError} when there is no such invitation.
+   * @throws {RefusedError} when there are too many invitations, or the last change of the secret is not finished.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */
   changeSettings(change: SettingsChange, options?: AbortOptions): Promise<{ readonly revision: number }>
+
+  /**
+   * Adds or removes a user, or sets a quota. Resolves when the change is applied on this peer.
+   *
+   * @returns the outcome `refused` if the name of a new user is in use, or the user to remove does not exist.
+   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   */
+  logUserChange(change: UserChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+
+  /** The users in the applied state. Reads only memory, so it works without a quorum. */
+  users(): UserDirectory
   /** The settings at the applied revision. Reads only memory. */
   settings(): Omit<Membership, 'members'>
 

@@ -8,7 +8,7 @@ import type { PeerId } from '../peer.ts'
 import type { SizeSum } from '../usage.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
-export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name'] as const
+export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name', 'user'] as const
 /** The name of a table of the replicated state. */
 export type StateTable = (typeof STATE_TABLES)[number]
 

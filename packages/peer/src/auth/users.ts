@@ -8,6 +8,9 @@ import {
   InvalidRequestError,
   LOCAL_USER,
   type NewUser,
+  NotFoundError,
+  type QuotaChange,
+  RefusedError,
   SCOPES,
   type SignedLink,
   type StoredUser,
@@ -15,25 +18,20 @@ import {
   type Users,
   USER_LIMITS,
 } from '@pinset/interface'
-import { ownerOfNewUser } from '@pinset/model'
-import { hash, randomBytes, timingSafeEqual } from 'node:crypto'
+import { countText, ownerOfNewUser } from '@pinset/model'
+import { timingSafeEqual } from 'node:crypto'
 
 import { type DataDirectory, tryReadFile, writeFileAtomic } from '../repo/data-directory.ts'
-
-const TOKEN_BYTES = 32
-const TOKEN = /^pinset_[0-9a-f]{64}$/u
-
-/** With this beginning, programs that look for published secrets can find a token. */
-export function createToken(): string {
-  return `pinset_${randomBytes(TOKEN_BYTES).toString('hex')}`
-}
+import { hashNewPassword, PasswordChecker } from './passwords.ts'
+import { createToken, hashOf, TOKEN } from './tokens.ts'
 
 export class ClusterUsers implements Users {
-  readonly #consensus: Pick<Consensus, 'changeSettings' | 'settings'>
+  readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>
   readonly #local: StoredUser
+  readonly #passwords = new PasswordChecker()
 
   /** @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum. */
-  constructor(consensus: Pick<Consensus, 'changeSettings' | 'settings'>, localToken: string) {
+  constructor(consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>, localToken: string) {
     this.#consensus = consensus
     this.#local = {
       name: LOCAL_USER,
@@ -42,48 +40,95 @@ export class ClusterUsers implements Users {
       createdMs: Date.now(),
       expireAtMs: null,
       tokenHash: hashOf(localToken),
+      passwordSalt: null,
     }
   }
 
+  get count(): number {
+    return this.#consensus.users().byName.size
+  }
+
   list(): readonly User[] {
-    return this.#consensus.settings().users.map(withoutHash)
+    return [...this.#consensus.users().byName.values()].map(withoutHash).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  find(name: string): User | undefined {
+    const user = this.#consensus.users().byName.get(name)
+    return user && withoutHash(user)
   }
 
   async add(asked: NewUser, options?: AbortOptions): Promise<AddedUser> {
     checkUser(asked)
-    const { name, scope, expireAtMs } = asked
+    const { name, scope, expireAtMs, password, maxPins, maxBytes } = asked
     const user: User = { name, scope, owner: ownerOfNewUser(asked), createdMs: Date.now(), expireAtMs }
-    const token = createToken()
-    const change = { kind: 'add-user', user: { ...user, tokenHash: hashOf(token) } } as const
-    const { revision } = await this.#consensus.changeSettings(change, options)
-    return { user, token, revision }
+    const quota = { maxPins, maxBytes }
+    checkQuota(user, quota)
+    const expired = this.#expiredNames()
+    // Requests that run at the same time may exceed the limit a little.
+    if (this.count - expired.length >= USER_LIMITS.maxUsers)
+      throw new RefusedError(
+        `the cluster has the maximum of ${countText(USER_LIMITS.maxUsers, 'user')}; remove one with \`pinset users rm\``,
+      )
+    const { token, passwordSalt } =
+      password === undefined ? { token: createToken(), passwordSalt: null } : await hashNewPassword(password)
+    const stored = { ...user, tokenHash: hashOf(token), passwordSalt }
+    const { outcome, revision } = await this.#consensus.logUserChange(
+      { kind: 'add-user', user: stored, quota, expired },
+      options,
+    )
+    if (outcome.kind === 'done') return { user, token, revision }
+    throw new RefusedError(`there is already a user ${JSON.stringify(name)}; remove it first, or choose another name`)
   }
 
-  async remove(userName: string, options?: AbortOptions): Promise<{ readonly revision: number }> {
-    checkName(userName)
-    return await this.#consensus.changeSettings({ kind: 'rm-user', userName }, options)
+  async remove(name: string, options?: AbortOptions): Promise<{ readonly revision: number }> {
+    checkName(name)
+    const { outcome, revision } = await this.#consensus.logUserChange({ kind: 'rm-user', name }, options)
+    if (outcome.kind === 'refused') throw unknownUser(name)
+    return { revision }
+  }
+
+  async setQuota(name: string, quota: QuotaChange, options?: AbortOptions): ReturnType<Users['setQuota']> {
+    // Another peer may have added the user a moment ago.
+    await this.#consensus.find([], { ...options, consistency: 'linearizable' })
+    const user = name === LOCAL_USER ? this.#local : this.#consensus.users().byName.get(name)
+    if (user === undefined) throw unknownUser(name)
+    if (quota.maxPins === undefined && quota.maxBytes === undefined)
+      throw new InvalidRequestError('give a limit in bytes, in pins, or both')
+    checkQuota(user, quota)
+    const { revision } = await this.#consensus.logUserChange({ kind: 'set-quota', owner: user.owner, quota }, options)
+    return { user: withoutHash(user), revision }
+  }
+
+  async tokenOfPassword(name: string, password: string): Promise<string | null> {
+    const user = this.#consensus.users().byName.get(name)
+    return user === undefined || hasExpired(user, Date.now()) ? null : await this.#passwords.check(user, password)
   }
 
   authenticate(token: string): User | null {
     const given = hashOf(token)
-    return this.#find(({ tokenHash }) => timingSafeEqual(tokenHash, given))
+    return this.#find(given, ({ tokenHash }) => timingSafeEqual(tokenHash, given))
   }
 
   signerOf(link: SignedLink): User | null {
     const given = Buffer.from(link.code)
-    return this.#find(({ tokenHash }) => {
+    // The code begins with the id of the token.
+    return this.#find(Buffer.from(link.code, 'base64url'), ({ tokenHash }) => {
       const code = Buffer.from(signatureCode(tokenHash, link))
       return code.length === given.length && timingSafeEqual(code, given)
     })
   }
 
-  /** Always asks about all users, so the time says nothing about them. */
-  #find(isRight: (user: StoredUser) => boolean): User | null {
-    const { users } = this.#consensus.settings()
-    let user: StoredUser | undefined
-    for (const each of [this.#local, ...users]) if (isRight(each)) user = each
-    if (user === undefined || (user.expireAtMs !== null && user.expireAtMs <= Date.now())) return null
-    return withoutHash(user)
+  #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
+    const user = this.#consensus.users().withTokenId(tokenId) ?? this.#local
+    return isRight(user) && !hasExpired(user, Date.now()) ? withoutHash(user) : null
+  }
+
+  #expiredNames(): readonly string[] {
+    const nowMs = Date.now()
+    const names: string[] = []
+    for (const user of this.#consensus.users().byName.values())
+      if (hasExpired(user, nowMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
+    return names
   }
 }
 
@@ -96,17 +141,24 @@ export async function localToken({ token: path }: DataDirectory): Promise<string
   return token
 }
 
-function hashOf(token: string): Uint8Array {
-  return new Uint8Array(hash('sha256', token, 'buffer'))
+function hasExpired({ expireAtMs }: User, nowMs: number): boolean {
+  return expireAtMs !== null && expireAtMs <= nowMs
+}
+
+function unknownUser(name: string): NotFoundError {
+  return new NotFoundError(`there is no user ${JSON.stringify(name)}; \`pinset users ls\` lists the users`)
 }
 
 function withoutHash({ name, scope, owner, createdMs, expireAtMs }: StoredUser): User {
   return { name, scope, owner, createdMs, expireAtMs }
 }
 
-function checkUser({ name, scope, owner = '', expireAtMs }: NewUser): void {
+function checkUser({ name, scope, owner = '', password, expireAtMs }: NewUser): void {
   checkName(name)
   if (owner !== '') checkName(owner)
+  if (password === '') throw new InvalidRequestError('the password must have at least one character')
+  if (password !== undefined && Buffer.byteLength(password) > USER_LIMITS.maxPasswordBytes)
+    throw new InvalidRequestError(`the password must have at most ${USER_LIMITS.maxPasswordBytes} bytes`)
   // Clients shorten the path /users/.. before they send it, so nobody could remove this user.
   if (name === '.' || name === '..') throw new InvalidRequestError('the name of a user must not be "." or ".."')
   if (name === LOCAL_USER)
@@ -115,6 +167,16 @@ function checkUser({ name, scope, owner = '', expireAtMs }: NewUser): void {
     )
   if (!SCOPES.includes(scope)) throw new InvalidRequestError(`the scope must be one of ${SCOPES.join(', ')}`)
   if (expireAtMs !== null) checkExpiry('the token', expireAtMs, Date.now())
+}
+
+function checkQuota({ name, owner }: User, { maxPins, maxBytes }: QuotaChange): void {
+  const limits = [maxPins, maxBytes].filter((limit) => limit !== undefined)
+  if (limits.some((limit) => limit !== null && !(Number.isSafeInteger(limit) && limit >= 0)))
+    throw new InvalidRequestError('a limit of a quota must be a whole number from 0')
+  if (owner === '' && limits.length > 0)
+    throw new InvalidRequestError(
+      `the pins of ${name} belong to the administrators, who have no quota; use the scope pin or add, and another owner than ${LOCAL_USER}`,
+    )
 }
 
 /** Basic authentication cannot send a name with a colon. */

@@ -1,0 +1,51 @@
+/** The methods of the client for users and quotas. */
+import { USERS } from '@pinset/endpoints'
+import type { AbortOptions, AddedUser, QuotaChange, UserWithUsage } from '@pinset/interface'
+
+import type { Http } from './http.ts'
+import type { NewUser } from './options.ts'
+
+/** Users, their tokens and their quotas. Usage and quota belong to the owner of a user's pins, so several users can share them. */
+export interface UserCalls {
+  /** The user of this client, with usage and quota. A client without a token on the machine of the peer is the user `local`. */
+  me(options?: AbortOptions): Promise<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>
+  /** The token of this client, also if it logs in with a password. Empty: it has no credentials. */
+  token(options?: AbortOptions): Promise<string>
+  /** Lists all users by name, or only the user with `name`, without their tokens. Needs the scope `admin`. */
+  users(options?: AbortOptions & { readonly name?: string }): AsyncIterable<UserWithUsage>
+  /**
+   * Adds a user. Keep the token in the result: nobody can read it later. A write; needs the scope `admin`.
+   *
+   * @throws {RefusedError} when another user has this name, or there are 100,000 users.
+   * @example
+   * ```ts
+   * const { token } = await client.addUser({ name: 'alice', scope: 'pin', maxBytes: 10e9 })
+   * ```
+   */
+  addUser(user: NewUser, options?: AbortOptions): Promise<AddedUser>
+  /**
+   * Changes the quota of this user's owner. A quota below the usage removes nothing. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when there is no such user.
+   */
+  setQuota(name: string, quota: QuotaChange, options?: AbortOptions): Promise<UserWithUsage>
+  /**
+   * Removes a user and revokes the token. The pins and the quota of the owner stay. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when there is no such user.
+   */
+  rmUser(name: string, options?: AbortOptions): Promise<void>
+}
+
+export function userCalls(http: Http): UserCalls {
+  return {
+    me: async ({ signal } = {}) => (await http.call(USERS.me, { signal })).value,
+    token: async ({ signal } = {}) => (await http.call(USERS.token, { signal })).value.token,
+    users: ({ name, signal } = {}) => http.lines(USERS.users, { query: name === undefined ? {} : { name }, signal }),
+    addUser: async ({ expireAtMs = null, ...user }, { signal } = {}) =>
+      (await http.call(USERS.addUser, { body: { ...user, expireAtMs }, signal })).value,
+    setQuota: async (name, body, { signal } = {}) =>
+      (await http.call(USERS.setQuota, { params: { name }, body, signal })).value,
+    rmUser: async (name, { signal } = {}) => void (await http.call(USERS.rmUser, { params: { name }, signal })),
+  }
+}
