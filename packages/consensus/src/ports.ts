@@ -30,6 +30,8 @@ export interface AllocationRequest extends ReplicationFactors {
   readonly userAllocations: readonly PeerId[]
   /** The current allocations of the pin, and of the pin that it updates. */
   readonly present: readonly PeerId[]
+  /** Peers that probably have most of the blocks, such as those of the previous version. */
+  readonly related?: readonly PeerId[] | undefined
   /** The size of the pin. Missing: not known. */
   readonly bytes?: number | undefined
 }

@@ -27,7 +27,10 @@ export interface PinRequest extends PinOptions {
   readonly successor?: PinRequestId | undefined
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
-  /** Peers whose IPFS nodes have the content. They get the allocations of a new pin. Unlike `userAllocations`, this is not stored. */
+  /**
+   * Peers whose IPFS nodes have the content. They get the allocations of a new pin. With `bytes`, they may have only an
+   * older version, so they are merely preferred. Unlike `userAllocations`, this is not stored.
+   */
   readonly holders?: readonly PeerId[] | undefined
 }
 

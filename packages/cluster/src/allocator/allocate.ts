@@ -22,6 +22,8 @@ export interface Candidate {
 
 /** A pin that needs more than this share of the free space is too large to be placed by chance. */
 const LARGE_SHARE = 0.01
+/** The last class. See `Ranked`. */
+const NO_ROOM = 3
 
 interface Ranked {
   readonly candidate: Candidate
@@ -35,7 +37,7 @@ interface Ranked {
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
  *
- * Peers that the user has chosen come first, then the current allocations. Other peers are added only if fewer
+ * Peers that the user has chosen come first, then the current allocations, then related peers. Other peers are added only if fewer
  * than `min` of these are left. A current allocation is dropped only if there are more than `max`.
  * Otherwise peers with different tags are preferred, and then peers with more free space.
  *
@@ -51,7 +53,7 @@ export function allocate(request: AllocationRequest, candidates: readonly Candid
   if (fit.length < min) throw tooFewPeers(request, candidates)
   const held = fit.filter(({ peerId }) => present.includes(peerId))
   const kept = fit.filter(isNamed)
-  const suitable = held.length < min ? fit.filter((each) => isNamed(each) || hasRoom(each, request)) : kept
+  const suitable = held.length < min ? fit.filter((each) => isNamed(each) || classOf(each, request) < NO_ROOM) : kept
   const count = Math.max(min, Math.min(suitable.length, max))
   const chosen = count === kept.length ? kept : choose(request, fit, count)
   return chosen.map(({ peerId }) => peerId).sort()
@@ -105,18 +107,22 @@ function isBefore(a: Ranked, b: Ranked): boolean {
  * the scores of the others stay the same. For a large pin, only the free space counts.
  */
 function rank(request: AllocationRequest, fit: readonly Candidate[]): Ranked[] {
-  const { cid, userAllocations, present, bytes = 0 } = request
+  const { cid, userAllocations, bytes = 0 } = request
   const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
   const average = known.length === 0 ? 1 : known.reduce((sum, freeBytes) => sum + freeBytes, 0) / known.length
   const isLarge = known.length > 0 && bytes > average * LARGE_SHARE
   return fit.map((candidate) => ({
     candidate,
-    class:
-      (userAllocations.includes(candidate.peerId) ? 0 : 3) +
-      (present.includes(candidate.peerId) ? 0 : hasRoom(candidate, request) ? 1 : 2),
+    class: (userAllocations.includes(candidate.peerId) ? 0 : 4) + classOf(candidate, request),
     sharedTags: 0,
     score: (candidate.freeBytes ?? average) / (isLarge ? 1 : -Math.log(fractionOf(cid, candidate.peerId))),
   }))
+}
+
+function classOf(candidate: Candidate, request: AllocationRequest): number {
+  if (request.present.includes(candidate.peerId)) return 0
+  if (request.related?.includes(candidate.peerId) === true) return 1
+  return hasRoom(candidate, request) ? 2 : NO_ROOM
 }
 
 function countSharedTags({ tags }: Candidate, other: Candidate): number {

@@ -96,7 +96,7 @@ export class PinTracker implements Startable {
     const { signal } = this.#stopped
     const onFree = (): void => this.#pause.end()
     const onRoom = (cid: CID): void => this.#jobs.change(cid, 'pin', undefined)
-    this.#quotas = new QuotaGuard(components, { onRoom, pauseMs: this.#init.retryDelayMs, signal })
+    this.#quotas = new QuotaGuard(components, { onRoom, pauseMs: this.#init.quotaPauseMs, signal })
     this.#sizes = new SizeReporter(parts, { turnMs: sizeTurnMs, capacity: 20 * this.#init.capacity, signal })
     this.#runner = new JobRunner({ ...parts, quotas: this.#quotas, onFree })
     this.#handOver = new HandOver(parts, { signal, onFree })

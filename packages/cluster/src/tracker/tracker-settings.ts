@@ -28,6 +28,8 @@ export interface PinTrackerInit {
   readonly freshMs?: number
   /** How long each holder of a pin waits for the one before it to record the size. @default 2000 */
   readonly sizeTurnMs?: number
+  /** The pause between two looks at the quotas of stopped pins. @default 1000 */
+  readonly quotaPauseMs?: number
   /** Null: no scrub. @default null */
   readonly scrub?: ScrubSettings | null
 }
@@ -43,5 +45,6 @@ export const TRACKER_DEFAULTS = {
   writePauseMs: 100,
   freshMs: 600_000,
   sizeTurnMs: 2_000,
+  quotaPauseMs: 1_000,
   scrub: null,
 } satisfies Partial<PinTrackerInit>

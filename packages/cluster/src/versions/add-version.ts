@@ -8,6 +8,7 @@ import {
   messageOf,
   NotFoundError,
   type OwnedName,
+  type PeerId,
   type PinRecord,
   type PinRequest,
   type PinsetView,
@@ -94,7 +95,10 @@ async function writeVersion(
       ...(checksPin && { ifModifiedIndex: modifiedIndex }),
       ...(request.name !== '' && { ifNameUnchangedSince: revision }),
     }
-    const written = await components.pin({ ...request, visibility }, { actor, signal, isUpload, isNew, ...conditions })
+    const written = await components.pin(
+      { ...request, visibility, ...(isUpload && { holders: read.holders }) },
+      { actor, signal, isUpload, isNew, ...conditions },
+    )
     const { outcome } = written
     if (outcome.kind === 'conflict') continue
     if (outcome.kind !== 'pinned') return { ...written, outcome }
@@ -109,6 +113,8 @@ interface ReadName extends Wanted, OwnedName {
   /** The record of the given CID. */
   readonly record: PinRecord | undefined
   readonly newest: StoredRequest | undefined
+  /** The allocations of `newest`. They have the blocks that the next version shares with it. */
+  readonly holders?: readonly PeerId[] | undefined
   /** The number of `newest`. */
   readonly number: number
   /** The request for `pinUpdate`. */
@@ -142,7 +148,8 @@ async function readName(
     newest ??= request
     if (stored.push(request.version) >= VERSIONS_TO_COUNT && request.version) break
   }
-  return { ...read, newest, number: versionNumbers(stored)[0] ?? 0 }
+  const holders = newest && (await view.find([newest.cid]))[0]?.pin.allocations
+  return { ...read, newest, holders, number: versionNumbers(stored)[0] ?? 0 }
 }
 
 /** The request to write: a new version, or the newest version with the given options. */

@@ -50,9 +50,14 @@ export function completePin(given: LoggedRequest, context: CompletionContext): L
   const pin = { ...request, replicationFactorMin, replicationFactorMax }
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
   const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
-  const present = allocated.length > 0 ? allocated : given.allocations
+  // See `PinRequest.holders`.
+  const related = given.bytes === undefined ? undefined : given.allocations
+  const present = allocated.length > 0 || related !== undefined ? allocated : given.allocations
   const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
-  return { ...pin, allocations: allocate({ ...factors, cid, userAllocations, bytes, present: [...new Set(present)] }) }
+  return {
+    ...pin,
+    allocations: allocate({ ...factors, cid, userAllocations, bytes, related, present: [...new Set(present)] }),
+  }
 }
 
 /** The clock of a client may be wrong. A request that only gets other options may have an old time. */
