@@ -20,7 +20,7 @@ it('content moves to the allocated peers of its pin, and leaves a peer only when
   const added = await one.must('add', '--quieter', '--replication', '2', '--allocations', 'peer-2,peer-3', path)
   const cid = added.trim()
   await leaves(cid, one)
-  await two.must('pin', 'add', cid, '--replication', '2', '--allocations', 'peer-1,peer-3')
+  await two.must('pin', 'set', cid, '--replication', '2', '--allocations', 'peer-1,peer-3')
   await leaves(cid, two)
   await two.must('status', '--wait')
 })
@@ -71,7 +71,7 @@ it('a dead peer is removed although nobody has some pins, but not if a file was 
   await one.must('peers', 'rm', 'peer-3')
 
   // Such pins do not hold back a running peer either.
-  await one.must('pin', 'add', cidOf('limited'), '--replication', '1', '--allocations', 'peer-2', '--no-status')
+  await one.must('pin', 'set', 'limited', '--replication', '1', '--allocations', 'peer-2')
   await two.must('leave')
   await until('one peer is left', async () => (await one.cluster()).members.length === 1)
 })

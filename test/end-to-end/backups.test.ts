@@ -128,7 +128,7 @@ describe('backups', () => {
     // The disk of the killed peer is enough. The names are in its pinset, or else in a backup.
     const listing = (): string => execFileSync('ls', ['-lRA', '--full-time', second.directory]).toString()
     const before = listing()
-    expect(await second.must('ls')).toMatch(/\tfilm\.bin\n$/u)
+    expect(await second.must('ls')).toMatch(/\tfilm\.bin@1\n$/u)
     await second.must('get', 'film.bin', '-o', `${path}.disk`)
     expect(listing()).toBe(before)
     rmSync(join(second.directory, 'consensus'), { recursive: true })

@@ -145,7 +145,7 @@ describe.skipIf(!hasKubo)('copies on two built-in nodes and a Kubo (N=3)', () =>
       const peer = cluster.peer(number)
       const file = await add(nameOf('move'))
       flipBit(peer, file)
-      await peer.must('pin', 'add', file.cid, '--replication', '1', '--allocations', peer.runFile.peerId, '--no-status')
+      await peer.must('pin', 'set', file.cid, '--replication', '1', '--allocations', peer.runFile.peerId)
       for (const other of cluster.peers.filter((each) => each !== peer))
         await until(
           `${other.name} has released its copy`,

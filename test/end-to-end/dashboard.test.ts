@@ -1,6 +1,6 @@
 /** The web page in a browser, with three real peers. Each test continues with the cluster that the one before has left, and leaves all peers running. */
 import axe from 'axe-core'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -107,8 +107,11 @@ describe.skipIf(EXECUTABLE === null)(
       }
       await page.route('**/add?*', loseOneFile, { times: 1 })
       await page.getByLabel('Folder to add').setInputFiles(trip)
-      await page.getByText('Cannot read trip/lost.txt. Everything else is in “trip (incomplete)”').waitFor()
-      expect(await peer.must('ls', 'trip (incomplete)')).toContain('kept.txt')
+      await page.getByText('Cannot read trip/lost.txt. Everything else is in a partial version of “trip”').waitFor()
+      expect(await peer.cli('ls', 'trip')).toMatchObject({
+        stdout: expect.stringContaining('kept.txt'),
+        stderr: expect.stringContaining('trip@1 is partial'),
+      })
     })
 
     it('opens a file in a new tab, where it cannot use the page', async () => {
@@ -138,6 +141,26 @@ describe.skipIf(EXECUTABLE === null)(
       await page.getByRole('button', { name: 'Undo' }).click()
       await row('Read <b>me</b>').waitFor()
       expect(await peer.must('pin', 'ls', '--json')).toBe(before)
+    })
+
+    it('adds versions, and removes only the chosen one of two pins with the same content', async () => {
+      for (const [name, text, message] of [
+        ['plan.txt', 'first plan', 'was added'],
+        ['plan.txt', 'second plan', 'was added as version 2'],
+        ['copy.txt', 'second plan', 'was added'],
+      ] as const) {
+        const path = join(cluster.directory, name)
+        writeFileSync(path, text)
+        utimesSync(path, 1000, 1000)
+        await page.getByLabel('Files to add').setInputFiles(path)
+        await page.getByText(`${name} ${message}`, { exact: true }).first().waitFor()
+      }
+      await page.getByRole('button', { name: 'copy.txt' }).click()
+      await page.getByRole('button', { name: 'Remove plan.txt@2' }).click()
+      await page.getByText('Another pin keeps the content').first().waitFor()
+      await page.goto('about:blank')
+      await expect.poll(() => peer.must('cat', 'plan.txt'), { timeout: 20_000 }).toBe('first plan')
+      expect(await peer.must('cat', 'copy.txt')).toBe('second plan')
     })
 
     it('removes a pin also when the person leaves the page at once', async () => {

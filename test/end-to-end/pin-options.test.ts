@@ -109,7 +109,7 @@ describe('options of pins (N=3)', () => {
 
   it('a lower replication factor removes the extra copies', async () => {
     const cid = await add('fewer copies', '--wait')
-    await peer.must('pin', 'add', cid, '--replication', '1')
+    await peer.must('pin', 'set', cid, '--replication', '1')
     const { allocations } = await pinOf(peer, cid)
 
     await until('only one copy is left', async () => (await allocatedPeersOf(cid)).length === 1)
@@ -149,7 +149,7 @@ describe('options of pins (N=3)', () => {
       return commitIndex - term
     }
     const before = await entries()
-    await peer.must('pin', 'add', cid, '--expire-in', '2s')
+    await peer.must('pin', 'set', cid, '--expire-in', '2s')
 
     await until('the pin has expired', async () => !(await peer.pins()).has(cid))
     expect(await entries()).toBeLessThanOrEqual(before + 2)
@@ -181,7 +181,7 @@ describe('options of pins (N=3)', () => {
     const next = await add('version 2', '--no-pin')
     const { stderr } = await peer.cli('pin', 'update', 'site', next, '--wait')
 
-    expect(stderr).toContain(`pinset rm ${old}`)
+    expect(stderr).toContain('`pinset rm --successor site@2 site@1`')
     const [before, after] = [await pinOf(peer, old), await pinOf(peer, next)]
     const { name, metadata, allocations, replication_factor_min } = before
     expect(after).toMatchObject({ name, metadata, allocations, replication_factor_min })

@@ -96,7 +96,7 @@ describe('three peers', () => {
     const [one, two] = [cluster.peer(1), cluster.peer(2)]
     const { cid, chunks } = await addFile(one, '--wait')
     blocksWith(two, chunks[0]).forEach(rot)
-    await one.must('pin', 'add', cid, '--replication', '1', '--allocations', 'peer-2', '--no-status')
+    await one.must('pin', 'set', cid, '--replication', '1', '--allocations', 'peer-2')
     await until('a peer lets go', async () => Object.values(await one.statuses(cid)).includes('remote'))
     expect(blocksWith(two, chunks[0])).toHaveLength(1)
     await one.must('rm', cid, '--no-status')
@@ -111,7 +111,7 @@ describe('three peers', () => {
     for (const peer of [two, three]) blocksWith(peer, first).forEach(rot)
     for (const peer of cluster.peers) blocksWith(peer, second).forEach(rot)
     await callIpfsNode(one, `pin/rm?arg=${cid}`) // as after a rebuild of its index
-    await one.must('pin', 'add', cid, '--replication', '1', '--allocations', 'peer-3', '--no-status')
+    await one.must('pin', 'set', cid, '--replication', '1', '--allocations', 'peer-3')
     await until('the first peer waits', async () => (await callIpfsNode(one, 'pin/ls?type=recursive')).includes(cid), {
       timeoutMs: 15_000,
     })

@@ -18,6 +18,8 @@ export interface GlobalOptions {
   readonly json?: boolean
   /** In milliseconds. */
   readonly timeout?: number
+  /** Only commands for pins have this option. Empty: the administrators. */
+  readonly owner?: string
 }
 
 export class Context {

@@ -15,9 +15,10 @@ import { leadCommand } from './commands/lead.ts'
 import { leaveCommand } from './commands/leave.ts'
 import { linkCommand } from './commands/link.ts'
 import { idCommand, peersCommand } from './commands/peers.ts'
-import { pinCommand, removeCommand } from './commands/pin.ts'
+import { pinCommand } from './commands/pin.ts'
 import { catCommand, getCommand, lsCommand } from './commands/read.ts'
 import { rebalanceCommand } from './commands/rebalance.ts'
+import { removeCommand } from './commands/remove.ts'
 import { serviceCommand } from './commands/service.ts'
 import { startCommand } from './commands/start.ts'
 import { stateCommand } from './commands/state.ts'
@@ -25,6 +26,7 @@ import { retryCommand, statusCommand } from './commands/status.ts'
 import { usersCommand } from './commands/users.ts'
 import { verifyCommand } from './commands/verify.ts'
 import { versionCommand } from './commands/version.ts'
+import { diffCommand, rollbackCommand, versionsCommand } from './commands/versions.ts'
 import { watchCommand } from './commands/watch.ts'
 import type { Context, GlobalOptions } from './context.ts'
 import { duration, example } from './options/arguments.ts'
@@ -77,9 +79,12 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       catCommand(context),
       linkCommand(context),
       duCommand(context),
-      example(removeCommand(context), 'pinset rm photos', 'pinset rm photos --old').alias('remove'),
+      example(removeCommand(context), 'pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3').alias(
+        'remove',
+      ),
       pinCommand(context),
     ],
+    'Versions:': [versionsCommand(context), diffCommand(context), rollbackCommand(context)],
     'Machines:': [
       clusterCommand(context),
       peersCommand(context),

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
-import { byName, pinCountsText, argumentsText } from './output/format.ts'
+import { byName, commandText, pinCountsText } from './output/format.ts'
 import { lineReporter, type WaitProgress, waitReporter } from './output/progress.ts'
 import { fetchedOn, pinnedOn, problemsOf } from './output/status-list.ts'
 
@@ -87,10 +87,11 @@ export async function waitForStatus(
       await sleep(pauseAfter(waitedMs), undefined, { signal })
     }
   } catch (error) {
-    if (timeout?.aborted === true && !context.signal.aborted) throw waitedTooLong(label, options, progress, error)
+    if (timeout?.aborted === true && !context.signal.aborted)
+      throw waitedTooLong(context, label, options, progress, error)
     if (!context.signal.aborted) throw error
     context.progress.remove()
-    context.note(`no longer waiting for ${label}: ${whatStays(label, options)}`)
+    context.note(`no longer waiting for ${label}: ${whatStays(context, label, options)}`)
     throw context.signal.reason as Error
   } finally {
     context.progress.remove()
@@ -114,7 +115,7 @@ function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions
     if (full.length === 0 || done + full.length < all) hopefulMs = performance.now()
     if (performance.now() - hopefulMs < (info.allocations.length === 0 ? GRACE_MS : MOST_IDLE_MS)) return
     throw new CommandError(
-      `${label} is pinned on ${done} of ${all} peers, and does not fit on the others; ${whatStays(label, { target: 'pinned' })}`,
+      `${label} is pinned on ${done} of ${all} peers, and does not fit on the others; ${whatStays(context, label, { target: 'pinned' })}`,
       { details: full, exitCode: EXIT.timedOut },
     )
   }
@@ -152,7 +153,7 @@ export async function waitForSecondCopy(
     const copies = done === 0 ? 'no peer has confirmed a copy yet' : 'only 1 peer has it'
     throw new CommandError(
       `${label} was added, but ${copies}; keep your own files. ` +
-        `It stays in the pinset, and the peers go on; see \`pinset status ${argumentsText(label)}\``,
+        `It stays in the pinset, and the peers go on; see ${commandText('status', context.options.owner, label)}`,
       {
         details: errors.length > 0 ? errors : [`nothing has arrived for ${MOST_IDLE_MS / 1000} s`],
         exitCode: EXIT.timedOut,
@@ -163,7 +164,7 @@ export async function waitForSecondCopy(
     target: 'pinned',
     limit: SAFE_COPIES,
     timeoutMs,
-    retries: root.formerName !== undefined,
+    retries: root.wasPinned === true,
     isQuiet: true,
     countsNodes: true,
     check,
@@ -273,6 +274,7 @@ function onePeerPerNode(info: GlobalPinInfo): GlobalPinInfo {
 }
 
 function waitedTooLong(
+  context: Context,
   label: string,
   options: WaitOptions,
   progress: WaitProgress | null,
@@ -281,13 +283,13 @@ function waitedTooLong(
   const reached =
     progress === null ? 'its status is not known' : `${options.target} on ${progress.done} of ${progress.all} peers`
   return new CommandError(
-    `waited ${(options.timeoutMs ?? 0) / 1000} s: ${label} is ${reached}; ${whatStays(label, options)}`,
+    `waited ${(options.timeoutMs ?? 0) / 1000} s: ${label} is ${reached}; ${whatStays(context, label, options)}`,
     { cause, exitCode: EXIT.timedOut },
   )
 }
 
-function whatStays(label: string, { target }: Pick<WaitOptions, 'target'>): string {
+function whatStays(context: Context, label: string, { target }: Pick<WaitOptions, 'target'>): string {
   return target === 'pinned'
-    ? `it stays in the pinset, and the peers go on; see \`pinset status ${argumentsText(label)}\``
+    ? `it stays in the pinset, and the peers go on; see ${commandText('status', context.options.owner, label)}`
     : 'it is out of the pinset, and the peers go on'
 }

@@ -224,7 +224,9 @@ describe('pinset add with problems on the way', () => {
     if (changes === 1) return await expectStored(ran)
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('tree/log changed while it was read; the added copy may mix old and new bytes\n')
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['tree (incomplete)'])
+    expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+      { name: 'tree', isPartial: true },
+    ])
     await expectStored(await add())
   })
 })

@@ -20,6 +20,7 @@ export async function startApiWithNode(): Promise<ApiFixture & { readonly ipfs: 
   const fixture = await startSharedApi()
   beforeEach(() => {
     fixture.cluster.content = ipfs
+    fixture.cluster.clusterStatusChanges = { visibility: 'private' }
     fixture.cluster.createImportStream = async function* (entries, options) {
       yield* ipfs.add(entriesFromSource(entries), options)
     }

@@ -62,7 +62,16 @@ describe('commands/add.ts', () => {
     const raw = ['--cid-version', '1', '--raw-leaves', file]
 
     expect(jsonLines(await pinset(['add', '--json', ...raw]))).toEqual([
-      { name: 'f.txt', cid: cidOfA, bytes: 1, size: 1 },
+      {
+        name: 'f.txt',
+        cid: cidOfA,
+        bytes: 1,
+        size: 1,
+        request_id: expect.stringContaining(cidOfA),
+        version: 1,
+        unchanged: false,
+        was_pinned: false,
+      },
     ])
     expect((await pinset(['add', '-q', ...raw])).stdout).toBe(`${cidOfA}\n`)
     expect((await pinset(['add', '-Q', '-w', file])).stdout.trimEnd().split('\n')).toHaveLength(1)
@@ -74,7 +83,9 @@ describe('commands/add.ts', () => {
     const paths = ['one', 'two', 'three'].map((name) => join(directory, name))
     for (const path of paths) await writeFile(path, path)
 
-    expect((await pinset(['add', '--wait', ...paths])).stderr).toBe('3 pins: pinned on 3 of 3 peers\n')
+    expect((await pinset(['add', '--wait', ...paths])).stderr).toMatch(
+      /^(?:this is version.*\n){3}3 pins: pinned on 3 of 3 peers\n$/u,
+    )
   })
 
   it('add of a missing file, or of two files with the same name, adds nothing', async () => {
@@ -116,10 +127,13 @@ describe('commands/add.ts', () => {
       expect(ran.stderr.replaceAll(tree, 'tree')).toBe(
         'cannot read tree/b.jpg: no permission to read it\n' +
           'cannot read tree/private: no permission to read it\n' +
-          "added 1 file, 5 B; `pinset status 'photos (incomplete)'` shows which peers have it\n" +
-          "pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again, and run `pinset rm 'photos (incomplete)'`\n",
+          'this is version 1 of photos; it is partial, so it replaces no other version\n' +
+          'added 1 file, 5 B; `pinset status photos` shows which peers have it\n' +
+          'pinset: not everything was added, because 2 files or folders cannot be read; make them readable, then add everything again\n',
       )
-      expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['photos (incomplete)'])
+      expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+        { name: 'photos', isPartial: true },
+      ])
     }))
 
   it('add of several files adds those that can be read, names the others, and ends with 1', () =>
@@ -148,7 +162,9 @@ describe('commands/add.ts', () => {
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('busy/b.jpg: there is no such file or directory\n')
     expect(ran.stderr).toContain('added 1 file, 5 B')
-    expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['busy (incomplete)'])
+    expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
+      { name: 'busy', isPartial: true },
+    ])
   })
 
   it('add goes on with the next file when somebody deletes a file meanwhile', async () => {
@@ -158,7 +174,7 @@ describe('commands/add.ts', () => {
 
     expect(ran.code).toBe(1)
     expect(ran.stderr).toContain('second: there is no such file or directory\n')
-    expect(ran.stderr, 'there is no incomplete pin').toMatch(/then add everything again\n$/u)
+    expect(ran.stderr).not.toContain('partial')
     expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['first', 'third'])
   })
 
@@ -180,31 +196,19 @@ describe('commands/add.ts', () => {
     const folder = await pinset(['add', join(directory, 'my photos/')])
     await pinset(['add', join(directory, 'notes\n.txt'), join(directory, 'my photos', 'cat.jpg')])
 
-    expect(folder.stderr).toBe("added 1 file, 1 B; `pinset status 'my photos'` shows which peers have it\n")
+    expect(folder.stderr).toBe(
+      "this is version 1 of my photos\nadded 1 file, 1 B; `pinset status 'my photos'` shows which peers have it\n",
+    )
     expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['my photos', 'notes .txt', 'cat.jpg'])
-  })
-
-  it('add never renames a pin with the same content, except with --name', async () => {
-    const [photos, copy] = [join(directory, 'photos.zip'), join(directory, 'copy.zip')]
-    for (const path of [photos, copy]) await writeFile(path, 'the same content')
-    const names = (): string[] => [...cluster.records.values()].map(({ pin }) => pin.name)
-    await pinset(['add', photos])
-
-    expect((await pinset(['add', copy])).stderr).toBe(
-      'copy.zip is in the cluster already, with the name photos.zip\n' +
-        'added 1 file, 16 B; `pinset status photos.zip` shows which peers have it\n',
-    )
-    expect(names()).toEqual(['photos.zip'])
-    expect((await pinset(['add', copy, '--name', 'copy'])).stderr).toBe(
-      'photos.zip has the same content; the name of this pin is now copy\n' +
-        'added 1 file, 16 B; `pinset status copy` shows which peers have it\n',
-    )
-    expect(names()).toEqual(['copy'])
   })
 
   it('add fails if the response ends before it names what was added', async () => {
     const proxy = createServer(({ url = '' }, response) =>
-      url.startsWith('/add') ? response.writeHead(204).end() : response.end('{"has":[false]}\n'),
+      url.startsWith('/users')
+        ? response.end('{"name":"local","scope":"admin","owner":""}')
+        : /^\/(?:add|requests)/u.test(url)
+          ? response.writeHead(204).end()
+          : response.end('{"has":[false]}\n'),
     ).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
     await writeFile(join(directory, 'lost.txt'), 'x')
@@ -303,7 +307,7 @@ describe('the wait for a second copy', () => {
     cluster.peersDown = [PEERS[2]]
     cluster.statuses.set((await cidOf('waited')).toString(), ['pin_queued', 'pinning', 'pinned'])
 
-    expect(await add()).toMatchObject({ code: 0, stderr: expect.stringMatching(/^added 1 file/u) })
+    expect(await add()).toMatchObject({ code: 0, stderr: expect.stringMatching(/^added 1 file/mu) })
     expect(cluster.calls.filter(({ method }) => method === 'status')).toHaveLength(3)
   })
 
@@ -347,7 +351,9 @@ describe('the wait for a second copy', () => {
     cluster.peersDown = PEERS.slice(1)
 
     expect((await add('--no-wait')).code).toBe(0)
+    cluster.records.clear()
     expect((await add('--replication', '1')).code).toBe(0)
+    cluster.records.clear()
     cluster.peerIds = [PEERS[0]]
     expect((await add()).code).toBe(0)
   })

@@ -45,6 +45,7 @@ const COMPLETE_IN = {
 describe('commands/completion.ts', () => {
   it('suggests commands, options, their values and settings', async () => {
     expect(await suggested('pe')).toEqual(['peers'])
+    expect(await suggested('vers')).toEqual(['versions', 'version'])
     expect(await suggested('peers', '')).toEqual(expect.arrayContaining(['ls', 'add', 'rm']))
     expect(await suggested('pin', 'add', '--mo')).toEqual(['--mode'])
     expect(await suggested('--json', 'pin', 'add', '--mode', '')).toEqual(['recursive', 'direct'])
@@ -64,6 +65,8 @@ describe('commands/completion.ts', () => {
     const names = async (...words: readonly string[]): Promise<string> =>
       (await pinset(['complete', '--', ...words])).stdout
     await expect.poll(() => names('pin', 'rm', String.raw`my\ p`)).toContain('my photos\t')
+    await expect.poll(() => names('diff', 'my photos@')).toContain('my photos@1\t')
+    await expect.poll(() => names('rollback', '--owner', '')).toBe('local\t\n')
     const [member] = fixture.cluster.clusterStatus().members
     await expect.poll(() => names('peers', 'rm', '')).toContain(`${member?.name}\t`)
   })

@@ -1,4 +1,3 @@
-import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
@@ -88,7 +87,9 @@ describe('commands/pin.ts', () => {
     cluster.paths.set(`/ipfs/${text}/index.html`, page)
     await pinset(['pin', 'add', text, '--name', 'site'])
     expect((await pinset(['pin', 'add', 'site/index.html'])).stdout).toContain(`${page.toString()}:\n`)
-    expect((await pinset(['pin', 'update', 'site', 'site/index.html'])).stdout).toContain(`${page.toString()}:\n`)
+    expect((await pinset(['pin', 'update', 'site', 'site/index.html'])).stdout).toContain(
+      `${page.toString()} | site:\n`,
+    )
     for (const file of ['photos/cat.jpg', './cat.jpg', 'cat.jpg'])
       expect(await pinset(['pin', 'add', file])).toMatchObject({
         code: 1,
@@ -117,14 +118,14 @@ describe('commands/pin.ts', () => {
 
     expect(ran.code).toBe(0)
     expect(ran.stderr).toBe(
-      `new: pinned on 3 of 3 peers\nthe old version is still pinned; to remove it: \`pinset rm ${text} --successor ${next.toString()}\`\n`,
+      `new: pinned on 3 of 3 peers\nthe old version is still pinned; to remove it: \`pinset rm --successor new@1 site@1\`\n`,
     )
     expect(cluster.records.get(next.toString())?.pin).toMatchObject({ pinUpdate: cid, name: 'new' })
   })
 
   it('pin add --no-status prints the pin; with --json exactly the JSON of the API', async () => {
     const plain = await pinset(['pin', 'add', `/ipfs/${text}`, '--ns', '-r', '2', '--mode', 'direct', '-n', 'n'])
-    const json = await pinset(['pin', 'add', text, '--no-status', '--json'])
+    const json = await pinset(['pin', 'add', text, '-n', 'n', '--no-status', '--json'])
 
     expect(plain.stdout).toBe(
       `${text} | n | PIN-DIRECT | Repl. Factor: 2--2 | Allocations: [${[PEERS[0], PEERS[1]].sort().join(' ')}] | Direct | Metadata: no | Exp: ∞ | Added: 2026-01-01 00:00:00\n`,
@@ -169,20 +170,6 @@ describe('commands/pin.ts', () => {
     expect(cluster.records.size).toBe(0)
   })
 
-  it('rm --old removes all pins with a name except the newest, and ls shows what is left', async () => {
-    const cids = await Promise.all(['1', '2', '3'].map(cidOf))
-    for (const [timestampMs, version] of cids.entries()) {
-      const pin = { ...DEFAULT_PIN_OPTIONS, cid: version, name: 'photos', allocations: [], timestampMs }
-      cluster.records.set(version.toString(), { pin, modifiedIndex: 1 })
-    }
-
-    expect(await pinset(['rm', 'photos'])).toMatchObject({ code: 1, stderr: expect.stringContaining('--old') })
-    expect((await pinset(['rm', 'photos', '--old'])).code).toBe(0)
-    const left = await pinset(['ls'])
-    expect(cids.map((version) => left.stdout.includes(version.toString()))).toEqual([false, false, true])
-    expect((await pinset(['rm', 'photos', '--old'])).stderr).toContain('only one pin has the name "photos"')
-  })
-
   it('rm removes several pins, and a pin with two names in the command only once', async () => {
     const [a, b] = [await cidOf('1'), await cidOf('2')]
     for (const [name, each] of Object.entries({ a, b, 'c/d': cid }))
@@ -204,7 +191,7 @@ describe('commands/pin.ts', () => {
     expect(await pinset(['rm', 'photos', 'fotos'])).toEqual({
       code: 1,
       stdout: '',
-      stderr: 'pinset: no pin has the name or CID "fotos"; nothing was removed; `pinset status` lists the pins\n',
+      stderr: 'pinset: no pin has the name or CID "fotos"; nothing was removed; `pinset ls` lists the pins\n',
     })
     expect(await pinset(['rm', 'photos', other])).toEqual({
       code: 2,

@@ -44,7 +44,7 @@ describe('run.ts', () => {
     const broken = createServer((socket) => socket.once('data', () => socket.destroy())).listen(0, '127.0.0.1')
     await once(broken, 'listening')
     const { port } = broken.address() as AddressInfo
-    expect(await pinset(['pin', 'rm', text, '--api', `127.0.0.1:${port}`])).toMatchObject({ code: 62 })
+    expect(await pinset(['pin', 'add', text, '--api', `127.0.0.1:${port}`])).toMatchObject({ code: 62 })
     const read = await pinset(['pin', 'ls', '--api', `127.0.0.1:${port}`])
     expect(read.code).toBe(1)
     expect(read.stderr).toContain('if the peer uses encryption, begin the address with https://')
@@ -72,7 +72,7 @@ describe('run.ts', () => {
 describe('usage errors', () => {
   it.each([
     [['pin', 'add', 'xx'], 'not a CID: "xx"; a CID looks like bafy… or Qm…. To add files or folders, use `pinset add`'],
-    [['cat', 'xx'], 'no pin has the name or CID "xx"; `pinset status` lists the pins'],
+    [['cat', 'xx'], 'no pin has the name or CID "xx"; `pinset ls` lists the pins'],
     [['peers', 'rm', 'nope'], 'no peer is named "nope", and it is not a peer id; the peers are p0, p1, p2'],
     [
       ['peers', 'add', 'foo'],
@@ -100,16 +100,16 @@ describe('usage errors', () => {
     [['peers', 'delete', 'bob'], "unknown command 'delete'; use `pinset peers rm`"],
     [['restore', 'pins'], "unknown command 'restore'; use `pinset state import`"],
     [['peers', 'vote', 'bob', 'no'], "'no' is not one of auto, on, off"],
-    [['users', 'add', 'bob', '--scope', 'all'], '--scope all is invalid: it takes read, pin, admin'],
+    [['users', 'add', 'bob', '--scope', 'all'], '--scope all is invalid: it takes read, add, pin, admin'],
     [['rm', '-old-'], "unknown option '-old-'; if this is a name, write -- before it"],
     [
       ['get', 'a', '/home/bob'],
-      'no pin has the name or CID "a"; `pinset status` lists the pins. Write the target after -o',
+      'no pin has the name or CID "a"; `pinset ls` lists the pins. Write the target after -o',
     ],
-    [['status', './a'], 'no pin has the name or CID "./a"; `pinset status` lists the pins'],
+    [['status', './a'], 'no pin has the name or CID "./a"; `pinset ls` lists the pins'],
     [
       ['pin', 'add', '/home/a'],
-      'no pin has the name or CID "/home/a"; `pinset status` lists the pins, and `pinset add` adds files and folders',
+      'no pin has the name or CID "/home/a"; `pinset ls` lists the pins, and `pinset add` adds files and folders',
     ],
     [['tree'], "unknown command 'tree'; see `pinset --help`"],
     [['init', '--join', '/nonexistent'], 'cannot read the invitation from /nonexistent: there is no such file'],
@@ -155,48 +155,6 @@ describe('names.ts', () => {
     }
     expect((await pinset(['pin', 'rm', 'photos'])).code).toBe(0)
     expect(cluster.records.size).toBe(0)
-  })
-
-  it('if two pins have the same name, status shows both', async () => {
-    const other = await cidOf('b')
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: other, name: 'photos' })
-    const { stdout, code } = await pinset(['status', 'photos'])
-    expect(code).toBe(0)
-    for (const each of [text, other.toString()]) expect(stdout).toContain(`${each} | photos:`)
-  })
-
-  it('if two pins have the same name, cat reads the newer one, and says so', async () => {
-    const cids = [await cidOf('old'), await cidOf('new')] as const
-    for (const [at, each] of cids.entries()) {
-      cluster.files.set(each.toString(), Buffer.from(at === 0 ? 'old' : 'new'))
-      const { outcome } = await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: each, name: 'photos' })
-      if (outcome.kind !== 'pinned') throw new Error('not pinned')
-      const pin = { ...outcome.pin, timestampMs: Date.UTC(2026, 0, 1 + at) }
-      cluster.records.set(each.toString(), { pin, modifiedIndex: at + 1 })
-    }
-    const { stdout, stderr } = await pinset(['cat', 'photos'])
-
-    expect(stdout).toBe('new')
-    expect(stderr).toBe(
-      `2 pins match "photos"; this is the newest: 2026-01-02 00:00:00  ${cids[1].toString()}  photos\n`,
-    )
-  })
-
-  it('if two pins have the same name, rm removes neither and lists both', async () => {
-    const other = await cidOf('b')
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'photos' })
-    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: other, name: 'photos' })
-    const ran = await pinset(['pin', 'rm', 'photos'])
-
-    expect(ran).toMatchObject({ code: 1, stdout: '' })
-    const [first, ...candidates] = ran.stderr.trimEnd().split('\n')
-    expect(first).toBe('pinset: 2 pins match "photos"; use the CID instead')
-    expect(candidates.pop()).toBe('  to keep only the newest one: `pinset rm --old photos`')
-    expect(candidates.sort()).toEqual(
-      [text, other.toString()].sort().map((each) => `  2026-01-01 00:00:00  ${each}  photos`),
-    )
-    expect(cluster.records.size).toBe(2)
   })
 
   it('a peer is removed by its name', async () => {

@@ -1,5 +1,4 @@
 import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
-import { metadataOf } from '@pinset/model'
 import { randomBytes } from 'node:crypto'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -19,6 +18,7 @@ let directory: string
 
 beforeEach(async () => {
   fixture = await startApi()
+  fixture.cluster.clusterStatusChanges = { visibility: 'private' }
   directory = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
 })
 afterEach(async () => {
@@ -49,6 +49,7 @@ describe('a terminal window', () => {
     expect(await terminal.run(`pinset add --profile unixfs-v1-2025 ${directory}/notes.txt`)).toBe(
       [
         `added ${(await cidOf('some notes')).toString()} notes.txt`,
+        'this is version 1 of notes.txt',
         'added 1 file, 10 B; `pinset status notes.txt` shows which peers have it',
       ].join('\n'),
     )
@@ -62,6 +63,7 @@ describe('a terminal window', () => {
 
     expect(lines.map((line) => line.replace(/Qm\w+/u, 'CID'))).toEqual([
       'added CID photos',
+      'this is version 1 of photos',
       'added 8 files, 2.4 MB; `pinset status photos` shows which peers have it',
     ])
   })
@@ -70,9 +72,7 @@ describe('a terminal window', () => {
     const cid = await pin('photos')
 
     expect(await openWindow(72).run('pinset rm holiday')).toBe(
-      ['pinset: no pin has the name or CID "holiday"; nothing was removed;', '`pinset status` lists the pins'].join(
-        '\n',
-      ),
+      ['pinset: no pin has the name or CID "holiday"; nothing was removed;', '`pinset ls` lists the pins'].join('\n'),
     )
     const removed = `removed photos; to keep it again: \`pinset pin add ${cid} --name photos --private\``
     expect(await openWindow(64).run('pinset rm photos')).toBe(
@@ -174,7 +174,7 @@ describe('a terminal window', () => {
     await pin('diary')
     await pin('site')
     const terminal = openWindow(140)
-    expect(await terminal.run('pinset pin set site --public')).toMatch(/^site is public: /u)
+    expect(await terminal.run('pinset pin set site --public')).toMatch(/^site@1 is public: /u)
     for (const command of ['pinset ls', 'pinset status'])
       expect(await terminal.run(command)).toMatch(/ PUBLIC\ndiary .* no\nsite .* yes\b/u)
     expect(await terminal.run('pinset status site')).toMatch(/^site \(\w+\), public\n/u)
@@ -213,10 +213,10 @@ describe('a terminal window', () => {
 
   it('shows everything about one pin, with the names of peers', async () => {
     const cid = await cidOf('photos')
-    const request = metadataOf({ id: '1'.padStart(32, '0'), owner: 'alice', name: 'my photos', meta: {} })
-    const options = { replicationFactorMin: 1, replicationFactorMax: 2, metadata: { owner: 'me', ...request } }
+    const options = { replicationFactorMin: 1, replicationFactorMax: 2, metadata: { owner: 'me' } }
     const userAllocations = PEERS.slice(1, 2)
     await fixture.cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'photos' })
+    await fixture.cluster.pin({ ...PRIVATE, ...options, userAllocations, cid, name: 'my photos', owner: 'alice' })
     const terminal = openWindow(100)
 
     expect(await terminal.run('pinset pin ls photos')).toBe(
@@ -228,7 +228,7 @@ describe('a terminal window', () => {
         'PREFERRED    p1',
         'VISIBILITY   private',
         'METADATA     owner=me',
-        'REQUESTS     my photos (alice)',
+        'KEPT FOR     my photos@1 of alice, photos@1',
         'ADDED        2026-01-01 00:00:00',
         'EXPIRES      never',
       ].join('\n'),

@@ -1,7 +1,7 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
 import { type AddedRoot, ApiUnreachableError, type ClientAddOptions, type PinsetClient } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
-import { createBuilder, resolveOptions } from '@pinset/unixfs'
+import { type Built, createBuilder, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -10,7 +10,16 @@ import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../context.ts'
 import { transferReporter } from '../output/progress.ts'
 import { BlockSender } from './block-sender.ts'
-import { findPaths, type Found, NOT_A_FILE, Source, type SourceOptions, toText } from './source.ts'
+import {
+  attributesOf,
+  findPaths,
+  type Found,
+  NOT_A_FILE,
+  Source,
+  type SourceOptions,
+  toText,
+  UnreadableError,
+} from './source.ts'
 import { cacheDirectoryOf, StatCache } from './stat-cache.ts'
 import { TreeWalk, type WalkEvents } from './tree-walk.ts'
 
@@ -87,6 +96,35 @@ export class Uploader {
     this.#init = init
     this.#source = new Source({ exclude: init.exclude, ownDirectories: ownDirectories(context) })
     this.#report = transferReporter(context, 'adding')
+  }
+
+  /** The bytes of the blocks of an empty file, or of folders without a file. Undefined if there is content, or something cannot be read. */
+  async emptyBytes(paths: readonly Found[]): Promise<number | undefined> {
+    const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
+    const events = {
+      onSkip() {},
+      onUnreadable(reason: string) {
+        throw new UnreadableError(reason)
+      },
+    }
+    const build = async (children: Iterable<Found>, parent?: Found): Promise<Built | undefined> => {
+      const entries = []
+      for (const child of children) {
+        const built = child.stats.isDirectory() ? await build(this.#source.list(child, events), child) : undefined
+        if (built === undefined) return undefined
+        entries.push({ name: Buffer.from(child.name, 'latin1'), ...built })
+      }
+      if (parent === undefined && !this.#init.isWrapped) return entries[0]
+      return await builder.directory(entries, parent && attributesOf(parent.stats))
+    }
+    const stats = this.#init.isWrapped ? undefined : paths[0]?.stats
+    if (stats?.isFile() === true && stats.size === 0) return (await builder.file([], attributesOf(stats))).dagBytes
+    try {
+      return (await build(paths))?.dagBytes
+    } catch (error) {
+      if (error instanceof UnreadableError) return undefined
+      throw error
+    }
   }
 
   /** @param optionsOf - the options of the pin. They depend on what could be read. */

@@ -1,5 +1,5 @@
 /** `pinset add`. */
-import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import type { AddedRoot, ClientAddOptions, ListedRequest, PinsetClient } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
 import {
   type AddedEntry,
@@ -10,22 +10,36 @@ import {
   type ProfileName,
   type UnixfsOptions,
 } from '@pinset/interface'
-import { bytesText } from '@pinset/model'
+import { bytesText, visibilityOf } from '@pinset/model'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
+import { checkPlannedPins, type SafetyFlags, sourceOf } from '../add/safety-checks.ts'
 import type { Counts, Uploaded } from '../add/uploader.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
-import { collected, duration, example, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
-import { addedText, argumentsText, visibleJson } from '../output/format.ts'
+import {
+  collected,
+  duration,
+  example,
+  ifNewestOption,
+  keepOption,
+  ownerOption,
+  pinOptionsOf,
+  withPinFlags,
+} from '../options/arguments.ts'
+import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
+import { PinNames } from '../options/pin-names.ts'
+import { addedText, commandText, requestText, versionText, visibleJson } from '../output/format.ts'
+import { noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
 import { pinnedOn } from '../output/status-list.ts'
 import { wrapped } from '../output/table.ts'
 import { SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
-import { limitOf, noteVainAllocations } from './pin.ts'
+import { limitOf } from './wait-flags.ts'
 
-interface AddFlags extends PinFlags {
+interface AddFlags extends PinFlags, SafetyFlags {
+  readonly keep?: number
   readonly wrapWithDirectory?: boolean
   readonly exclude?: readonly string[]
   readonly profile?: ProfileName
@@ -52,6 +66,11 @@ export function addCommand(context: Context): Command {
       .argument('<path...>', 'files and folders to add'),
     null,
   )
+    .addOption(keepOption('keep only this many versions of the name, now and later, or all'))
+    .addOption(ifNewestOption())
+    .addOption(ownerOption())
+    .option('--new-source', 'add a version although the name came from another folder or machine')
+    .option('--allow-empty', 'add a version although the file or folder is empty now')
     .option(
       '-r, --recursive',
       'no effect: directories are always added whole; for scripts written for ipfs-cluster-ctl',
@@ -102,6 +121,7 @@ export function addCommand(context: Context): Command {
     command,
     'pinset add --wait --name holiday photos/',
     "pinset add --exclude '*.tmp' notes",
+    'pinset add --keep 30 photos',
     'pinset add -Q cat.jpg',
   )
 }
@@ -114,18 +134,18 @@ interface Added {
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
   const client = await context.client()
+  const names = new PinNames(context, client)
   const added: Added[] = []
-  const incomplete = new Set<string>()
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
-  for await (const uploaded of uploads(context, client, paths, flags)) {
+  for await (const uploaded of uploads(context, client, names, paths, flags)) {
     for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
     for (const root of uploaded.roots) {
       await printAdded(context, [root], flags)
-      const name = pinNameOf(uploaded.nameOf(root), uploaded)
-      if (!isWhole(uploaded) && flags.pin) incomplete.add(name)
-      added.push({ root, name: noteFormerName(context, { root, name }, keepsName(flags, uploaded), flags) })
+      const name = uploaded.nameOf(root)
+      added.push({ root, name })
+      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, names, root, flags)
     }
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
@@ -138,33 +158,53 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   if (flags.pin && flags.wait === true) await waitForRoots(context, client, added, flags)
   else if (isForPerson(context, flags)) {
     const text = `added ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
-    const name = added.length === 1 ? ` ${argumentsText(first.name || first.root.cid.toString())}` : ''
-    context.note(flags.pin ? `${text}; \`pinset status${name}\` shows which peers have it` : `${text}; not pinned`)
+    const which = added.length === 1 ? [first.name || first.root.cid.toString()] : []
+    const status = commandText('status', context.options.owner, ...which)
+    context.note(flags.pin ? `${text}; ${status} shows which peers have it` : `${text}; not pinned`)
   }
-  failIfIncomplete(total, [...incomplete])
+  failIfIncomplete(total)
 }
 
 /** Each path is a separate upload, because each pin has its own name. Other commands do not load the code for this. */
 async function* uploads(
   context: Context,
   client: PinsetClient,
+  names: PinNames,
   paths: readonly string[],
   flags: AddFlags,
 ): AsyncGenerator<Uploaded & { readonly nameOf: (root: AddedRoot) => string }> {
-  const pinOptions = await pinOptionsOf(flags, client, { signal: context.signal })
-  const optionsOf = (name: string, counts?: Counts): ClientAddOptions => ({
-    pin: { ...pinOptions, name: pinNameOf(name, counts) },
+  const pinOptions = {
+    ...(await pinOptionsOf(flags, client, { signal: context.signal })),
+    owner: context.options.owner,
+    keep: flags.keep,
+    ifNewest: ifNewestOf(flags),
+  }
+  const optionsOf = (group: readonly string[], counts?: Counts): ClientAddOptions => ({
+    pin: {
+      ...pinOptions,
+      name: nameOf(group, flags),
+      source: sourceOf(group),
+      isPartial: !isWhole(counts) || undefined,
+    },
     noPin: !flags.pin,
-    keepName: keepsName(flags, counts),
   })
   const isWrapped = flags.wrapWithDirectory === true
+  const planned = (isWrapped ? [paths] : paths.map((path) => [path])).map((group) => ({
+    name: nameOf(group, flags),
+    paths: group,
+  }))
   if (flags.format === 'car') {
     const { uploadCarFiles } = await import('../add/car-files.ts')
+    // With --name, several files are the parts of one DAG.
+    const pins = flags.name === undefined ? planned : planned.slice(0, 1)
+    if (flags.pin) await checkPlannedPins(names, pins, flags)
     const carOptions = (path: string): ClientAddOptions => ({
-      ...optionsOf(nameOf([path], flags)),
+      ...optionsOf([path]),
       wrapWithDirectory: flags.wrapWithDirectory,
     })
-    const uploaded = await uploadCarFiles(context, client, paths, carOptions)
+    const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
+      uploadCarFiles(context, client, paths, carOptions),
+    )
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
   const { Uploader } = await import('../add/uploader.ts')
@@ -176,24 +216,42 @@ async function* uploads(
     isWrapped,
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
   })
-  for (const [at, upload] of uploader.uploads.entries()) {
-    const name = nameOf(isWrapped ? paths : paths.slice(at, at + 1), flags)
-    yield { ...(await uploader.upload(upload, (counts) => optionsOf(name, counts))), nameOf: () => name }
+  const pins = planned.map((pin, at) => {
+    const found = uploader.uploads[at] ?? []
+    return { ...pin, found, emptyBytes: () => uploader.emptyBytes(found) }
+  })
+  if (flags.pin) await checkPlannedPins(names, pins, flags)
+  for (const { name, paths: group, found } of pins) {
+    const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts))
+    yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
   }
 }
 
-/** @returns the name that the pin has now. */
-function noteFormerName(context: Context, { root, name }: Added, isKept: boolean, flags: AddFlags): string {
-  const { formerName } = root
-  if (!formerName || formerName === name) return name
-  const text = isKept
-    ? `${name || 'this'} is in the cluster already, with the name ${formerName}`
-    : `${formerName} has the same content; the name of this pin is now ${name}`
-  if (isForPerson(context, flags)) context.note(text)
-  return isKept ? formerName : name
+/** Says which version the upload has made, and whether it is public. A new version inherits that, which is easy to forget. */
+async function noteVersion(context: Context, names: PinNames, root: AddedRoot, flags: AddFlags): Promise<void> {
+  const all = await names.requests({ cid: root.cid })
+  const request = all.find(({ id }) => id === root.requestId)
+  if (request === undefined) return
+  const isPublic = (each: ListedRequest): boolean => visibilityOf(each) === 'public'
+  const { name, version, isPartial, owner } = request
+  const sharing = all.find(isPublic)
+  const parts = [
+    name !== '' &&
+      (root.isUnchanged === true
+        ? `nothing has changed since ${versionText(request)}`
+        : `this is version ${version} of ${name}`),
+    isPartial && 'it is partial, so it replaces no other version',
+    isPublic(request) && 'the content is public: every IPFS node that knows the CID can get it',
+    !isPublic(request) &&
+      sharing !== undefined &&
+      flags.private !== true &&
+      `the content is public, because ${requestText(sharing, owner)} is public and has the same CID`,
+  ].filter(Boolean)
+  if (parts.length > 0) context.note(parts.join('; '))
+  noteStronger(context, flags, request, all)
 }
 
-function failIfIncomplete({ unreadable, changed }: Counts, incomplete: readonly string[]): void {
+function failIfIncomplete({ unreadable, changed }: Counts): void {
   if (unreadable + changed === 0) return
   const reasons = [
     unreadable === 1 && '1 file or folder cannot be read; make it readable',
@@ -202,23 +260,12 @@ function failIfIncomplete({ unreadable, changed }: Counts, incomplete: readonly 
     changed > 1 && `${changed} files changed while they were read; stop the programs that write them, or use --exclude`,
   ]
   throw new CommandError(
-    `not everything was added, because ${reasons.filter(Boolean).join('; and ')}, then add everything again` +
-      (incomplete.length === 0 ? '' : `, and run \`pinset rm ${argumentsText(...incomplete)}\``),
+    `not everything was added, because ${reasons.filter(Boolean).join('; and ')}, then add everything again`,
   )
 }
 
 function isWhole(counts: Counts | undefined): boolean {
   return counts === undefined || counts.unreadable + counts.changed === 0
-}
-
-/** The name of a file should not replace a name that somebody has chosen. */
-function keepsName(flags: AddFlags, counts: Counts | undefined): boolean {
-  return flags.name === undefined && isWhole(counts)
-}
-
-/** Everybody who sees the pin must know if it is not the whole folder. */
-function pinNameOf(name: string, counts: Counts | undefined): string {
-  return isWhole(counts) ? name : `${name} (incomplete)`.trim()
 }
 
 async function waitForRoots(
@@ -228,11 +275,11 @@ async function waitForRoots(
   flags: AddFlags,
 ): Promise<void> {
   const ends = []
-  for (const { root } of added) {
+  for (const { root, name } of added) {
     const { pin, revision } = await client.get(root.cid, { signal: context.signal })
     const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
-    ends.push(await waitForStatus(context, client, pin, { ...wait, retries: root.formerName !== undefined }))
+    ends.push(await waitForStatus(context, client, { ...pin, name }, { ...wait, retries: root.wasPinned === true }))
   }
   const [first] = ends
   if (first === undefined) return

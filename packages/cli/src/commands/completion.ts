@@ -3,16 +3,16 @@
  * words before the cursor. The suggestions come from the definitions of the commands, and the names of pins and peers from the running peer.
  */
 import { ALL_SETTINGS } from '@pinset/config'
-import { nameOf } from '@pinset/model'
+import { nameOf, nameToOwner, ownerToName } from '@pinset/model'
 import { Argument, Command, type Option } from 'commander'
 
 import type { Context, GlobalOptions } from '../context.ts'
 import { example } from '../options/arguments.ts'
-import { visible } from '../output/format.ts'
+import { dateText, versionText, visible } from '../output/format.ts'
 
 /** A person waits for the suggestions. A peer usually responds within 50 ms, but the machine may be busy. */
 const MAX_WAIT_MS = 1000
-const MAX_PINS = 1000
+const MAX_PINS = 10_000
 
 /** Without a suggestion, the shells complete the names of files. */
 const SCRIPTS: Readonly<Record<string, string>> = {
@@ -91,7 +91,7 @@ async function suggestions(
   const current = words.at(-1) ?? ''
   const { command, parents, option, position, target } = readWords(program, words.slice(0, -1))
   const possible = async (): Promise<readonly Suggestion[]> => {
-    if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, target)
+    if (option !== undefined) return await valuesOf(option.argChoices, option.flags, context, { ...target, current })
     if (current.startsWith('-')) return [command, ...parents].flatMap((each) => optionsOf(each))
     if (command.commands.length > 0)
       return command
@@ -101,7 +101,9 @@ async function suggestions(
     const { registeredArguments } = command
     const last = registeredArguments.at(-1)
     const argument = registeredArguments[position] ?? (last?.variadic === true ? last : undefined)
-    return argument === undefined ? [] : await valuesOf(argument.argChoices, `<${argument.name()}>`, context, target)
+    return argument === undefined
+      ? []
+      : await valuesOf(argument.argChoices, `<${argument.name()}>`, context, { ...target, current })
   }
   return (await possible()).filter(({ value }) => value.startsWith(current))
 }
@@ -113,7 +115,7 @@ interface Line {
   readonly option: Option | undefined
   /** Of the next argument. */
   readonly position: number
-  readonly target: Pick<GlobalOptions, 'data' | 'api'>
+  readonly target: Pick<GlobalOptions, 'data' | 'api' | 'owner'>
 }
 
 function readWords(program: Command, words: readonly string[]): Line {
@@ -137,8 +139,14 @@ function readWords(program: Command, words: readonly string[]): Line {
       command = subcommand
     }
   }
-  const { data, api } = target
-  return { command, parents, option, position, target: { ...(data && { data }), ...(api && { api }) } }
+  const { data, api, owner } = target
+  return {
+    command,
+    parents,
+    option,
+    position,
+    target: { ...(data && { data }), ...(api && { api }), ...(owner && { owner: nameToOwner(owner) }) },
+  }
 }
 
 function optionsOf(command: Command): readonly Suggestion[] {
@@ -153,14 +161,14 @@ async function valuesOf(
   choices: readonly string[] | undefined,
   placeholder: string,
   context: Context,
-  target: Line['target'],
+  { current, owner, ...target }: Line['target'] & { readonly current: string },
 ): Promise<readonly Suggestion[]> {
   if (choices !== undefined) return choices.map((value) => ({ value, description: '' }))
   if (placeholder.endsWith('<setting>'))
     return ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
   const isPeer = /<peers?>$/u.test(placeholder)
-  if (!isPeer && !/<(?:pin|old)\b[^>]*>$/u.test(placeholder)) return []
-  const found: Suggestion[] = []
+  if (!isPeer && !/<(?:pins?|old|owner)\b[^>]*>$/u.test(placeholder)) return []
+  const found = new Map<string, string>()
   try {
     const signal = AbortSignal.timeout(MAX_WAIT_MS)
     const client = await context.client(Object.keys(target).length === 0 ? undefined : target)
@@ -168,10 +176,15 @@ async function valuesOf(
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
     }
-    for await (const { name, cid } of client.pins({ signal, limit: MAX_PINS }))
-      if (name !== '') found.push({ value: name, description: cid.toString() })
+    const name = /^(.+)@\d*$/su.exec(current)?.[1]
+    if (name !== undefined)
+      for await (const request of client.requests({ name, owner, signal, limit: MAX_PINS }))
+        found.set(versionText(request), dateText(request.createdMs))
+    for await (const request of client.requests({ owner, signal, limit: MAX_PINS }))
+      if (placeholder.endsWith('<owner>')) found.set(ownerToName(request.owner), '')
+      else if (request.name !== '' && !found.has(request.name)) found.set(request.name, request.cid.toString())
   } catch {
     // No peer runs, or it is slow. Suggest what has arrived.
   }
-  return found
+  return [...found].map(([value, description]) => ({ value, description }))
 }

@@ -8,8 +8,8 @@ import type { CID } from 'multiformats/cid'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { example, expireInOption } from '../options/arguments.ts'
-import { findRead } from '../options/names.ts'
+import { example, expireInOption, ownerOption } from '../options/arguments.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { dateText } from '../output/format.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
@@ -20,19 +20,16 @@ export function linkCommand(context: Context): Command {
       'Print a link that opens a file or folder in a browser without a token. Whoever has the link sees only this file or folder.',
     )
     .summary('Print a link for somebody who has no token')
-    .argument('<pin[/path]>', 'the name or CID of a pin, and the path of a file or folder in it')
+    .argument('<pin[/path]>', 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it')
     .addOption(expireInOption('end the link').default(WEEK_MS, '7d'))
+    .addOption(ownerOption())
     .action((what: string, { expireIn }: { readonly expireIn: number }) => link(context, what, Date.now() + expireIn))
   return example(command, 'pinset link photos', 'pinset link photos/cat.jpg --expire-in 30d')
 }
 
 async function link(context: Context, what: string, expireAtMs: number): Promise<void> {
   const client = await context.client()
-  const {
-    cid: root,
-    path,
-    name,
-  } = await findRead(client, what, { signal: context.signal, note: (text) => context.note(text) })
+  const { cid: root, path, name } = await new PinNames(context, client).findRead(what)
   const { cid, kind } = await entryAt(client, root, path, context)
   const base = (await context.publicUrl()) ?? client.url
   const isFolder = kind === 'directory'

@@ -7,11 +7,11 @@ import { Command, Option } from 'commander'
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type * as download from '../files/download.ts'
-import { duration, example } from '../options/arguments.ts'
-import { findRead } from '../options/names.ts'
+import { duration, example, ownerOption } from '../options/arguments.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
-import { listPins } from './pin.ts'
+import { listNames } from './list.ts'
 
 const LIST_COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },
@@ -27,11 +27,12 @@ export function getCommand(context: Context): Command {
       'Write files or whole folders to disk. Saves all that can be read, and names the rest. Run it again to continue. Also reads the disk of a stopped peer.',
     )
     .summary('Write files or whole folders to disk')
-    .argument('<pin[/path]...>', 'the name or CID of a pin, and the path of a file or folder in it')
+    .argument('<pin[/path]...>', 'NAME, NAME@VERSION or CID of a pin, and the path of a file or folder in it')
     .option('-o, --output <path>', 'the new file or folder; with a slash at its end, the folder to write it into')
     .option('-f, --force', 'replace files and links with other content; folders are never replaced')
     .option('--no-limit', 'also write content that repeats the same folders very often')
     .addOption(blockTimeoutOption())
+    .addOption(ownerOption())
     .addOption(
       new Option(
         '--format <format>',
@@ -43,10 +44,15 @@ export function getCommand(context: Context): Command {
     .action(
       async (wanted: readonly string[], flags: download.GetFlags) => await (await load()).get(context, wanted, flags),
     )
-  return example(command, 'pinset get photos', 'pinset get photos/cat.jpg photos/dog.jpg -o ~/Pictures/')
+  return example(
+    command,
+    'pinset get photos',
+    'pinset get photos@2 -o old-photos',
+    'pinset get photos/cat.jpg photos/dog.jpg -o ~/Pictures/',
+  )
 }
 
-function blockTimeoutOption(): Option {
+export function blockTimeoutOption(): Option {
   return new Option('--block-timeout <duration>', 'give up a block if other peers send nothing for this long')
     .argParser(duration)
     .default(10_000, '10s')
@@ -54,9 +60,10 @@ function blockTimeoutOption(): Option {
 
 export function lsCommand(context: Context): Command {
   const command = new Command('ls')
-    .description('List the files in a pinned folder. Without a name, list all pins.')
+    .description('List the files in a pinned folder. Without a name, list all names with their newest version.')
     .summary('List the files in a folder, or all pins')
-    .argument('[pin[/path]]', 'the name or CID of a pin, and the path of a folder in it')
+    .argument('[pin[/path]]', 'NAME, NAME@VERSION or CID of a pin, and the path of a folder in it')
+    .addOption(ownerOption())
     .action(async (what?: string) => {
       const stopped = await stoppedStore(context.options, context.io.env)
       if (stopped !== null) {
@@ -65,10 +72,10 @@ export function lsCommand(context: Context): Command {
         if (what === undefined) return await listStored(context, source)
         return await printLinks(context, storedLinks(context, source, what))
       }
-      if (what === undefined) return await listPins(context)
+      if (what === undefined) return await listNames(context)
       const { signal } = context
       const client = await context.client()
-      const { cid, path } = await findRead(client, what, { signal, note: (text) => context.note(text) })
+      const { cid, path } = await new PinNames(context, client).findRead(what)
       await printLinks(context, client.list(cid, { path, signal }))
     })
   return example(command, 'pinset ls', 'pinset ls photos', 'pinset ls --json photos/2024')
@@ -95,8 +102,9 @@ function nameOf({ name, kind }: IpfsLink): string {
 export function catCommand(context: Context): Command {
   const command = new Command('cat')
     .description('Print the content of a file')
-    .argument('<pin[/path]>', 'the file: the name or CID of a pin, and the path of a file in it')
+    .argument('<pin[/path]>', 'the file: NAME, NAME@VERSION or CID of a pin, and the path of a file in it')
     .addOption(blockTimeoutOption())
+    .addOption(ownerOption())
     .action(async (what: string, flags: download.ReadFlags) => await (await load()).cat(context, what, flags))
   return example(command, 'pinset cat photos/cat.jpg > cat.jpg')
 }

@@ -4,10 +4,11 @@ import { type GlobalPinInfo } from '@pinset/interface'
 import { isSpare, nameOf } from '@pinset/model'
 import { Command, InvalidArgumentError } from 'commander'
 
+import { CommandError } from '../command-error.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { duration, example } from '../options/arguments.ts'
-import { findCid, findCids } from '../options/names.ts'
+import { duration, example, ownerOption } from '../options/arguments.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { NOTHING_PINNED, statusText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../output/status-list.ts'
 import { isLargePinset, MAX_LISTED, printStatusSummary } from '../output/status-summary.ts'
@@ -27,7 +28,7 @@ interface StatusFlags {
 export function statusCommand(context: Context): Command {
   const command = new Command('status')
     .description('Show how many peers have each pin, or the details of some pins')
-    .argument('[pin...]', 'names or CIDs of pins, for their details')
+    .argument('[pin...]', 'NAME, NAME@VERSION or CID of pins, for their details')
     .option('--all', `list all pins; without it, a list of more than ${MAX_LISTED} pins shows only those with problems`)
     .option('--local', 'show only the peer that you ask')
     .option('--filter <statuses>', 'show only pins with one of these statuses, such as error,queued or pinned', filter)
@@ -37,6 +38,7 @@ export function statusCommand(context: Context): Command {
       'with --wait: stop waiting when nothing has arrived for this time, 5m by default',
       duration,
     )
+    .addOption(ownerOption())
     .action((wanted: readonly string[], flags: StatusFlags) => status(context, wanted, flags))
   return example(command, 'pinset status', 'pinset status --filter error,queued', 'pinset status photos')
 }
@@ -47,10 +49,18 @@ async function status(context: Context, wanted: readonly string[], flags: Status
   const members = context.json || flags.local === true ? [] : (await checkMember(client, { signal })).members
   if (flags.wait === true) await waitForAll(context, client, flags.waitTimeout)
   const local = flags.local === undefined ? {} : { local: flags.local }
-  const cids = []
-  for (const text of wanted) cids.push(...(await findCids(client, text, { signal })))
+  const names = new PinNames(context, client)
+  const found = []
+  for (const text of wanted) found.push(await names.findWhole(text))
+  const cids = found.map(({ cid }) => cid)
+  if (cids.length === 0 && context.options.owner !== undefined)
+    throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
   if (cids.length > 0 && flags.filter === undefined) {
-    for (const cid of cids) await printStatus(context, await client.status(cid, { signal, ...local }))
+    for (const { cid, request } of found) {
+      const info = await client.status(cid, { signal, ...local })
+      // The CID may have other names too.
+      await printStatus(context, { ...info, name: request?.name ?? info.name })
+    }
     return
   }
   const wantsList = context.json || flags.all === true || flags.local === true || flags.filter !== undefined
@@ -80,6 +90,7 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
     .summary('Try failed pins again now')
     .argument('[pin]', 'name or CID of the pin')
     .option('--local', 'only on the peer that you ask')
+    .addOption(ownerOption())
     .action(async (what: string | undefined, flags: StatusFlags) => {
       const client = await context.client()
       const { signal } = context
@@ -90,7 +101,7 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
           removing: true,
           isLocal: flags.local === true,
         })
-      const info = await client.recover(await findCid(client, what, { signal }), options)
+      const info = await client.recover((await new PinNames(context, client).findWhole(what)).cid, options)
       return await printStatus(context, info)
     })
   return example(command, `pinset ${name}`, `pinset ${name} photos`)

@@ -6,8 +6,8 @@ import { Command } from 'commander'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { example } from '../options/arguments.ts'
-import { findNewest } from '../options/names.ts'
+import { example, ownerOption } from '../options/arguments.ts'
+import { PinNames } from '../options/pin-names.ts'
 import { byName, visible } from '../output/format.ts'
 
 export function verifyCommand(context: Context): Command {
@@ -16,8 +16,9 @@ export function verifyCommand(context: Context): Command {
       'Ask all peers whether they have the same pins. With --content, each peer also reads the content on its disk again, compares it with its hashes, and gets damaged parts from the other peers. That may take hours.',
     )
     .summary('Check that all peers have the same pins, and that no content is damaged')
-    .argument('[pins...]', 'names or CIDs; check only their content')
+    .argument('[pins...]', 'NAME, NAME@VERSION or CID; check only their content')
     .option('--content', 'check the content, too')
+    .addOption(ownerOption())
     .action((pins: readonly string[], { content = false }: { readonly content?: boolean }) =>
       content || pins.length > 0 ? verifyContent(context, pins) : verifyPinset(context),
     )
@@ -52,8 +53,8 @@ function agreementText({ members, pins }: PinsetAgreement): string {
 async function verifyContent(context: Context, pins: readonly string[]): Promise<void> {
   const client = await context.client()
   const { signal } = context
-  const note = (text: string): void => context.note(text)
-  const cids = await Promise.all(pins.map((pin) => findNewest(client, pin, { signal, note })))
+  const names = new PinNames(context, client)
+  const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids, { signal })
   context.progress.remove()

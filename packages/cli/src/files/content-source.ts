@@ -1,14 +1,15 @@
 /** Where `get`, `cat` and `ls` read: from a running peer, or from the directory of a stopped peer. */
 import type { PinsetClient } from '@pinset/client'
 import { type Block, createBlockReader, type GetBlock, IDENTITY } from '@pinset/dag'
-import type { Pin } from '@pinset/interface'
+import type { ExportedRequest, ListedRequest } from '@pinset/interface'
+import { toListedRequest, versionNumbers } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
 import { CommandError } from '../command-error.ts'
 import type { StoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import type { PinFinder } from '../options/names.ts'
+import type { PinFinder } from '../options/pin-names.ts'
 import { UnreadableError } from './unpack.ts'
 
 export interface ContentSource extends PinFinder, Disposable {
@@ -22,7 +23,7 @@ export interface ContentSource extends PinFinder, Disposable {
 
 export interface StoppedSource extends ContentSource {
   /** Null if neither the pinset nor a backup can be read. */
-  allPins(): Promise<readonly Pin[] | null>
+  allRequests(): Promise<readonly ListedRequest[] | null>
   roots(): AsyncIterable<Block>
 }
 
@@ -37,6 +38,8 @@ export function runningSource(context: Context, client: PinsetClient, waitMs: nu
     // Each loss costs a wait.
     maxLosses: 32,
     pins: (options) => client.pins(options),
+    requests: (filters) => client.requests(filters),
+    me: (options) => client.me(options),
     reader: (pin) =>
       createBlockReader({
         request: (cids) => client.blocks(cids, { pin, waitMs, signal }),
@@ -52,25 +55,26 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
   const peer = await context.io.loadPeer()
   const store = await peer.salvageBlocks({ directory: blocks, signal })
   context.note(`no peer is running in ${directory}, so this reads only its disk`)
-  let loading: Promise<readonly Pin[] | null> | undefined
-  const allPins = (): Promise<readonly Pin[] | null> =>
+  let loading: Promise<readonly ListedRequest[] | null> | undefined
+  const allRequests = (): Promise<readonly ListedRequest[] | null> =>
     (loading ??= peer.salvagePins({ directory, signal }).then((found) => {
       if (found?.backup !== undefined) context.note(`the names come from the backup ${found.backup}`)
-      return found?.pins.map((request) => ({ ...request, timestampMs: request.createdMs })) ?? null
+      return found === null ? null : numbered(found.pins)
     }))
+  const requests: PinFinder['requests'] = async function* ({ name, owner } = {}) {
+    const all = await allRequests()
+    if (all === null)
+      throw new CommandError(`${directory} has no names of pins; use a CID. \`pinset ls\` finds the CIDs on this disk`)
+    yield* all.filter((each) => (name ?? each.name) === each.name && (owner ?? each.owner) === each.owner)
+  }
   return {
     advice: 'Run the command again with another peer or disk, and the same target. It fetches only what is missing',
     maxLosses: Infinity,
-    allPins,
+    allRequests,
     roots: () => store.roots(),
-    async *pins({ name } = {}) {
-      const pins = await allPins()
-      if (pins === null)
-        throw new CommandError(
-          `${directory} has no names of pins; use a CID. \`pinset ls\` finds the CIDs on this disk`,
-        )
-      yield* name === undefined ? pins : pins.filter((pin) => pin.name === name)
-    },
+    requests,
+    pins: () => requests(),
+    me: async () => ({ owner: '' }),
     reader: () => async (cid) => {
       const block = cid.multihash.code === IDENTITY ? cid.multihash.digest : await store.get(cid)
       if (block === undefined) throw unreadable(cid)
@@ -78,6 +82,18 @@ export async function stoppedSource(context: Context, { directory, blocks }: Sto
     },
     [Symbol.dispose]: () => store[Symbol.dispose](),
   }
+}
+
+/** The versions of each name together, the newest first, as a running peer lists them. */
+function numbered(requests: readonly ExportedRequest[]): ListedRequest[] {
+  const newestFirst = requests.toReversed().sort((a, b) => b.createdMs - a.createdMs)
+  return [...Map.groupBy(newestFirst, ({ owner, name }) => `${owner} ${name}`).values()].flatMap((versions) => {
+    const numbers = versionNumbers(versions.map(({ version }) => version))
+    return versions.map((request, at) => {
+      const record = { pin: { ...request, timestampMs: request.createdMs } }
+      return toListedRequest({ request, record }, request.name === '' ? 0 : (numbers[at] ?? 0))
+    })
+  })
 }
 
 function unreadable(cid: CID): Error {

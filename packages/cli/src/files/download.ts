@@ -1,6 +1,6 @@
 /** The work of `pinset get`, `cat` and `ls`. It is loaded only for them, so that other commands start faster. */
 import { type Block, exportDag, type GetBlock } from '@pinset/dag'
-import { PIN } from '@pinset/endpoints'
+import { LISTED_REQUEST } from '@pinset/endpoints'
 import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
 import { decodeNode, describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
@@ -11,8 +11,8 @@ import { join } from 'node:path'
 import { CommandError } from '../command-error.ts'
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { findRead } from '../options/names.ts'
-import { dateText, quoted, visible } from '../output/format.ts'
+import { type FoundPin, PinNames } from '../options/pin-names.ts'
+import { dateText, quoted, requestText, visible } from '../output/format.ts'
 import { transferReporter } from '../output/progress.ts'
 import type { Column } from '../output/table.ts'
 import { type ContentSource, runningSource, stoppedSource, type StoppedSource } from './content-source.ts'
@@ -56,7 +56,7 @@ export async function get(context: Context, wanted: readonly string[], flags: Ge
   await withSource(context, flags, async (source) => {
     const found = new Map<string, Content>()
     // People who know `cp` may write the target as the last argument.
-    const hint = wanted.length > 1 ? '`pinset status` lists the pins. Write the target after -o' : undefined
+    const hint = wanted.length > 1 ? '`pinset ls` lists the pins. Write the target after -o' : undefined
     for (const what of wanted) {
       const content = await findContent(context, source, what, hint)
       if (isFolder && ['', '.', '..'].includes(content.name))
@@ -145,15 +145,16 @@ export async function* storedLinks(context: Context, source: ContentSource, what
 
 /** Lists the pins of a stopped peer. Without a pinset, lists the roots of its blocks. */
 export async function listStored(context: Context, source: StoppedSource): Promise<void> {
-  const pins = await source.allPins()
-  const rows = pins?.map(({ cid, timestampMs, name }) => [cid.toString(), dateText(timestampMs), name]) ?? []
+  const pins = await source.allRequests()
+  const rows = pins?.map((pin) => [pin.cid.toString(), dateText(pin.createdMs), pin.name && requestText(pin, '')]) ?? []
   if (pins === null) {
     context.note('this disk has no names of pins; reading all blocks to find the files and folders')
     for await (const root of source.roots()) rows.push(rowOf(root))
     context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of damaged ones`)
   }
   if (!context.json) return await context.printTable(STORED_COLUMNS, rows)
-  for (const json of pins?.map((pin) => PIN.write(pin)) ?? rows.map(([cid, , content]) => ({ cid, content })))
+  for (const json of pins?.map((pin) => LISTED_REQUEST.write(pin)) ??
+    rows.map(([cid, , content]) => ({ cid, content })))
     await context.print(json, (value) => value, String)
 }
 
@@ -170,7 +171,8 @@ function rowOf({ cid, bytes }: Block): string[] {
   }
 }
 
-async function withSource(
+/** Reads from the peer, or from its disk if it does not run. */
+export async function withSource(
   context: Context,
   { blockTimeout }: ReadFlags,
   work: (source: ContentSource) => Promise<void>,
@@ -188,10 +190,14 @@ async function withSource(
 }
 
 async function findContent(context: Context, source: ContentSource, what: string, hint?: string): Promise<Content> {
-  const { signal } = context
-  const { cid, path, name } = await findRead(source, what, { signal, hint, note: (text) => context.note(text) })
+  const found = await new PinNames(context, source).findRead(what, hint)
+  return { ...(await openContent(source, found)), name: found.name }
+}
+
+/** Follows the path. */
+export async function openContent(source: ContentSource, { cid, path }: FoundPin): Promise<Omit<Content, 'name'>> {
   const getBlock = source.reader(cid)
   const missing = (entry: string): Error =>
     new CommandError(`there is nothing at this path: no file or folder is named ${JSON.stringify(entry)}`)
-  return { cid: await resolvePath(getBlock, cid, path === '' ? [] : path.split('/'), missing), name, getBlock }
+  return { cid: await resolvePath(getBlock, cid, path === '' ? [] : path.split('/'), missing), getBlock }
 }

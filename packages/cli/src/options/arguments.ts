@@ -1,5 +1,6 @@
 /** Parses arguments and options. */
 import type { PinsetClient } from '@pinset/client'
+import { cidFromText } from '@pinset/endpoints'
 import {
   type AbortOptions,
   InvalidRequestError,
@@ -7,7 +8,7 @@ import {
   type PinOptions,
   type ReplicationFactors,
 } from '@pinset/interface'
-import { parseDuration } from '@pinset/model'
+import { nameToOwner, parseDuration } from '@pinset/model'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 
@@ -155,6 +156,11 @@ export interface PinFlags extends VisibilityFlags {
 
 /** @param short - the letter for `--replication`. The command `add` uses this letter for another option. */
 export function withPinFlags(command: Command, short: 'r' | null): Command {
+  return withChangeableFlags(command, short).option('-n, --name <name>', 'name of the pin')
+}
+
+/** The options that can change later. */
+export function withChangeableFlags(command: Command, short: 'r' | null): Command {
   return withVisibilityFlags(command)
     .option(
       `${short === null ? '' : `-${short}, `}--replication <copies>`,
@@ -164,7 +170,6 @@ export function withPinFlags(command: Command, short: 'r' | null): Command {
     .option('--rmin, --replication-min <n>', 'smallest number of peers that keep the content', replicationFactor)
     .option('--rmax, --replication-max <n>', 'largest number of peers that keep the content', replicationFactor)
     .option('--allocations <peers>', 'peers that should keep it if possible: names or ids, separated by commas')
-    .option('-n, --name <name>', 'name of the pin')
     .addOption(expireInOption())
     .option('--metadata <key=value>', 'metadata of the pin; may be repeated', collected)
 }
@@ -172,6 +177,28 @@ export function withPinFlags(command: Command, short: 'r' | null): Command {
 /** @param effect - what happens then. */
 export function expireInOption(effect = 'remove the pin'): Option {
   return new Option('--expire-in <duration>', `${effect} after this time, such as 24h or 7d`).argParser(lifetime)
+}
+
+/** Commands read its value from `context.options`. */
+export function ownerOption(): Option {
+  return new Option('--owner <owner>', 'for administrators: use the pins of this owner').argParser(nameToOwner)
+}
+
+/** Its value is 0 for `all`. */
+export function keepOption(description: string): Option {
+  return new Option('--keep <n>', description).argParser((text) => {
+    if (text === 'all') return 0
+    if (/^[1-9]\d{0,5}$/u.test(text)) return Number(text)
+    throw new InvalidArgumentError('write a number of versions from 1, or all')
+  })
+}
+
+/** Commander cannot store null, so its value for a name without versions is `none`. */
+export function ifNewestOption(): Option {
+  return new Option(
+    '--if-newest <cid>',
+    'add the version only if the newest one has this CID; none: only if the name is new',
+  ).argParser(parsing((text) => (text === 'none' ? text : cidFromText(text))))
 }
 
 export function modeOption(): Option {

@@ -3,13 +3,14 @@ import {
   type AddedEntry,
   type ClusterStatus,
   type GlobalPinInfo,
+  type ListedRequest,
   type MemberStatus,
   type PeerInfo,
   type Pin,
   type PinCounts,
   type ReplicationFactors,
 } from '@pinset/interface'
-import { bytesText, countText, numberText, linkSentences, nameOf } from '@pinset/model'
+import { bytesText, countText, numberText, linkSentences, nameOf, ownerToName } from '@pinset/model'
 
 /**
  * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters that change the writing
@@ -97,6 +98,23 @@ export function pinText(pin: Pin): string {
     `Exp: ${pin.expireAtMs === null ? '∞' : dateText(pin.expireAtMs)}`,
     `Added: ${pin.timestampMs === 0 ? 'unknown' : dateText(pin.timestampMs)}`,
   ].join(' | ')
+}
+
+/** `photos@3`, or the CID of a request without a name. Every command for pins accepts this text. */
+export function versionText({ name, version, cid }: Pick<ListedRequest, 'name' | 'version' | 'cid'>): string {
+  return name === '' ? cid.toString() : `${name}@${version}`
+}
+
+/** A request in a sentence, such as `photos@3 of alice`. @param reader - the owner that needs no mention. */
+export function requestText(request: ListedRequest, reader: string): string {
+  const text = request.name === '' ? 'a pin without a name' : versionText(request)
+  return request.owner === reader ? text : `${text} of ${ownerToName(request.owner)}`
+}
+
+/** A command for a message, in backquotes. It has `--owner` if that is given. */
+export function commandText(command: string, owner: string | undefined, ...names: readonly string[]): string {
+  const option = owner === undefined ? [] : ['--owner', quoted(ownerToName(owner))]
+  return `\`${['pinset', command, ...option, argumentsText(...names)].join(' ').trimEnd()}\``
 }
 
 export function addedText(entry: AddedEntry): string {

@@ -1,5 +1,5 @@
 /** The parts of the page that keep state, and what a person can do with pins. */
-import type { IpfsPath } from '@pinset/client'
+import type { IpfsPath, ListedRequest } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
@@ -24,11 +24,10 @@ export class App {
     this.session = new Session(url)
     this.cluster = new ClusterView(this.session.client)
     this.pins = new PinList(this.session.client)
-    this.uploads = new Uploads(this.session, (name, pinName) =>
-      this.notices.show(
-        name === pinName ? `${name} was added` : `${name} is in the cluster already, with the name ${pinName}`,
-      ),
-    )
+    this.uploads = new Uploads(this.session, (name, { version = 1, isUnchanged = false }) => {
+      const added = version > 1 ? `was added as version ${version}` : 'was added'
+      this.notices.show(`${name} ${isUnchanged ? 'has not changed' : added}`)
+    })
   }
 
   /** Follows the cluster until the signal is aborted. */
@@ -49,20 +48,26 @@ export class App {
     })
   }
 
-  /** Hides the pin, and removes it when the person can no longer take this back. So the pin and its content are untouched after "Undo". */
-  unpin(listed: ListedPin): void {
-    const { cid } = listed
+  /**
+   * Removes a request when the person can no longer take this back. So the request and its content are untouched after "Undo".
+   *
+   * @param isLast - the CID has no other request, so its row is hidden.
+   */
+  unpin({ id, cid }: ListedRequest, title: string, isLast: boolean): void {
     const run = (): void => this.pins.unhide(cid)
     const remove = async (): Promise<void> => {
-      await this.session.client.unpin(cid)
+      const { revision } = await this.session.client.rmRequest(id)
+      // Somebody may have added a request meanwhile.
+      for await (const _ of this.session.client.requests({ cid, limit: 1, minRevision: revision })) return run()
       this.pins.removed(cid)
     }
     // If somebody has changed the pin in the meantime, it is visible again and stays.
     const onEnd = (): void => {
-      if (this.pins.isHidden(cid)) void this.#try(remove).then((isRemoved) => isRemoved || run())
+      if (!isLast || this.pins.isHidden(cid)) void this.#try(remove).then((isRemoved) => isRemoved || run())
     }
-    this.pins.hide(cid)
-    this.notices.show(`Removing ${titleOf(listed)}`, { action: { label: 'Undo', run }, onEnd })
+    if (isLast) this.pins.hide(cid)
+    const text = isLast ? `Removing ${title}` : `Removing ${title}. Another pin keeps the content`
+    this.notices.show(text, { action: { label: 'Undo', run }, onEnd })
   }
 
   async recover(pin: ListedPin): Promise<void> {

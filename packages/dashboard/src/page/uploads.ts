@@ -1,5 +1,5 @@
 /** Adds files and folders to the cluster, one after the other. */
-import { createClient } from '@pinset/client'
+import { type AddedRoot, createClient } from '@pinset/client'
 import { numberText } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
@@ -29,12 +29,11 @@ export class Uploads {
   readonly #session: Session
   readonly #all = signal<readonly Upload[]>([])
   readonly #jobs = new Map<number, Job>()
-  readonly #onAdded: (name: string, pinName: string) => void
+  readonly #onAdded: (name: string, root: AddedRoot) => void
   #isRunning = false
   #nextId = 0
 
-  /** @param onAdded - gets the name of the file or folder, and that of its pin, which is different if the same content was pinned before. */
-  constructor(session: Session, onAdded: (name: string, pinName: string) => void) {
+  constructor(session: Session, onAdded: (name: string, root: AddedRoot) => void) {
     this.#session = session
     this.#onAdded = onAdded
   }
@@ -88,13 +87,13 @@ export class Uploads {
         continue
       }
       try {
-        const pinName = await this.#send(next, job)
+        const root = await this.#send(next, job)
         if (missing.size > 0) {
-          const error = missingText(missing, `Everything else is in “${pinName}”. `)
+          const error = missingText(missing, `Everything else is in a partial version of “${next.name}”. `)
           this.#change(next.id, { state: 'failed', error })
         } else {
           this.#forget(next.id)
-          this.#onAdded(next.name, pinName)
+          this.#onAdded(next.name, root)
         }
       } catch (error) {
         // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person chose it. Then send the others.
@@ -110,8 +109,7 @@ export class Uploads {
     this.#isRunning = false
   }
 
-  /** @returns the name of the pin. */
-  async #send({ id, name, totalBytes }: Upload, { chosen, missing, controller }: Job): Promise<string> {
+  async #send({ id, name, totalBytes }: Upload, { chosen, missing, controller }: Job): Promise<AddedRoot> {
     this.#change(id, { state: 'sending' })
     const onProgress = (sentBytes: number): void =>
       this.#change(id, {
@@ -126,13 +124,11 @@ export class Uploads {
         file instanceof File ? { path, content: file, attributes: { mtimeMs: file.lastModified } } : { path },
       )
     const { signal } = controller
-    const isWhole = missing.size === 0
-    let pinName = isWhole ? name : `${name} (incomplete)`
-    const options = { pin: { name: pinName }, keepName: isWhole, preserveMtime: true, signal }
-    for await (const { cid, path } of uploader.add(entries, options)) {
-      if (!path.includes('/')) pinName = (await client.get(cid, { signal })).pin.name
-    }
-    return pinName
+    const options = { pin: { name, isPartial: missing.size > 0 }, preserveMtime: true, signal }
+    let root: AddedRoot | undefined
+    for await (const entry of uploader.add(entries, options)) if (entry.requestId !== undefined) root = entry
+    if (root === undefined) throw new Error('the response of the peer ended early; try again')
+    return root
   }
 
   #change(id: number, change: Partial<Upload>): void {
@@ -159,8 +155,7 @@ async function unreadableOf(files: readonly ChosenFile[]): Promise<readonly Chos
 function missingText(missing: ReadonlySet<ChosenFile>, added = ''): string {
   const [first] = missing
   const others = missing.size === 1 ? '' : ` and ${numberText(missing.size - 1)} more`
-  const next = added === '' ? '' : ', and remove the incomplete pin'
-  return `Cannot read ${first?.path}${others}. ${added}Check this, then add everything again${next}.`
+  return `Cannot read ${first?.path}${others}. ${added}Check this, then add everything again.`
 }
 
 /** A `fetch` that reports how many bytes of the body were sent. Only `XMLHttpRequest` knows this. */

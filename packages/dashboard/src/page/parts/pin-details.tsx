@@ -1,13 +1,13 @@
 /** Everything about one pin: where its copies are, why one has failed, and what the person can do with it. */
-import type { Pin } from '@pinset/interface'
-import { nameOf } from '@pinset/model'
+import type { ListedRequest, Pin } from '@pinset/interface'
+import { nameOf, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
 import { useApp } from '../app.ts'
 import { copyOn } from '../copies.ts'
 import type { ListedPin } from '../pin-list.ts'
-import { byName, sentence, timeText, titleOf } from '../text.ts'
+import { byName, reasonOf, sentence, timeText, titleOf } from '../text.ts'
 import { Close, Open, StateMark } from './icons.tsx'
 import { withCode } from './with-code.tsx'
 
@@ -48,20 +48,53 @@ export function PinDetails({ pin, onClose }: { readonly pin: ListedPin; readonly
         {app.session.credentials.value !== null && <LinkLifetime days={days} onChange={setDays} />}
         <Copies pin={pin} />
         <Facts pin={pin} />
-        {app.session.mayRemove.value && (
-          <button
-            type="button"
-            class="button danger"
-            onClick={() => {
-              dialog.current?.close()
-              app.unpin(pin)
-            }}
-          >
-            Remove from all machines
-          </button>
-        )}
+        <Requests pin={pin} onRemove={() => dialog.current?.close()} />
       </div>
     </dialog>
+  )
+}
+
+/** A CID may have the requests of thousands of owners. */
+const MAX_REQUESTS = 20
+
+/** A CID stays while a request wants it. Each button removes one request, and names it if it is not the person's only one. */
+function Requests({ pin, onRemove }: { readonly pin: ListedPin; readonly onRemove: () => void }): JSX.Element | null {
+  const app = useApp()
+  const [found, setFound] = useState({ requests: [] as readonly ListedRequest[], reader: '' })
+  useEffect(() => {
+    const reading = new AbortController()
+    const { signal } = reading
+    const read = async (): Promise<void> => {
+      const { client } = app.session
+      const requests = []
+      for await (const request of client.requests({ cid: pin.cid, limit: MAX_REQUESTS, signal })) requests.push(request)
+      setFound({ requests, reader: (await client.me({ signal })).owner })
+    }
+    read().catch((error: unknown) => signal.aborted || app.notices.show(reasonOf(error), { isError: true }))
+    return () => reading.abort()
+  }, [])
+  if (!app.session.mayRemove.value) return null
+  const { requests, reader } = found
+  const isLast = requests.length === 1
+  return (
+    <>
+      {requests.length > 1 && <p class="soft">Several pins keep this content. It stays until all are removed.</p>}
+      {requests.map((request) => {
+        const { id, name, version, owner } = request
+        const isPlain = isLast && owner === reader
+        const label = name === '' ? 'the pin without a name' : `${name}@${version}`
+        const title = isPlain ? titleOf(request) : owner === reader ? label : `${label} of ${ownerToName(owner)}`
+        const remove = (): void => {
+          onRemove()
+          app.unpin(request, title, isLast)
+        }
+        return (
+          <button key={id} type="button" class="button danger" onClick={remove}>
+            {isPlain ? 'Remove from all machines' : `Remove ${title}`}
+          </button>
+        )
+      })}
+    </>
   )
 }
 

@@ -1,0 +1,184 @@
+/** `pinset ls` lists names. `pinset pin ls` lists CIDs, like `ipfs-cluster-ctl`. */
+import type { ListedRequest, PinsetClient } from '@pinset/client'
+import { LISTED_REQUEST, PIN } from '@pinset/endpoints'
+import type { PeerId, Pin } from '@pinset/interface'
+import { bytesText, countText, ownerToName, visibilityOf } from '@pinset/model'
+import { Command } from 'commander'
+
+import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { ownerOption, pinTypes } from '../options/arguments.ts'
+import { peerNames, someOf } from '../options/names.ts'
+import { PinNames } from '../options/pin-names.ts'
+import {
+  byName,
+  dateText,
+  NOTHING_PINNED,
+  pinText,
+  replicationText,
+  requestText,
+  tagsText,
+  untilText,
+  visible,
+} from '../output/format.ts'
+import { PUBLIC_COLUMN } from '../output/status-list.ts'
+import type { Column } from '../output/table.ts'
+
+/** A pin with more allocated peers shows their number. */
+const MOST_NAMES = 3
+
+/** The newest version of a name, or a request without a name. */
+interface Named extends ListedRequest {
+  readonly versions: number
+}
+
+type Row = Named | Pin
+
+/** A column that is left out if all its cells are `usual`. */
+interface ListColumn extends Column {
+  readonly cell: (row: Row) => string
+  readonly usual?: string | undefined
+}
+
+export function listCommand(context: Context): Command {
+  return new Command('ls')
+    .description('List all CIDs with the peers that keep them, or show everything about one pin')
+    .summary('List all CIDs, or show one pin')
+    .argument('[pin]', 'NAME, NAME@VERSION or CID of one pin')
+    .option(
+      '--filter <types>',
+      'types of pins, for scripts written for ipfs-cluster-ctl; here every pin has the type "pin"',
+      pinTypes,
+    )
+    .addOption(ownerOption())
+    .action(async (what: string | undefined, { filter = [] }: { readonly filter?: readonly string[] }) => {
+      if (filter.length > 0 && !filter.includes('all') && !filter.includes('pin')) return
+      await (what === undefined ? listPins(context) : showPin(context, what))
+    })
+}
+
+/** Other programs get the owner, the name, the CID, the versions, the bytes and the date, with tabs between them. */
+export async function listNames(context: Context): Promise<void> {
+  const client = await context.client()
+  const names = newestVersions(client.requests({ owner: context.options.owner, signal: context.signal }))
+  if (isTable(context)) return await printTable(context, client, names)
+  await context.printAll(
+    names,
+    ({ versions, ...request }) => ({ ...(LISTED_REQUEST.write(request) as object), versions }),
+    ({ owner, name, cid, versions, bytes, createdMs }) =>
+      [ownerToName(owner), visible(name), cid.toString(), versions, bytes, dateText(createdMs)].join('\t'),
+  )
+}
+
+/** The versions of a name arrive together, the newest first. */
+async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGenerator<Named> {
+  let newest: ListedRequest | undefined
+  let versions = 0
+  for await (const request of requests) {
+    if (request.name === '' || request.name !== newest?.name || request.owner !== newest.owner) {
+      if (newest !== undefined) yield { ...newest, versions }
+      ;[newest, versions] = [request, 0]
+    }
+    versions += 1
+  }
+  if (newest !== undefined) yield { ...newest, versions }
+}
+
+async function listPins(context: Context): Promise<void> {
+  if (context.options.owner !== undefined)
+    throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
+  const client = await context.client()
+  const pins = client.pins({ signal: context.signal })
+  if (isTable(context)) await printTable(context, client, pins)
+  else await context.printAll(pins, PIN.write, pinText)
+}
+
+function isTable({ json, io }: Context): boolean {
+  return !json && io.stdout.isTTY === true
+}
+
+async function printTable(context: Context, client: PinsetClient, all: AsyncIterable<Row>): Promise<void> {
+  const rows: Row[] = []
+  for await (const row of all) rows.push(row)
+  const [first] = rows
+  if (first === undefined) return context.note(NOTHING_PINNED)
+  const peers = await peerNames(client, { signal: context.signal })
+  const nowMs = Date.now()
+  const ownerOf = (row: Row): string => ('id' in row ? ownerToName(row.owner) : '')
+  const addedMs = (row: Row): number => ('id' in row ? row.createdMs : row.timestampMs)
+  const possible: readonly ListColumn[] = [
+    { title: 'NAME', least: 12, cell: ({ name }) => name },
+    { title: 'OWNER', least: 8, cell: ownerOf, usual: ownerOf(first) },
+    {
+      title: 'VERSIONS',
+      least: 8,
+      cell: (row) => ('id' in row && row.name !== '' ? `${row.versions}` : ''),
+      usual: '',
+    },
+    { title: 'SIZE', least: 8, cell: ({ bytes }) => (typeof bytes === 'number' ? bytesText(bytes) : ''), usual: '' },
+    { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
+    { title: 'PEERS', least: 8, cell: (row) => allocationsText(row, peers) },
+    { title: 'ADDED', least: 19, cell: (row) => dateText(addedMs(row)) },
+    { ...PUBLIC_COLUMN, cell: (row) => (visibilityOf(row) === 'public' ? 'yes' : 'no'), usual: 'no' },
+    { title: 'PARTIAL', least: 7, cell: (row) => ('id' in row && row.isPartial ? 'yes' : 'no'), usual: 'no' },
+    {
+      title: 'EXPIRES',
+      least: 13,
+      cell: ({ expireAtMs }) => (expireAtMs === null ? 'never' : untilText(expireAtMs, nowMs)),
+      usual: 'never',
+    },
+  ]
+  const columns = possible.filter(({ cell, usual }) => rows.some((row) => cell(row) !== usual))
+  const sorted = rows.toSorted((a, b) => byName(a, b) || ('id' in a ? 0 : addedMs(a) - addedMs(b)))
+  await context.printTable(
+    columns,
+    sorted.map((row) => columns.map(({ cell }) => cell(row))),
+  )
+}
+
+function allocationsText({ allocations }: Row, peers: ReadonlyMap<PeerId, string>): string {
+  if (allocations.length === 0) return 'all'
+  return allocations.length > MOST_NAMES ? countText(allocations.length, 'peer') : peersText(allocations, peers)
+}
+
+function peersText(peerIds: readonly PeerId[], peers: ReadonlyMap<PeerId, string>): string {
+  return peerIds
+    .map((peerId) => peers.get(peerId) ?? peerId)
+    .sort()
+    .join(', ')
+}
+
+/** Shows what the cluster does with the CID, which depends on all its requests. */
+async function showPin(context: Context, what: string): Promise<void> {
+  const client = await context.client()
+  const { signal } = context
+  const names = new PinNames(context, client)
+  const { cid, request } = await names.findWhole(what)
+  const merged = (await client.get(cid, { signal })).pin
+  const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
+  if (!isTable(context)) return await context.print(pin, PIN.write, pinText)
+  const [peers, requests, owner] = await Promise.all([
+    peerNames(client, { signal }),
+    names.requests({ cid }),
+    names.owner(),
+  ])
+  const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = pin
+  const bytes = requests[0]?.bytes ?? null
+  const fields: readonly (readonly [string, string])[] = [
+    ['NAME', pin.name],
+    ['CID', cid.toString()],
+    ['SIZE', bytes === null ? '' : bytesText(bytes)],
+    ['PEERS', max === -1 ? 'all' : peersText(pin.allocations, peers)],
+    ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
+    ['PREFERRED', peersText(pin.userAllocations, peers)],
+    ['VISIBILITY', visibilityOf(pin)],
+    ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
+    ['METADATA', tagsText(pin.metadata)],
+    ['KEPT FOR', someOf(requests.map((each) => requestText(each, owner))).join(', ')],
+    ['SOURCE', request?.source ?? ''],
+    ['ORIGINS', pin.origins.join(', ')],
+    ['ADDED', dateText(pin.timestampMs)],
+    ['EXPIRES', expireAtMs === null ? 'never' : `${untilText(expireAtMs, Date.now())}, ${dateText(expireAtMs)}`],
+  ]
+  for (const [title, text] of fields) if (text !== '') await context.write(`${title.padEnd(11)}  ${visible(text)}\n`)
+}

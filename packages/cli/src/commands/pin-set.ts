@@ -1,0 +1,96 @@
+/** `pinset pin set`. */
+import type { ListedRequest, RequestChange } from '@pinset/client'
+import { LISTED_REQUEST } from '@pinset/endpoints'
+import type { Pin } from '@pinset/interface'
+import { countText, visibilityOf } from '@pinset/model'
+import { Command, Option } from 'commander'
+
+import { CommandError, EXIT } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import type { PinFlags } from '../options/arguments.ts'
+import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags } from '../options/arguments.ts'
+import { type FoundPin, PinNames } from '../options/pin-names.ts'
+import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
+import { noteNewExpiry, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
+
+interface SetFlags extends PinFlags {
+  readonly mode?: Pin['mode']
+  readonly expiry: boolean
+  readonly keep?: number
+  readonly all?: boolean
+}
+
+export function setPinCommand(context: Context): Command {
+  return withChangeableFlags(new Command('set'), 'r')
+    .description(
+      'Change the given options of a pin. A name means its newest version; later versions inherit the options, except the expiry.',
+    )
+    .summary('Change the options of a pin')
+    .argument('<pin>', 'NAME, NAME@VERSION or CID of the pin')
+    .addOption(new Option('--no-expiry', 'keep the pin until somebody removes it').conflicts('expireIn'))
+    .addOption(modeOption())
+    .addOption(keepOption('keep this many versions, or all; removes older ones, now and with each new version'))
+    .option('--all', 'change all versions of the name')
+    .addOption(ownerOption())
+    .action((what: string, flags: SetFlags) => setPin(context, what, flags))
+}
+
+async function setPin(context: Context, what: string, flags: SetFlags): Promise<void> {
+  const client = await context.client()
+  const { signal } = context
+  const change: RequestChange = {
+    ...(await pinOptionsOf(flags, client, { signal })),
+    ...(flags.expiry ? {} : { expireAtMs: null }),
+    ...(flags.mode === undefined ? {} : { mode: flags.mode }),
+    ...(flags.keep === undefined ? {} : { keep: flags.keep }),
+  }
+  if (Object.keys(change).length === 0)
+    throw new CommandError('add an option to change, such as --public, --private, --replication or --keep')
+  const names = new PinNames(context, client)
+  const found = await names.findWhole(what, { isChange: true })
+  const before = await requestsOf(names, found, flags)
+  const changed: ListedRequest[] = []
+  // The newest version comes last, because its retention may remove the others.
+  for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change, { signal })).request)
+  for (const request of changed) {
+    await context.print(request, LISTED_REQUEST.write, () => visible(changeText(request, change)))
+    noteVainAllocations(context, flags, request)
+    noteNewExpiry(context, before, request)
+    const others = (await names.requests({ cid: request.cid })).filter(({ id }) => !before.some((own) => own.id === id))
+    noteStronger(context, flags, request, others)
+  }
+  const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
+  if (flags.private !== true || stillPublic[0] === undefined) return
+  const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)
+  context.note(
+    `${countText(stillPublic.length, 'other version is', 'other versions are')} still public; to change that: ${all}`,
+  )
+}
+
+async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Promise<readonly ListedRequest[]> {
+  const { cid, request, versions, hasNumber } = found
+  if ((request === undefined || hasNumber) && (flags.keep !== undefined || flags.all === true))
+    throw new CommandError(`${flags.all === true ? '--all' : '--keep'} needs a name, without a version`)
+  if (request !== undefined) return flags.all === true ? versions : [request]
+  const own = await names.ownRequests(cid)
+  if (own.length > 0) return own
+  throw new CommandError(`${cid.toString()} is not pinned; \`pinset pin add\` pins it`, { exitCode: EXIT.refused })
+}
+
+/** For example `site@3 is public: every IPFS node that knows the CID can get it`. */
+function changeText(request: ListedRequest, change: RequestChange): string {
+  const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs, keep } = request
+  const parts = [
+    (change.replicationFactorMin ?? change.replicationFactorMax) !== undefined &&
+      `is kept on ${replicationText({ min, max })}`,
+    change.userAllocations !== undefined && `prefers ${countText(request.userAllocations.length, 'peer')}`,
+    change.expireAtMs !== undefined &&
+      (expireAtMs === null ? 'never expires' : `expires at ${dateText(expireAtMs)} UTC`),
+    change.mode !== undefined && (request.mode === 'direct' ? 'keeps only its first block' : 'keeps all blocks'),
+    change.metadata !== undefined && `has the metadata ${tagsText(request.metadata)}`,
+    change.keep !== undefined && `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
+    change.visibility === 'public' && 'is public: every IPFS node that knows the CID can get it',
+    change.visibility === 'private' && 'is private: only members get it, but other nodes keep what they have fetched',
+  ]
+  return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`
+}

@@ -1,0 +1,245 @@
+/** `pinset rm`, and the same as `pinset pin rm`. They remove requests. The content stays while another request wants it. */
+import type { IpfsPath, ListedRequest, PinsetClient } from '@pinset/client'
+import type { Pin } from '@pinset/interface'
+import { countText, visibilityOf } from '@pinset/model'
+import { Command, Option } from 'commander'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as sleep } from 'node:timers/promises'
+
+import { CommandError, EXIT } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { keepOption, ownerOption } from '../options/arguments.ts'
+import { parseContent, someOf, tryParse } from '../options/names.ts'
+import { type FoundName, PinNames } from '../options/pin-names.ts'
+import { commandText, quoted, requestText, versionText } from '../output/format.ts'
+import { requestToPin, waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
+
+/** How long the command waits for the verification of a successor, without `--wait`. */
+const RELEASE_WAIT_MS = 3_000
+const RELEASE_PAUSE_MS = 100
+const FIND = { isChange: true, hint: 'nothing was removed; `pinset ls` lists the pins' }
+
+interface RemoveFlags extends WaitFlags {
+  readonly all?: boolean
+  readonly keep?: number
+  readonly successor?: string
+}
+
+type Removal =
+  | { readonly kind: 'request'; readonly request: ListedRequest }
+  | { readonly kind: 'old'; readonly name: string }
+  /** All requests of an owner for some content. They are not known for a path. */
+  | { readonly kind: 'content'; readonly content: CID | IpfsPath; readonly requests: readonly ListedRequest[] }
+
+interface Removed {
+  readonly pin: Pin
+  readonly requests: readonly ListedRequest[]
+  readonly revision: number
+}
+
+export function removeCommand(context: Context): Command {
+  const command = new Command('rm')
+    .description(
+      'Stop keeping files or folders on the machines of the cluster. Your own copies outside of the cluster stay. If one of several pins is not found, nothing is removed.',
+    )
+    .summary('Stop keeping files or folders')
+    .argument('<pin...>', 'NAME, NAME@VERSION, CID or path of the pin')
+    .addOption(
+      new Option('--all', 'remove all versions of a name; for a CID: the pins of all owners').conflicts('keep'),
+    )
+    .addOption(keepOption('remove all but the newest n complete versions, as soon as the newest is verified'))
+    .addOption(new Option('--old', 'the same as --keep 1').implies({ keep: 1 }))
+    .addOption(new Option('--successor <pin>', 'remove the pins as soon as this pin is verified').conflicts('keep'))
+    .addOption(ownerOption())
+    .action(async (wanted: readonly string[], flags: RemoveFlags) => {
+      await new Remover(context, await context.client(), flags).run(wanted)
+    })
+  return withWaitFlags(command)
+}
+
+class Remover {
+  readonly #context: Context
+  readonly #client: PinsetClient
+  readonly #names: PinNames
+  readonly #flags: RemoveFlags
+
+  constructor(context: Context, client: PinsetClient, flags: RemoveFlags) {
+    this.#context = context
+    this.#client = client
+    this.#names = new PinNames(context, client)
+    this.#flags = flags
+  }
+
+  async run(wanted: readonly string[]): Promise<void> {
+    const { keep } = this.#flags
+    if (keep === 0) throw new CommandError('--keep all removes nothing; write a number of versions')
+    const removals = await this.#findAll(wanted)
+    const successor = await this.#findSuccessor()
+    const removed: Removed[] = []
+    for (const removal of removals) {
+      try {
+        for await (const each of this.#remove(removal, successor)) removed.push(each)
+      } catch (error) {
+        if (removed.length > 0)
+          this.#context.note(`removed ${countText(removed.length, 'pin')}; stopped at ${labelOf(removal)}`)
+        throw error
+      }
+    }
+    const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
+    for (const each of removed) if (!staying.has(each)) await this.#report(each)
+  }
+
+  /** Finds all pins before one is removed, so that a wrong name changes nothing. Returns each request once. */
+  async #findAll(wanted: readonly string[]): Promise<readonly Removal[]> {
+    const found = new Map<string, Removal>()
+    for (const text of wanted)
+      for (const removal of await this.#find(text, wanted.length > 1))
+        found.set(removal.kind === 'request' ? removal.request.id : labelOf(removal), removal)
+    const removals = [...found.values()].filter(
+      (each) => each.kind !== 'request' || found.get(each.request.cid.toString())?.kind !== 'content',
+    )
+    return this.#flags.ifModifiedIndex === undefined ? removals : [await this.#asContent(removals)]
+  }
+
+  async #find(text: string, isOneOfMany: boolean): Promise<readonly Removal[]> {
+    const { keep, all = false } = this.#flags
+    const given = tryParse(() => parseContent(text))
+    if (typeof given === 'string' && keep === undefined) {
+      // Only the peer can find the CID of a path.
+      if (!isOneOfMany) return [{ kind: 'content', content: given, requests: [] }]
+      throw new CommandError(`nothing was removed: with several pins, name the CID of ${given}, not its path`)
+    }
+    const { request, ...found } = await this.#names.find(text, FIND)
+    const { cid, path, hasNumber } = found
+    if (path !== '') {
+      const remove = commandText('rm --old', this.#context.options.owner, request?.name ?? 'NAME')
+      throw new CommandError(
+        `nothing was removed, because a pin can only be removed as a whole. Add the folder again without ${path}, then run ${remove}`,
+      )
+    }
+    if (keep !== undefined && (request === undefined || hasNumber))
+      throw new CommandError('nothing was removed, because --old and --keep need a name, without a version')
+    if (request !== undefined) return this.#versionsOf({ ...found, request })
+    const { owner } = this.#context.options
+    const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
+    if (requests.length > 0 || !isOneOfMany) return [{ kind: 'content', content: cid, requests }]
+    throw new CommandError(`${cid.toString()} is not pinned; nothing was removed`, { exitCode: EXIT.refused })
+  }
+
+  /** A forgotten `--old` must not remove the backups of a year. */
+  #versionsOf({ request, versions, hasNumber }: FoundName): readonly Removal[] {
+    const { name } = request
+    if (this.#flags.keep !== undefined) return [{ kind: 'old', name }]
+    if (hasNumber || versions.length === 1) return [{ kind: 'request', request }]
+    if (this.#flags.all === true) return versions.toReversed().map((each) => ({ kind: 'request', request: each }))
+    const { owner } = this.#context.options
+    throw new CommandError(`nothing was removed, because ${name} has ${versions.length} versions`, {
+      details: [
+        `to keep only the newest: ${commandText('rm --old', owner, name)}`,
+        `to remove one: ${commandText('rm', owner, versionText(versions.at(-1) ?? request))}`,
+        `to remove all: ${commandText('rm --all', owner, name)}`,
+      ],
+    })
+  }
+
+  /** The modified index belongs to a CID. */
+  async #asContent([removal, ...others]: readonly Removal[]): Promise<Removal> {
+    if (removal?.kind === 'content' && others.length === 0) return removal
+    if (removal?.kind === 'request' && others.length === 0) {
+      const requests = await this.#names.ownRequests(removal.request.cid)
+      if (requests.length === 1) return { kind: 'content', content: removal.request.cid, requests }
+    }
+    throw new CommandError('--if-modified-index takes only one pin, because each CID has another index; name the CID')
+  }
+
+  async #findSuccessor(): Promise<ListedRequest | undefined> {
+    if (this.#flags.successor === undefined) return undefined
+    const { cid, request } = await this.#names.findWhole(this.#flags.successor, FIND)
+    const successor = request ?? (await this.#names.ownRequests(cid))[0]
+    if (successor !== undefined) return successor
+    throw new CommandError(`the successor ${cid.toString()} is not pinned; pin it first`, { exitCode: EXIT.refused })
+  }
+
+  async *#remove(removal: Removal, successor: ListedRequest | undefined): AsyncGenerator<Removed> {
+    const { signal, options } = this.#context
+    if (removal.kind === 'request') {
+      const { revision } = await this.#client.rmRequest(removal.request.id, { successor: successor?.id, signal })
+      return yield { pin: requestToPin(removal.request), requests: [removal.request], revision }
+    }
+    if (removal.kind === 'content') {
+      // Without an owner, the call of an administrator removes the requests of all owners.
+      const owner = this.#flags.all === true ? options.owner : await this.#names.owner()
+      const write = { ...writeOptions(this.#context, this.#flags), owner, successor: successor?.cid }
+      return yield { ...(await this.#client.unpin(removal.content, write)), requests: removal.requests }
+    }
+    const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep, signal })
+    if (old.length === 0) this.#context.note(`${removal.name} has no older versions to remove`)
+    for (const request of old.toSorted((a, b) => a.version - b.version))
+      yield { pin: requestToPin(request), requests: [request], revision: 0 }
+  }
+
+  /** @returns the pins that still wait for their successor. */
+  async #waitForRelease(removed: readonly Removed[]): Promise<ReadonlySet<Removed>> {
+    const { wait = false, waitTimeout = Infinity } = this.#flags
+    const untilMs = performance.now() + (wait ? waitTimeout : RELEASE_WAIT_MS)
+    const staying = new Set(removed)
+    const isWaiting = async ({ pin, requests, revision }: Removed): Promise<boolean> =>
+      (await this.#names.requests({ cid: pin.cid, minRevision: revision })).some(
+        ({ id, successor }) => successor !== null && (requests.length === 0 || requests.some((own) => own.id === id)),
+      )
+    for (; ; await sleep(RELEASE_PAUSE_MS, undefined, { signal: this.#context.signal })) {
+      for (const each of staying) if (!(await isWaiting(each))) staying.delete(each)
+      if (staying.size === 0) return staying
+      if (performance.now() > untilMs) break
+      if (wait) this.#context.progress.show('waiting until the new version is verified')
+    }
+    const text = `${countText(staying.size, 'old version stays', 'old versions stay')} until the new version is complete and verified; the cluster then removes ${staying.size === 1 ? 'it' : 'them'} by itself. \`pinset status\` shows the progress`
+    if (wait) throw new CommandError(text, { exitCode: EXIT.timedOut })
+    this.#context.note(text)
+    return staying
+  }
+
+  async #report({ pin, requests, revision }: Removed): Promise<void> {
+    const context = this.#context
+    const flags = this.#flags
+    context.progress.remove()
+    const rest = await this.#names.requests({ cid: pin.cid, minRevision: revision })
+    // At this moment, the status still shows peers that have the pin.
+    if (context.io.stdout.isTTY === true && !context.json && flags.status && (flags.wait !== true || rest.length > 0))
+      for (const request of requests.length > 0 ? requests : [pin]) context.note(await this.#undoText(request, rest))
+    else {
+      const wait = flags.wait === true && rest.length === 0
+      await waitAndPrint(context, this.#client, { ...flags, wait }, { pin, revision, target: 'unpinned' })
+    }
+    if (rest.length === 0) return
+    const owner = await this.#names.owner()
+    const others = someOf(rest.map((request) => requestText(request, owner))).join(', ')
+    context.note(`the content stays, because ${others} ${rest.length === 1 ? 'wants' : 'want'} it`)
+  }
+
+  async #undoText(removed: ListedRequest | Pin, rest: readonly ListedRequest[]): Promise<string> {
+    const { name, mode, replicationFactorMin: min, replicationFactorMax: max } = removed
+    const cid = removed.cid.toString()
+    const reader = await this.#names.owner()
+    const owner = 'id' in removed ? removed.owner : reader
+    const hasVersions = name !== '' && (await this.#names.requests({ name, owner, limit: 1 })).length > 0
+    const isSimple = !('id' in removed) || (!hasVersions && removed.version <= 1 && owner === reader)
+    const text = `removed ${isSimple || name === '' ? name || cid : requestText(removed, reader)}`
+    // `pin add` would change that request.
+    if (rest.some((other) => other.name === name && other.owner === owner)) return text
+    const words = [
+      `pin add ${cid}`,
+      name !== '' && `--name ${quoted(name)}`,
+      max !== -1 && `--replication ${min === max ? min : `${min}..${max}`}`,
+      mode === 'direct' && '--mode direct',
+      `--${visibilityOf(removed)}`,
+    ]
+    const undo = commandText(words.filter(Boolean).join(' '), owner === reader ? this.#context.options.owner : owner)
+    return `${text}; to keep it again${hasVersions ? ', as the newest version' : ''}: ${undo}`
+  }
+}
+
+function labelOf(removal: Removal): string {
+  if (removal.kind === 'request') return versionText(removal.request)
+  return removal.kind === 'old' ? removal.name : removal.content.toString()
+}

@@ -1,0 +1,128 @@
+/** `pinset versions`, `pinset diff` and `pinset rollback`. */
+import type { ListedRequest } from '@pinset/client'
+import { LISTED_REQUEST } from '@pinset/endpoints'
+import { bytesText, countText, ownerToName, visibilityOf } from '@pinset/model'
+import { Command, InvalidArgumentError } from 'commander'
+
+import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import type { ReadFlags } from '../files/download.ts'
+import { example, ifNewestOption, ownerOption } from '../options/arguments.ts'
+import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
+import { PinNames } from '../options/pin-names.ts'
+import { dateText, untilText, versionText, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
+import { blockTimeoutOption } from './read.ts'
+
+const COLUMNS: readonly Column[] = [
+  { title: 'VERSION', least: 7 },
+  { title: 'ADDED', least: 19 },
+  { title: 'SIZE', least: 8 },
+  { title: 'CID', least: 16 },
+  { title: '', least: 60 },
+]
+
+export function versionsCommand(context: Context): Command {
+  const command = new Command('versions')
+    .description('List the versions of a name, the oldest first. Other commands take a version as NAME@VERSION.')
+    .summary('List the versions of a name')
+    .argument('<pin>', 'the name')
+    .addOption(ownerOption())
+    .action((name: string) => listVersions(context, name))
+  return example(command, 'pinset versions photos', 'pinset get photos@2 -o old-photos')
+}
+
+async function listVersions(context: Context, text: string): Promise<void> {
+  const names = new PinNames(context, await context.client())
+  const { request, versions } = await names.findVersions(text)
+  const oldestFirst = versions.toReversed()
+  if (context.json) {
+    for (const version of oldestFirst) await context.print(version, LISTED_REQUEST.write, String)
+    return
+  }
+  const isTerminal = context.io.stdout.isTTY === true
+  const { name, owner, keep, source } = versions[0] ?? request
+  const rows = oldestFirst.map((version, at) => {
+    const size = version.bytes === null ? '' : isTerminal ? bytesText(version.bytes) : `${version.bytes}`
+    const remarks = remarksOn(version, oldestFirst.slice(0, at))
+    return [`${version.version}`, dateText(version.createdMs), size, version.cid.toString(), remarks]
+  })
+  await context.printTable(COLUMNS, rows)
+  if (!isTerminal) return
+  const facts = [
+    owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,
+    source !== '' && `comes from ${source}`,
+    `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
+  ]
+  context.note(`${name} ${facts.filter(Boolean).join(', and ')}`)
+}
+
+function remarksOn(version: ListedRequest, older: readonly ListedRequest[]): string {
+  const same = older.findLast(({ cid }) => cid.equals(version.cid))
+  const remarks = [
+    version.isPartial && 'partial',
+    visibilityOf(version) === 'public' && 'public',
+    same !== undefined && `same as ${same.version}`,
+    version.successor !== null && 'to be removed',
+    version.expireAtMs !== null && `expires ${untilText(version.expireAtMs, Date.now())}`,
+  ]
+  return remarks.filter(Boolean).join(', ')
+}
+
+export function diffCommand(context: Context): Command {
+  const command = new Command('diff')
+    .description(
+      'List the files that were added, removed or changed between two versions. With only a name, compare its last two versions.',
+    )
+    .summary('Show which files differ between two versions')
+    .argument('<old>', 'NAME, NAME@VERSION or CID, and perhaps a path in it')
+    .argument('[pin]', 'the same for the new content; by default the newest version')
+    .addOption(blockTimeoutOption())
+    .addOption(ownerOption())
+    .action(async (old: string, next: string | undefined, flags: ReadFlags) => {
+      await (await import('../files/diff.ts')).diff(context, old, next, flags)
+    })
+  return example(command, 'pinset diff photos', 'pinset diff photos@1 photos@3', 'pinset diff photos@1/2024')
+}
+
+export function rollbackCommand(context: Context): Command {
+  const command = new Command('rollback')
+    .description('Make the content of an old version the newest version again. This adds a version.')
+    .summary('Go back to an old version')
+    .argument('<pin>', 'NAME or NAME@VERSION')
+    .argument('[version]', 'its number; by default the last complete version with other content', versionNumber)
+    .addOption(ifNewestOption())
+    .addOption(ownerOption())
+    .action((name: string, version: number | undefined, flags: IfNewestFlags) =>
+      rollback(context, name, version, flags),
+    )
+  return example(command, 'pinset rollback site', 'pinset rollback site 3')
+}
+
+async function rollback(
+  context: Context,
+  text: string,
+  number: number | undefined,
+  flags: IfNewestFlags,
+): Promise<void> {
+  const client = await context.client()
+  const names = new PinNames(context, client)
+  const { request: found, versions, hasNumber } = await names.findVersions(text, { isChange: true })
+  if (hasNumber && number !== undefined) throw new CommandError('give the version once: NAME@VERSION, or NAME VERSION')
+  const { name } = found
+  const version = hasNumber ? found.version : number
+  const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags), signal: context.signal }
+  const { request } = await explainingConflict(names, name, flags, () => client.rollback(name, options))
+  const old = version ?? versions.find(({ cid }) => cid.equals(request.cid))?.version
+  const result = versions.some(({ id }) => id === request.id)
+    ? `nothing has changed: ${versionText(request)} has this content already`
+    : `${versionText(request)} is the newest version, with the content of version ${old ?? request.cid.toString()}`
+  await context.print(request, LISTED_REQUEST.write, () =>
+    visible(visibilityOf(request) === 'public' ? `${result}; it is public` : result),
+  )
+}
+
+function versionNumber(text: string): number {
+  if (/^[1-9]\d{0,14}$/u.test(text)) return Number(text)
+  throw new InvalidArgumentError('it takes a number that `pinset versions` shows')
+}

@@ -1,0 +1,47 @@
+/** `--if-newest`: lets two deployments notice each other. */
+import type { ListedRequest } from '@pinset/client'
+import { ownerToName } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { CommandError, EXIT } from '../command-error.ts'
+import { dateText, versionText } from '../output/format.ts'
+import type { PinNames } from './pin-names.ts'
+
+export interface IfNewestFlags {
+  readonly ifNewest?: CID | 'none'
+}
+
+/** The option for the client. */
+export function ifNewestOf({ ifNewest }: IfNewestFlags): CID | null | undefined {
+  return ifNewest === 'none' ? null : ifNewest
+}
+
+/** Runs a write that has the condition, and explains a conflict. */
+export async function explainingConflict<Value>(
+  names: PinNames,
+  name: string,
+  flags: IfNewestFlags,
+  write: () => Promise<Value>,
+): Promise<Value> {
+  try {
+    return await write()
+  } catch (error) {
+    const isConflict = (error as { readonly code?: string }).code === 'ERR_CONFLICT'
+    if (!isConflict || flags.ifNewest === undefined) throw error
+    const [newest] = await names.requests({ name, owner: await names.owner(), limit: 1 })
+    const present = newest?.cid.toString() ?? 'none'
+    if (present === flags.ifNewest.toString()) throw error
+    const reason = newest === undefined ? `${name} has no version` : movedText(newest)
+    throw new CommandError(`no version was added, because ${reason}. To go on from there, use --if-newest ${present}`, {
+      cause: error,
+      exitCode: EXIT.refused,
+    })
+  }
+}
+
+function movedText(newest: ListedRequest): string {
+  const { owner, name, cid, createdMs, source } = newest
+  const who = owner === '' ? 'an administrator' : ownerToName(owner)
+  const details = [versionText(newest), `${dateText(createdMs)} UTC`, ...(source === '' ? [] : [`source ${source}`])]
+  return `${who} has moved ${name} to ${cid.toString()} (${details.join(', ')})`
+}

@@ -1,0 +1,95 @@
+/** Tells people when a pin is not what they may expect. */
+import type { ListedRequest } from '@pinset/client'
+import type { Pin } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
+
+import type { Context } from '../context.ts'
+import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
+import { commandText, dateText, replicationText, requestText, versionText } from './format.ts'
+
+/** A CID may have the requests of thousands of owners. */
+const MOST_NOTES = 3
+
+/** If all peers keep the pin, there is nothing to choose. */
+export function noteVainAllocations(
+  context: Context,
+  flags: PinFlags,
+  { allocations }: Pick<Pin, 'allocations'>,
+): void {
+  if (flags.allocations !== undefined && allocations.length === 0)
+    context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
+}
+
+/** Users expect that a pin by CID is public. */
+export function notePrivate(context: Context, flags: VisibilityFlags, { cid, visibility }: Pin): void {
+  if (visibility !== 'private' || flags.private === true || context.json || context.io.stdout.isTTY !== true) return
+  const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
+  context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
+}
+
+/** @param before - includes the request as it was, unless it is new. */
+export function noteNewExpiry(context: Context, before: readonly ListedRequest[], request: ListedRequest): void {
+  if (request.expireAtMs === null || !before.some(({ id, expireAtMs }) => id === request.id && expireAtMs === null))
+    return
+  const undo = commandText('pin set --no-expiry', context.options.owner, versionText(request))
+  context.note(
+    `${versionText(request)} was permanent, and now expires at ${dateText(request.expireAtMs)} UTC; to keep it: ${undo}`,
+  )
+}
+
+/** The strongest request for a CID counts. Names the requests that overrule an option of this command. @param all - the requests for the same CID. */
+export function noteStronger(
+  context: Context,
+  flags: PinFlags & { readonly mode?: Pin['mode'] },
+  request: ListedRequest,
+  all: readonly ListedRequest[],
+): void {
+  const notes = all.flatMap((other) => {
+    const found = strongerOptions(flags, request, other)
+    if (found.length === 0) return []
+    const owner = other.owner === request.owner ? context.options.owner : other.owner
+    const change = commandText(`pin set ${found.map(({ option }) => option).join(' ')}`, owner, versionText(other))
+    const effects = found.map(({ effect }) => effect).join(', and ')
+    return `${requestText(other, request.owner)} has the same content and still counts: ${effects}; to change that: ${change}`
+  })
+  for (const note of notes.slice(0, MOST_NOTES)) context.note(note)
+}
+
+function strongerOptions(
+  flags: PinFlags & { readonly mode?: Pin['mode'] },
+  request: ListedRequest,
+  other: ListedRequest,
+): readonly { readonly effect: string; readonly option: string }[] {
+  const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs } = request
+  const wanted = { min: other.replicationFactorMin, max: other.replicationFactorMax }
+  const hasFactors = (flags.replication ?? flags.replicationMin ?? flags.replicationMax) !== undefined
+  const checks = [
+    {
+      isStronger: hasFactors && max !== -1 && (wanted.max === -1 || wanted.max > max || wanted.min > min),
+      effect: `it is kept on ${replicationText(wanted)}`,
+      option: `--replication ${min === max ? min : `${min}..${max}`}`,
+    },
+    {
+      isStronger: flags.expireIn !== undefined && (other.expireAtMs ?? Infinity) > (expireAtMs ?? Infinity),
+      effect: other.expireAtMs === null ? 'it never expires' : `it stays until ${dateText(other.expireAtMs)} UTC`,
+      option: `--expire-in ${durationText(flags.expireIn ?? 0)}`,
+    },
+    {
+      isStronger: flags.mode === 'direct' && other.mode !== 'direct',
+      effect: 'it keeps all blocks',
+      option: '--mode direct',
+    },
+    {
+      isStronger: flags.private === true && visibilityOf(other) === 'public',
+      effect: 'it is public',
+      option: '--private',
+    },
+  ]
+  return checks.filter(({ isStronger }) => isStronger)
+}
+
+function durationText(milliseconds: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, m: 60_000 }
+  const [unit, length] = Object.entries(units).find(([, each]) => milliseconds % each === 0) ?? ['s', 1000]
+  return `${milliseconds / length}${unit}`
+}

@@ -1,0 +1,214 @@
+/** `NAME@VERSION`, owners, and the commands that list, change and remove versions. */
+import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { startSharedApi } from '../../api/test/api-fixture.ts'
+import { cidOf } from '../../api/test/fake-cluster.ts'
+import { against, jsonLines } from './cli-fixture.ts'
+import { TestWindow } from './terminal.ts'
+
+const fixture = await startSharedApi()
+const { cluster } = fixture
+const pinset = against(fixture)
+const inWindow = (line: string): Promise<string> =>
+  new TestWindow({ columns: 200, env: { PINSET_API: fixture.url } }).run(line)
+
+/** Adds a version that is a file with this text. @returns its CID. */
+async function version(name: string, text: string, options: Partial<PinRequest> = {}): Promise<string> {
+  const cid = await cidOf(text)
+  cluster.files.set(cid.toString(), Buffer.from(text))
+  await cluster.addVersion({ visibility: 'private', ...options, cid, name })
+  return cid.toString()
+}
+
+/** Such as `alice/site@2`, from the rows of the cluster. */
+function stored(isSelected: (request: PinRequest) => boolean = () => true): string[] {
+  return [...cluster.records.values()]
+    .flatMap(({ requests }) => requests.filter(isSelected))
+    .map(({ owner, name, version: number }) => `${owner && `${owner}/`}${name}@${number}`)
+    .sort()
+}
+
+const failure = (code: number, text: string): object => ({ code, stderr: expect.stringContaining(text) })
+
+describe('NAME@VERSION', () => {
+  it('names a version in every command, and a name alone means the newest', async () => {
+    const [old, newest] = [await version('site', 'old'), await version('site', 'new')]
+    expect(await pinset(['cat', 'site'])).toEqual({
+      code: 0,
+      stdout: 'new',
+      stderr: 'the newest of 2 versions is site@2, added 2026-01-01 00:00:00\n',
+    })
+    expect(await pinset(['cat', 'site@1'])).toEqual({ code: 0, stdout: 'old', stderr: '' })
+    for (const command of [['status'], ['retry'], ['pin', 'ls'], ['ls'], ['link']]) {
+      expect((await pinset([...command, 'site@1'])).stdout, command.join()).toContain(old)
+      expect((await pinset([...command, 'site'])).stdout, command.join()).toContain(newest)
+    }
+    await pinset(['verify', 'site@1'])
+    expect(JSON.stringify(cluster.calls.at(-1))).toContain(old)
+    expect(await pinset(['cat', 'site@3'])).toMatchObject(failure(1, 'no version 3; `pinset versions site` lists'))
+  })
+
+  it('leaves names with @ and / usable', async () => {
+    for (const text of ['first', 'second']) await version('a', text)
+    for (const name of ['a@1', 'me@example.org', 'b@1/c']) await version(name, name)
+    const expected = { 'a@1': 'a@1', 'a@01': 'first', 'a@1@1': 'a@1', 'me@example.org@1': 'me@example.org' }
+    for (const [typed, text] of Object.entries({ ...expected, 'b@1/c': 'b@1/c', 'a@2/': 'second' }))
+      expect((await pinset(['cat', typed])).stdout, typed).toBe(text)
+  })
+
+  it('warns about a partial version', async () => {
+    await version('photos', 'all')
+    await version('photos', 'some', { isPartial: true })
+    expect((await pinset(['cat', 'photos'])).stderr).toMatch(/photos@2 is partial: .* complete version is photos@1\n/u)
+  })
+})
+
+describe('owners', () => {
+  it('cannot change what a name of the administrators means', async () => {
+    await version('site', 'ours')
+    for (const name of ['site', 'site@1', 'site/']) await version(name, 'theirs', { owner: 'bob' })
+    for (const typed of ['site', 'site@1', 'site/']) expect((await pinset(['cat', typed])).stdout).toBe('ours')
+    expect((await pinset(['cat', 'site', '--owner', 'bob'])).stdout).toBe('theirs')
+    expect((await pinset(['cat', 'site', '--owner', 'local'])).stdout).toBe('ours')
+  })
+
+  it('need --owner for every change by an administrator', async () => {
+    const [old, cid] = [await version('site', '1', { owner: 'bob' }), await version('site', '2', { owner: 'bob' })]
+    expect((await pinset(['cat', 'site'])).stderr).toContain('site@2 of bob')
+    const changes = ['rm site@1', 'rm site --old', `rm ${cid}`, 'rollback site', `pin update site ${old}`]
+    for (const line of [...changes, 'pin set site --public', `pin set ${cid} --public`])
+      expect(await pinset(line.split(' ')), line).toMatchObject(failure(1, 'belongs to bob; add --owner bob'))
+    expect(stored()).toEqual(['bob/site@1', 'bob/site@2'])
+
+    await pinset(['rollback', 'site', '--owner', 'bob'])
+    await pinset(['rm', 'site@1', '--owner', 'bob'])
+    expect(stored()).toEqual(['bob/site@2', 'bob/site@3'])
+  })
+
+  it('keep their pins after rm CID, unless it has --all', async () => {
+    const cid = await version('theirs', 'x', { owner: 'bob' })
+    await version('ours', 'x')
+    expect((await pinset(['rm', cid, '--wait'])).stderr).toBe('the content stays, because theirs@1 of bob wants it\n')
+    expect(stored()).toEqual(['bob/theirs@1'])
+    await pinset(['rm', cid, '--all'])
+    expect(stored()).toEqual([])
+  })
+})
+
+describe('rm', () => {
+  it('removes several versions only with --all', async () => {
+    for (const text of ['1', '2', '3']) await version('photos', text)
+    expect((await pinset(['rm', 'photos'])).stderr).toMatch(/photos has 3 versions\n.*--old.*\n.*photos@1.*\n.*--all/u)
+    await pinset(['rm', 'photos@2'])
+    expect(stored()).toEqual(['photos@1', 'photos@3'])
+    await pinset(['rm', 'photos', '--all'])
+    expect(stored()).toEqual([])
+  })
+
+  it('--keep leaves the old versions to the cluster, and says so', async () => {
+    for (const text of ['1', '2', '3']) await version('photos', text)
+    expect((await pinset(['rm', 'photos', '--keep', '3'])).stderr).toBe('photos has no older versions to remove\n')
+    expect(await pinset(['rm', 'photos@2', '--old'])).toMatchObject(failure(1, 'need a name, without a version'))
+    const ran = await pinset(['rm', 'photos', '--keep', '2', '--wait', '--wait-timeout', '1ms'])
+    expect(ran).toMatchObject(failure(62, '1 old version stays until'))
+    expect(stored(({ successor }) => successor !== undefined)).toEqual(['photos@1'])
+  })
+
+  it('prints a command that brings the pin back, with its owner and its options', async () => {
+    const options = { owner: 'bob', replicationFactorMin: 1, replicationFactorMax: 2, visibility: 'private' } as const
+    const cid = await version('site', '1', options)
+    await version('site', '2', options)
+    const screen = await inWindow('pinset rm site@1 --owner bob')
+    const [, undo = ''] = /^removed site@1; to keep it again, as the newest version:\s`(.*)`$/u.exec(screen) ?? []
+    await inWindow(undo)
+    expect(cluster.records.get(cid)?.requests, screen).toMatchObject([{ ...options, name: 'site' }])
+  })
+})
+
+describe('ls and versions', () => {
+  it('show each name with its versions and its size, and the owners if there are several', async () => {
+    await version('site', '1', { bytes: 1000 })
+    const cid = await version('site', '2', { bytes: 2000 })
+    await version('preview', '2')
+    const table = async (line: string): Promise<string[]> =>
+      (await inWindow(line)).split('\n').map((row) => row.replace(/baf\w+/u, 'CID').replaceAll(/ +/gu, ' '))
+    expect(await table('pinset ls')).toEqual([
+      'NAME VERSIONS SIZE CID PEERS ADDED',
+      'preview 1 2.0 kB CID all 2026-01-01 00:00:00',
+      'site 2 2.0 kB CID all 2026-01-01 00:00:00',
+    ])
+    await version('site', '1', { isPartial: true, keep: 5, source: 'nas:/srv/site' })
+    expect(await table('pinset versions site')).toEqual([
+      'VERSION ADDED SIZE CID',
+      '1 2026-01-01 00:00:00 1.0 kB CID',
+      '2 2026-01-01 00:00:00 2.0 kB CID',
+      '3 2026-01-01 00:00:00 1.0 kB CID partial, same as 1',
+      'site comes from nas:/srv/site, and keeps 5 versions',
+    ])
+
+    await version('site', '2', { owner: 'bob' })
+    expect((await table('pinset ls'))[0]).toMatch(/^NAME OWNER .* PARTIAL$/u)
+    expect((await pinset(['ls', '--owner', 'bob'])).stdout).toBe(`bob\tsite\t${cid}\t1\t2000\t2026-01-01 00:00:00\n`)
+    expect(jsonLines(await pinset(['ls', '--json'])).map(({ versions }) => versions)).toEqual([1, 3, 1])
+    expect(jsonLines(await pinset(['versions', 'site', '--json'])).map(({ bytes }) => bytes)).toEqual([
+      1000, 2000, 1000,
+    ])
+  })
+})
+
+describe('rollback and pin update', () => {
+  it('go back to the version before, or to the given one', async () => {
+    for (const text of ['1', '2', '3']) await version('site', text)
+    expect((await pinset(['rollback', 'site'])).stdout).toBe(
+      'site@4 is the newest version, with the content of version 2\n',
+    )
+    expect(jsonLines(await pinset(['rollback', 'site', '1', '--json']))).toMatchObject([{ version: 5 }])
+    expect((await pinset(['rollback', 'site@1'])).stdout).toMatch(/^nothing has changed: site@5/u)
+    expect((await pinset(['cat', 'site'])).stdout).toBe('1')
+  })
+
+  it('say who has moved the name, if --if-newest does not match', async () => {
+    const known = await version('site', '1', { owner: 'bob' })
+    const moved = await version('site', '2', { owner: 'bob', source: 'ci:/build' })
+    const message = `bob has moved site to ${moved} (site@2, 2026-01-01 00:00:00 UTC, source ci:/build)`
+    for (const command of [
+      ['rollback', 'site'],
+      ['pin', 'update', 'site', (await cidOf('3')).toString()],
+    ]) {
+      const line = [...command, '--owner', 'bob', '--if-newest']
+      const before = stored()
+      expect(await pinset([...line, known])).toMatchObject(failure(2, message))
+      expect(await pinset([...line, 'none'])).toMatchObject(failure(2, `use --if-newest ${moved}`))
+      expect(stored()).toEqual(before)
+    }
+    expect((await pinset(['rollback', 'site', '--owner', 'bob', '--if-newest', moved])).code).toBe(0)
+  })
+})
+
+describe('pin add and pin set', () => {
+  it('name the stronger pin, and a command that changes it', async () => {
+    const cid = await cidOf('x')
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'site', owner: 'bob', visibility: 'public' })
+    const { stderr } = await pinset(['pin', 'add', cid.toString(), '-r', '1', '--expire-in', '2d', '--private'])
+    const change = 'pin set --replication 1 --expire-in 2d --private --owner bob site@1'
+    expect(stderr).toBe(
+      `site@1 of bob has the same content and still counts: it is kept on all peers, and it never expires, and it is public; to change that: \`pinset ${change}\`\n`,
+    )
+    expect((await pinset(change.split(' '))).stderr).toContain('site@1 was permanent, and now expires')
+    expect(cluster.records.get(cid.toString())?.pin).toMatchObject({ replicationFactorMax: 1, visibility: 'private' })
+  })
+
+  it('change the newest version, and all versions only with --all', async () => {
+    for (const text of ['1', '2', '3']) await version('site', text, { visibility: 'public' })
+    const stillPublic = (): string[] => stored(({ visibility }) => visibility === 'public')
+    expect((await pinset(['pin', 'set', 'site', '--private'])).stderr).toContain('2 other versions are still public')
+    expect(stillPublic()).toEqual(['site@1', 'site@2'])
+    await pinset(['pin', 'set', 'site', '--private', '--all'])
+    expect(stillPublic()).toEqual([])
+
+    expect((await pinset(['pin', 'set', 'site', '--keep', '2'])).stdout).toBe('site keeps 2 versions\n')
+    expect(stored(({ successor }) => successor !== undefined)).toEqual(['site@1'])
+    expect(await pinset(['pin', 'set', 'site'])).toMatchObject(failure(1, 'add an option to change'))
+  })
+})
