@@ -48,7 +48,8 @@ export async function startOwnersPeer() {
     const parts = multipart(Object.entries(files).map(([path, content]) => ({ path, content })))
     const response = await ask(user, `POST /add?wrap-with-directory=true&cid-version=1&${query}`, parts)
     const entries = lines(response) as { readonly name: string; readonly cid: string }[]
-    if (entries.at(-1)?.name !== '') throw new Error(`the upload has failed: ${response.text}`)
+    if (entries.at(-1)?.name !== '')
+      throw new Error(`the upload has failed: ${response.text} ${response.trailers['x-stream-error']}`)
     return Object.fromEntries(entries.map(({ name, cid }) => [name, cid]))
   }
   const stop = async (): Promise<void> => {

@@ -21,7 +21,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility pins countPins getPin statusAll status recover recoverAll
-      exportRequests requests changeRequest rmRequest prune rollback file signedFile list blocks
+      usage exportRequests requests changeRequest rmRequest prune rollback file signedFile list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'metrics',
@@ -91,7 +91,33 @@ async function removePinsOfAlice(): Promise<void> {
     await cluster.unpin(cid, { owner: 'alice' })
 }
 
+/** Notes each read that walks through the pins of all owners. */
+const scans: unknown[] = []
+const [state, statusAll] = [cluster.state.bind(cluster), cluster.statusAll.bind(cluster)]
+cluster.statusAll = (filter) => {
+  if (filter?.cids === undefined && filter?.statuses === undefined) scans.push('statusAll')
+  return statusAll(filter)
+}
+cluster.state = async (options) => {
+  const view = await state(options)
+  const [pins, requests] = [view.pins.bind(view), view.requests.bind(view)]
+  view.pins = (range) => {
+    if (range?.select?.by !== 'owner' && range?.select?.by !== 'name') scans.push(range)
+    return pins(range)
+  }
+  view.requests = (select, reading) => {
+    if (select.by === 'name' && select.name === undefined) scans.push(select)
+    return requests(select, reading)
+  }
+  return view
+}
+
 describe('the routes for users who see only their own pins', () => {
+  it('differ from those for the scope read, which walk through all pins and show them', async () => {
+    expect((await ask('reader', 'GET /allocations')).text).toContain('hush')
+    expect(scans.splice(0)).toHaveLength(1)
+  })
+
   it.each(ROUTES)(
     '$api $name tells nothing about the pin of another owner, and leaves it',
     async ({ api, name, route }) => {
@@ -117,6 +143,7 @@ describe('the routes for users who see only their own pins', () => {
         else expect(comparable(shared, name)).toEqual(comparable(await respond(unknown), name))
       }
       expect(await requestsOfBob()).toEqual(before)
+      expect(scans.splice(0)).toEqual([])
     },
   )
 })

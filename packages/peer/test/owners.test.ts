@@ -1,6 +1,9 @@
 /** What each scope sees and may do on a real peer. alice and bob pin one CID together. */
 import { signedPath } from '@pinset/endpoints'
 import { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { type IncomingMessage, request } from 'node:http'
+import { text } from 'node:stream/consumers'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { json, lines, multipart } from '../../api/test/api-fixture.ts'
@@ -219,5 +222,26 @@ describe('a token that can only add', () => {
     expect(await statusOf('ci', pin)).toBe(200)
     expect(await versions()).toEqual(before)
     for (const cid of [first, second]) expect(await statusOf('alice', `DELETE /pins/${cid}`)).toBe(200)
+  })
+})
+
+describe('an upload that is larger than the rest of the quota', () => {
+  const MIB = 1 << 20
+  it.each([
+    ['api', '/add'],
+    ['ipfsProxy', '/api/v0/add'],
+    ['ipfsProxy', '/api/v0/block/put'],
+  ] as const)('is refused by %s %s before its end', async (api, path) => {
+    await cluster.users.setQuota('ci', { maxBytes: MIB / 4 })
+    const { headers, body } = multipart([{ path: 'large', content: 'x'.repeat(MIB) }])
+    const authorization = `Bearer ${peer.tokens.ci}`
+    const sent = request(`${peer.urls[api]}${path}`, { method: 'POST', headers: { ...headers, authorization } })
+    // The upload never ends, because its last boundary is missing.
+    sent.on('error', () => {}).write(String(body).slice(0, -100))
+    const [response] = (await once(sent, 'response')) as [IncomingMessage]
+    const refusal = `${await text(response)}${response.trailers['x-stream-error']}`
+    sent.destroy()
+    expect(refusal).toMatch(/too large for the quota of alice, which has .* left; remove some pins/u)
+    await cluster.users.setQuota('ci', { maxBytes: null })
   })
 })

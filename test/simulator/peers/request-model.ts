@@ -24,7 +24,9 @@ export function withRequest(
     : versions.find(({ createdMs }) => createdMs === (given.createdMs || Math.max(...times)))
   if (old?.mode === 'recursive' && given.mode === 'direct') return null
 
-  const request = { ...given, visibility: given.visibility ?? (old ?? strongest(before))?.visibility }
+  const own = strongest({ ...before, requests: before.requests.filter(({ owner }) => owner === given.owner) })
+  const ofOthers = strongest(before)?.visibility === 'private' ? ({ visibility: 'private' } as const) : undefined
+  const request = { ...given, visibility: given.visibility ?? (old ?? own ?? ofOthers)?.visibility }
   if (old !== undefined && given.createdMs === 0) {
     request.createdMs = old.createdMs
     request.version ||= old.version

@@ -12,7 +12,7 @@ import {
   type RpcMethod,
   type PinWriteOptions,
 } from '@pinset/interface'
-import { entriesFromSource } from '@pinset/model'
+import { entriesFromSource, ownedBy } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
@@ -128,7 +128,10 @@ async function withVisibility(
     })
     arePrivate = verdicts.map((verdict) => verdict === 'private')
   } else if (consensus.status().visibility === 'public') return requests
-  else arePrivate = (await consensus.find(cids, { signal })).records.map((record) => record === undefined)
+  else {
+    const { records } = await consensus.find(cids, { signal })
+    arePrivate = open.map(({ owner = '' }, at) => ownedBy(records[at], owner) === undefined)
+  }
   const chosen = new Set(open.filter((_, at) => arePrivate[at]))
   return requests.map((request) => (chosen.has(request) ? { ...request, visibility: 'private' } : request))
 }

@@ -38,7 +38,8 @@ export function compareListed(
   if (record === undefined) return { matches: [], wanted }
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     const { visibility } = present ?? record.pin
-    if (visibility !== undefined) wanted = { ...wanted, visibility }
+    // A new request must not take over `public` from another owner, because its later versions would inherit it.
+    if (visibility === 'private' || (present && visibility)) wanted = { ...wanted, visibility }
   }
   if (present === undefined) return { matches: [], wanted }
   // A line without a date was not written by an export, so it knows nothing of versions.

@@ -20,7 +20,7 @@ export function requestToStore(
   replaced: StoredRequest | undefined,
 ): StoredRequest {
   const { allocations: _allocations, bytes: _bytes, ...request } = given
-  const visibility = given.visibility ?? (replaced ?? (row && mergeRequests(row.requests, row)))?.visibility
+  const visibility = given.visibility ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
   const kept = given.createdMs === 0 ? replaced : undefined
   return {
@@ -34,6 +34,13 @@ export function requestToStore(
       isPartial: given.isPartial || kept.isPartial,
     }),
   }
+}
+
+/** Later versions inherit `public`. So the choice of another owner gives only a missing visibility, which is public too. */
+function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
+  const own = row.requests.filter((request) => request.owner === owner)
+  const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, row)
+  return own.length === 0 && visibility === 'public' ? undefined : visibility
 }
 
 /** The row with `request` in the place of `replaced`. */
