@@ -6,7 +6,7 @@ import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { findBrowser } from '../tools.ts'
-import { TestCluster, type TestPeer } from './harness.ts'
+import { cidOf, TestCluster, type TestPeer } from './harness.ts'
 
 const EXECUTABLE = findBrowser()
 
@@ -223,7 +223,9 @@ describe.skipIf(EXECUTABLE === null)(
     })
 
     it('asks for a name and a token if the peer needs them, until the tab is closed', async () => {
-      token = (await peer.must('users', 'add', 'anna')).trim()
+      token = (await peer.must('users', 'add', 'anna', '--owner', 'local')).trim()
+      // No machine has this content. anna does not see the pin, so all her pins are complete.
+      await peer.fetch(`/pins/${cidOf('of bob')}?owner=bob&name=of-bob`, { method: 'POST' })
       const guestToken = (await peer.must('users', 'add', 'guest', '--scope', 'read')).trim()
       await peer.stop()
       const path = join(peer.directory, 'config.json')
@@ -242,6 +244,8 @@ describe.skipIf(EXECUTABLE === null)(
       await heading('Everything is on 3 of 3 machines').waitFor()
       await page.reload()
       await heading('Everything is on 3 of 3 machines').waitFor()
+      await row('cat.txt').waitFor()
+      expect(await row('of-bob').count()).toBe(0)
       await page.getByRole('button', { name: 'Sign out anna' }).click()
 
       await page.getByRole('textbox', { name: 'Name' }).fill('guest')

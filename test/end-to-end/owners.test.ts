@@ -30,8 +30,8 @@ it('lets two users add, list, read and remove folders with one name, and lets a 
   const bob = await login('bob', '--scope', 'pin')
   const ci = await login('ci', '--scope', 'add', '--owner', 'alice')
 
-  const ofAlice = (await ci.must('add', '--quiet', folderOf('alice'))).trim()
-  const ofBob = (await bob.must('add', '--quiet', folderOf('bob'))).trim()
+  const ofAlice = (await ci.must('add', '--quieter', folderOf('alice'))).trim()
+  const ofBob = (await bob.must('add', '--quieter', folderOf('bob'))).trim()
   for (const user of [alice, ci]) {
     const shown = `${await user.must('ls', '--json')}${await user.must('status', '--wait', '--json')}`
     expect([shown.includes(ofAlice), shown.includes(ofBob)]).toEqual([true, false])
