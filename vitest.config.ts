@@ -16,6 +16,7 @@ const LONG = [
   'packages/cli/test/add-again.test.ts',
   'packages/ipfs-node/test/{gateways,providers}.test.ts',
   'packages/kubo-rpc/test/generated-trees.test.ts',
+  'packages/peer/test/owners.test.ts',
 ]
 
 /** Files that take more than 40 seconds. After all others, they would leave a core without work. */

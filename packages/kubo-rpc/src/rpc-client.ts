@@ -81,7 +81,7 @@ export class RpcClient {
     const request = this.#request(command, headers, AbortSignal.any([closing.signal, ...(signal ? [signal] : [])]))
     request.once('close', () => this.#running.delete(end))
     // The response explains the error better.
-    void pipeline(body, request).catch(() => {})
+    void pipeline(upload(body, end), request).catch(() => {})
     try {
       const [response] = (await once(request, 'response')) as [IncomingMessage]
       return {
@@ -92,6 +92,7 @@ export class RpcClient {
       }
     } catch (err) {
       signal?.throwIfAborted()
+      closing.signal.throwIfAborted()
       throw isConnectionError(err) ? this.#unreachable(err) : err
     }
   }
