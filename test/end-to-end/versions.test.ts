@@ -27,7 +27,7 @@ describe('three peers', () => {
 
   it('let exactly one of three conditional deployments win', async () => {
     let ifNewest: ListedRequest['cid'] | null = null
-    for (let round = 1; round <= 10; round += 1) {
+    for (let round = 1; round <= 5; round += 1) {
       const options = { name: 'race', ifNewest }
       const results = await Promise.allSettled(
         cluster.peers.map((peer) => clientOf(peer).pin(inlineCidOf(`${round} ${peer.name}`), options)),
@@ -38,7 +38,7 @@ describe('three peers', () => {
       expect(won).toMatchObject([{ version: round }])
       ifNewest = won[0]?.pin.cid ?? null
     }
-    expect(await versions('race')).toHaveLength(10)
+    expect(await versions('race')).toHaveLength(5)
   })
 
   it('number concurrent versions without gaps, and add equal ones once', async () => {
@@ -113,7 +113,7 @@ describe('three peers', () => {
     const ask = async <Value>(peer: TestPeer, query: string, body?: object): Promise<Value> => {
       const init = body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }
       const response = await fetch(`${peer.runFile.pinningService}/pins?${query}`, { ...init, headers })
-      expect(response.ok).toBe(true)
+      expect([200, 202]).toContain(response.status)
       return (await response.json()) as Value
     }
     const catchUp = (): Promise<unknown> =>

@@ -31,6 +31,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
         source: omitEmpty(text, ''),
         partial: omitEmpty(z.boolean(), false),
         successor: optional(text),
+        max_depth: optional(integer),
       },
       REQUEST_NAMES,
       { shard_size: 0, type: 'pin', reference: null },
