@@ -89,8 +89,7 @@ export class WatchedCluster {
     const { profiles } = this.#init
     const profile = profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}/${name}`]
     const child = fork(new URL('watched-peer.ts', import.meta.url), [own], {
-      // The same heap as `pinset start` has.
-      execArgv: ['--max-semi-space-size=4', '--no-parallel-scavenge', '--heap-growing-percent=100', ...profile],
+      execArgv: profile,
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     const [url] = (await once(child, 'message', { signal: this.signal })) as [string]

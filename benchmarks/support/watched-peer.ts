@@ -6,6 +6,7 @@ import { startPeer } from '@pinset/peer'
 import { readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 
+import { tuneHeap } from '../../packages/cli/src/heap.ts'
 import { at } from './callers.ts'
 
 export interface Figures {
@@ -18,6 +19,7 @@ export interface Figures {
   readonly peakMebibytes: number
 }
 
+tuneHeap()
 const delay = monitorEventLoopDelay({ resolution: 1 })
 const peer = await startPeer({ directory: process.argv[2] ?? '', logger: silentLogger })
 let usage = process.cpuUsage()

@@ -3,9 +3,9 @@ import { createWriteStream, fstatSync } from 'node:fs'
 import process from 'node:process'
 import type { Writable } from 'node:stream'
 import { isatty } from 'node:tty'
-import { setFlagsFromString } from 'node:v8'
 
 import { exitCodeOf, STOP_SIGNALS } from './command-error.ts'
+import { tuneHeap } from './heap.ts'
 import type { Io } from './io.ts'
 import { run } from './run.ts'
 
@@ -46,13 +46,7 @@ export async function main(): Promise<void> {
 
 async function loadPeer(): ReturnType<Io['loadPeer']> {
   const peer = await import('@pinset/peer')
-  // Change these flags only in a process that runs a peer: after the change, Node.js compiles its own modules again.
-  // Keep the young generation of the heap at its present size of 8 MB. By default it grows to 128 MB, which makes a peer larger, and no faster.
-  setFlagsFromString('--semi-space-growth-factor=1')
-  // More threads for this small generation only cost CPU time: 15 % of an import.
-  setFlagsFromString('--no-parallel-scavenge')
-  // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
-  setFlagsFromString('--heap-growing-percent=100')
+  tuneHeap()
   return peer
 }
 

@@ -1,0 +1,33 @@
+/** Settings of V8's garbage collector for a process that runs a peer. */
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
+
+const CHECK_MS = 500
+/** If the old generation grows by this much between two checks, the young generation is too small for the work. */
+const MANY_SURVIVORS_BYTES = 2 << 20
+/** Both halves together. */
+const MAX_YOUNG_BYTES = 64 << 20
+
+/**
+ * Keeps the young generation at its present size of 8 MB, except while many objects outlive it, as in an import of pins. By default it grows to
+ * 128 MB in any peer. V8 shrinks it again when the peer is idle.
+ *
+ * Call this after the modules are loaded: after a change of the flags, Node.js compiles its own modules again.
+ */
+export function tuneHeap(): void {
+  // More threads for a small generation only cost CPU time: 15 % of an import.
+  setFlagsFromString('--no-parallel-scavenge')
+  // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
+  setFlagsFromString('--heap-growing-percent=100')
+  setFlagsFromString('--semi-space-growth-factor=1')
+  let oldBytes = Infinity
+  let isGrowing = false
+  setInterval(() => {
+    const spaces = new Map(getHeapSpaceStatistics().map((space) => [space.space_name, space]))
+    const before = oldBytes
+    oldBytes = spaces.get('old_space')?.space_used_size ?? 0
+    const youngBytes = spaces.get('new_space')?.space_size ?? Infinity
+    const mayGrow = oldBytes - before > MANY_SURVIVORS_BYTES && youngBytes <= MAX_YOUNG_BYTES / 2
+    if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
+    isGrowing = mayGrow
+  }, CHECK_MS).unref()
+}
