@@ -19,20 +19,20 @@ export function requestToStore(
   row: PinRow | undefined,
   replaced: StoredRequest | undefined,
 ): StoredRequest {
-  const { allocations: _allocations, bytes: _bytes, ...request } = given
   const visibility = given.visibility ?? (replaced ? replaced.visibility : row && visibilityFor(given.owner, row))
   // A client of IPFS Cluster that changes the options of a pin knows nothing of its version.
-  const kept = given.createdMs === 0 ? replaced : undefined
+  const kept = given.createdMs === 0 && replaced !== undefined ? replaced : given
+  const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs } = given
+  const { metadata, pinUpdate, origins, owner, successor } = given
+  // A rest pattern would take as long as encoding the row.
+  // oxfmt-ignore
   return {
-    ...request,
-    createdMs,
-    visibility,
-    ...(kept && {
-      version: given.version || kept.version,
-      keep: given.keep || kept.keep,
-      source: given.source || kept.source,
-      isPartial: given.isPartial || kept.isPartial,
-    }),
+    cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, expireAtMs, metadata, pinUpdate, origins,
+    visibility, owner, createdMs, successor,
+    version: given.version || kept.version,
+    keep: given.keep || kept.keep,
+    source: given.source || kept.source,
+    isPartial: given.isPartial || kept.isPartial,
   }
 }
 
