@@ -1,6 +1,8 @@
+import { DEFAULT_PIN_OPTIONS } from '@pinset/interface'
 import { afterAll, describe, expect, it } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'
+import { cidOf } from '../../api/test/fake-cluster.ts'
 import { against, jsonLines, runCommand } from './cli-fixture.ts'
 
 const fixture = await startApi({ requireLogin: true })
@@ -35,6 +37,14 @@ describe('commands/users.ts', () => {
     const tooFew = await pinset(['users', 'add', 'x'], { env: { PINSET_TOKEN: token } })
     expect(tooFew.stderr).toContain('pinset users add NAME --scope admin')
     expect((await pinset(['users', 'add', 'x', '--scope', 'root'], { env })).stderr).toContain('read, add, pin, admin')
+  })
+
+  it('status shows a user with many pins no counters of other owners', async () => {
+    await using own = await startApi({ requireLogin: true })
+    const { token } = await own.cluster.users.add({ name: 'many', scope: 'pin', expireAtMs: null })
+    for (let n = 0; n < 102; n++)
+      await own.cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf(`pin ${n}`), owner: n === 0 ? '' : 'many' })
+    expect((await against(own)(['status'], { env: { PINSET_TOKEN: token } })).stderr).toBe('101 pins: 101 complete\n')
   })
 
   it('takes the name and the token from the URL too', async () => {

@@ -11,7 +11,7 @@ import { duration, example, ownerOption } from '../options/arguments.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { NOTHING_PINNED, statusText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../output/status-list.ts'
-import { isLargePinset, MAX_LISTED, printStatusSummary } from '../output/status-summary.ts'
+import { MAX_LISTED, needsSummary, printStatusSummary } from '../output/status-summary.ts'
 import { waitForAll } from '../wait.ts'
 
 /** For the API, `error` also means `cluster_error`. While one peer is off, this would be every pin. */
@@ -64,7 +64,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     return
   }
   const wantsList = context.json || flags.all === true || flags.local === true || flags.filter !== undefined
-  if (!wantsList && (await isLargePinset(context, client))) return await printStatusSummary(context, client, members)
+  if (!wantsList && (await needsSummary(context, client))) return await printStatusSummary(context, client, members)
   const all = client.statusAll({
     signal,
     ...local,

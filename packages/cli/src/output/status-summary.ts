@@ -1,7 +1,7 @@
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
 import type { PinsetClient } from '@pinset/client'
 import type { CopyCounts, GlobalPinInfo, MemberStatus } from '@pinset/interface'
-import { countText, nameOf, numberText } from '@pinset/model'
+import { countText, nameOf, numberText, seesAllOwners } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { printStatusTable } from './status-list.ts'
@@ -13,10 +13,11 @@ const PROBLEMS = [
   ['pin_queued', 'pinning'],
 ] as const
 
-export async function isLargePinset({ signal }: Context, client: PinsetClient): Promise<boolean> {
+/** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
+export async function needsSummary({ signal }: Context, client: PinsetClient): Promise<boolean> {
   let count = 0
   for await (const _ of client.pins({ limit: MAX_LISTED + 1, signal })) count += 1
-  return count > MAX_LISTED
+  return count > MAX_LISTED && seesAllOwners((await client.me({ signal })).scope)
 }
 
 export async function printStatusSummary(
