@@ -127,7 +127,9 @@ describe.skipIf(!hasKubo)('a take-over from IPFS Cluster', () => {
       await (
         await fetch(`${first.runFile.pinningService}${path}`, { headers: { authorization: `Bearer ${token}` } })
       ).json()
-    expect(await service('/pins?limit=100')).toMatchObject({ results: cids.map((cid) => ({ pin: { cid } })).reverse() })
+    expect(await service('/pins?limit=100')).toMatchObject({
+      results: cids.map((cid) => ({ pin: { cid } })).toReversed(),
+    })
     expect(await service(`/pins/${named}`), 'the old request id').toMatchObject({ pin: { cid: named } })
 
     await first.must('pin', 'add', diary, '--replication', 'all', '--wait')

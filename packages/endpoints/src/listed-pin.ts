@@ -53,7 +53,7 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
 /** The lines of an export for one pin. Their order decides which name the pin has. */
 export function exportedRequests({ requests, pin: { allocations } }: PinRecord): readonly ExportedRequest[] {
   // Beside a private request, a line without a visibility would become private.
-  const usual = requests.length > 1 ? 'public' : undefined
+  const usual = requests.some(({ visibility }) => visibility === 'private') ? 'public' : undefined
   return requests.map((request) => ({ ...request, visibility: request.visibility ?? usual, allocations }))
 }
 
