@@ -136,18 +136,18 @@ describe('a terminal window', () => {
 
     expect(await wide.run('pinset status photos2 photos10 --filter pinned')).toBe(
       [
-        `NAME      ${'CID'.padEnd(photos2.length)}  PINNED ON`,
-        `photos2   ${photos2}  3 of 3`,
-        `photos10  ${photos10}  3 of 3`,
+        `NAME      ${'CID'.padEnd(photos2.length)}  PINNED ON  SIZE`,
+        `photos2   ${photos2}  3 of 3     unknown`,
+        `photos10  ${photos10}  3 of 3     unknown`,
         '2 pins: 2 complete',
       ].join('\n'),
     )
     expect(await narrow.run('pinset status')).toBe(
       [
-        'NAME          CID               PINNED ON',
-        `backup of t…  ${broken.slice(0, 15)}…  0 of 3     p0: no space lef…`,
-        `photos2       ${photos2.slice(0, 15)}…  3 of 3`,
-        `photos10      ${photos10.slice(0, 15)}…  3 of 3`,
+        'NAME          CID               PINNED ON  SIZE',
+        `backup of t…  ${broken.slice(0, 15)}…  0 of 3     unknown  p0: no …`,
+        `photos2       ${photos2.slice(0, 15)}…  3 of 3     unknown`,
+        `photos10      ${photos10.slice(0, 15)}…  3 of 3     unknown`,
         '3 pins: 2 complete, 1 failed; 1 pin has no reachable copy;',
         'see `pinset status NAME`',
       ].join('\n'),
@@ -157,16 +157,16 @@ describe('a terminal window', () => {
   it('shows who keeps each pin, and when pins expire if any does', async () => {
     const everywhere = await pin('everywhere')
     const terminal = openWindow(140)
-    expect((await terminal.run('pinset pin ls')).split('\n')[0]).toMatch(/^NAME +CID +PEERS +ADDED$/u)
+    expect((await terminal.run('pinset pin ls')).split('\n')[0]).toMatch(/^NAME +SIZE +CID +PEERS +ADDED$/u)
 
     const cid = await cidOf('notes')
     const expireAtMs = Date.now() + 3 * 24 * 3_600_000
     const replicated = { replicationFactorMin: 2, replicationFactorMax: 2, expireAtMs }
     await fixture.cluster.pin({ ...PRIVATE, ...replicated, cid, name: 'notes' })
     expect((await terminal.run('pinset pin ls')).split('\n')).toEqual([
-      expect.stringMatching(/^NAME +CID +PEERS +ADDED +EXPIRES$/u),
-      expect.stringMatching(new RegExp(`^everywhere +${everywhere} +all +2026-01-01 00:00:00 +never$`, 'u')),
-      expect.stringMatching(/^notes +baf\w+ +p0, p1 +2026-01-01 00:00:00 +in 3 days$/u),
+      expect.stringMatching(/^NAME +SIZE +CID +PEERS +ADDED +EXPIRES$/u),
+      expect.stringMatching(new RegExp(`^everywhere +unknown +${everywhere} +all +2026-01-01 00:00:00 +never$`, 'u')),
+      expect.stringMatching(/^notes +unknown +baf\w+ +p0, p1 +2026-01-01 00:00:00 +in 3 days$/u),
     ])
   })
 
@@ -223,6 +223,7 @@ describe('a terminal window', () => {
       [
         'NAME         photos',
         `CID          ${cid.toString()}`,
+        'SIZE         unknown',
         'PEERS        p0, p1',
         'REPLICATION  1 to 2 peers',
         'PREFERRED    p1',
@@ -353,11 +354,13 @@ describe('a terminal window', () => {
 })
 
 describe.skipIf(!hasTerminal)('a shell in a terminal', { timeout: 60_000 }, () => {
-  it('shows whole lines if the terminal does not know its width', async () => {
+  it('uses 80 columns if the terminal does not know its width', async () => {
     const cid = await pin('site')
     await using terminal = await openTerminal({ columns: 100 })
     terminal.type('stty cols 0; pinset status\r')
-    expect(await terminal.until((screen) => screen.endsWith('\n$'))).toContain(`site  ${cid}  3 of 3`)
+    expect(await terminal.until((screen) => screen.endsWith('\n$'))).toContain(
+      `site  ${cid.slice(0, 51)}…  3 of 3     unknown`,
+    )
   })
 
   it('shows progress in one line of a narrow window, and explains after Ctrl-C that the pin stays', async () => {

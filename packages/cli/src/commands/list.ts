@@ -2,7 +2,7 @@
 import type { ListedRequest, PinsetClient } from '@pinset/client'
 import { LISTED_REQUEST, PIN } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
-import { bytesText, countText, ownerToName, visibilityOf } from '@pinset/model'
+import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
 import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
@@ -115,7 +115,7 @@ async function printTable(context: Context, client: PinsetClient, all: AsyncIter
       cell: (row) => ('id' in row && row.name !== '' ? `${row.versions}` : ''),
       usual: '',
     },
-    { title: 'SIZE', least: 8, cell: ({ bytes }) => (typeof bytes === 'number' ? bytesText(bytes) : ''), usual: '' },
+    { title: 'SIZE', least: 8, cell: ({ bytes }) => sizeText(bytes) },
     { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
     { title: 'PEERS', least: 8, cell: (row) => allocationsText(row, peers) },
     { title: 'ADDED', least: 19, cell: (row) => dateText(addedMs(row)) },
@@ -167,7 +167,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const fields: readonly (readonly [string, string])[] = [
     ['NAME', pin.name],
     ['CID', cid.toString()],
-    ['SIZE', bytes === null ? '' : bytesText(bytes)],
+    ['SIZE', sizeText(bytes)],
     ['PEERS', max === -1 ? 'all' : peersText(pin.allocations, peers)],
     ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],

@@ -1,7 +1,7 @@
 /** `pinset versions`, `pinset diff` and `pinset rollback`. */
 import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
-import { bytesText, countText, ownerToName, visibilityOf } from '@pinset/model'
+import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
 import { Command, InvalidArgumentError } from 'commander'
 
 import { CommandError } from '../command-error.ts'
@@ -43,7 +43,7 @@ async function listVersions(context: Context, text: string): Promise<void> {
   const isTerminal = context.io.stdout.isTTY === true
   const { name, owner, keep, source } = versions[0] ?? request
   const rows = oldestFirst.map((version, at) => {
-    const size = version.bytes === null ? '' : isTerminal ? bytesText(version.bytes) : `${version.bytes}`
+    const size = isTerminal ? sizeText(version.bytes) : `${version.bytes ?? ''}`
     const remarks = remarksOn(version, oldestFirst.slice(0, at))
     return [`${version.version}`, dateText(version.createdMs), size, version.cid.toString(), remarks]
   })
