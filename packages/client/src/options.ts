@@ -127,8 +127,6 @@ export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /** Import the files without pinning them. @default false */
   readonly noPin?: boolean
-  /** If the content is pinned already, its pin keeps its name. @default false */
-  readonly keepName?: boolean
 }
 
 /** The options of `archive`. */

@@ -69,7 +69,6 @@ export function addQuery(options: ClientAddOptions): QueryOf<(typeof REST)['add'
     'max-hamt-fanout': options.maxHamtFanout,
     'empty-dirs': options.emptyDirectories,
     'no-pin': options.noPin,
-    'keep-name': options.keepName,
     format: options.format,
   }
 }

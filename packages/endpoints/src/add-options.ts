@@ -1,4 +1,4 @@
-/** Options of `POST /add`. IPFS Cluster has the same options, except `keep-name`, `profile`, and those that only newer versions of Kubo have. */
+/** Options of `POST /add`. IPFS Cluster has the same options, except `profile` and those that only newer versions of Kubo have. */
 import { type AddOptions, PROFILE_NAMES } from '@pinset/interface'
 
 import type { QueryOf } from './declare.ts'
@@ -48,7 +48,6 @@ export const ADD_OPTIONS = {
   format: about('`car`: the files are CAR archives', word(['unixfs', 'car'])),
   'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
   'no-pin': about('Add the files without a pin', FLAG),
-  'keep-name': about('If the content is pinned already, its pin keeps its name', FLAG),
   shard: about('Refused: Pinset does not spread one file over several peers', FLAG),
   nocopy: about('Refused: the files are on another machine', FLAG),
   local: IGNORED,

@@ -205,8 +205,6 @@ export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
 /** A file or directory that `POST /add` has imported. */
 export interface AddedRoot extends AddedEntry {
   readonly allocations: readonly PeerId[]
-  /** The name that the pin had before. Undefined: this content was not pinned. */
-  readonly formerName?: string
   /** The id of the request that keeps this content. Undefined: the entry has no request of its own. */
   readonly requestId?: string
   /** The number of this request among the versions of its name. */
@@ -227,7 +225,6 @@ export const ADDED = format<AddedRoot>(
       size: omitEmpty(integer, 0),
       allocations: omitEmpty(peerIds, []),
       /** Addition. */
-      former_name: optional(text),
       request_id: optional(text),
       version: optional(integer),
       unchanged: optional(z.boolean()),
@@ -237,7 +234,6 @@ export const ADDED = format<AddedRoot>(
       name: 'path',
       bytes: 'contentBytes',
       size: 'dagBytes',
-      former_name: 'formerName',
       request_id: 'requestId',
       unchanged: 'isUnchanged',
       was_pinned: 'wasPinned',
