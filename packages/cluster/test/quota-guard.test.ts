@@ -24,7 +24,7 @@ async function arrives({ cid }: Pin, bytes: number): Promise<void> {
   ipfs.fetching.get(cid.toString())?.options.onProgress?.({ blocks: 2, bytes, totalBytes: 1 })
 }
 
-const isStopped = (stopped: Pin): Promise<void> =>
+const expectStopped = (stopped: Pin): Promise<void> =>
   eventually(async () => expect(await responseFor(stopped)).toMatchObject({ status: 'pin_error', error: OVER_QUOTA }))
 
 describe('a pin of unknown size', () => {
@@ -33,12 +33,12 @@ describe('a pin of unknown size', () => {
     await start()
     const film = await pin('film', 5000)
     await arrives(film, 1001)
-    await isStopped(film)
+    await expectStopped(film)
     expect(ipfs.fetching.size).toBe(0)
 
     ipfs.immediate = true
     await tracker.recover(film.cid)
-    await isStopped(film)
+    await expectStopped(film)
     expect(ipfs.calls.filter((call) => call.startsWith('pin '))).toHaveLength(1)
     consensus.setQuota('alice', { maxBytes: 5000 })
     await becomes(film, 'pinned')
@@ -50,9 +50,9 @@ describe('a pin of unknown size', () => {
     const [one, two] = [await pin('one', 5000), await pin('two', 5000)]
     await arrives(one, 600)
     await arrives(two, 600)
-    await isStopped(two)
+    await expectStopped(two)
     const three = await pin('three', 1)
-    await isStopped(three)
+    await expectStopped(three)
     expect(ipfs.calls).not.toContain(`pin ${three.cid.toString()}`)
 
     ipfs.local.add(three.cid.toString())
@@ -79,9 +79,9 @@ describe('a pin of unknown size', () => {
   it('arrives if another owner has room, but not for an owner that wants only its first block', async () => {
     await start()
     const film = await pin('film', 5000)
-    await isStopped(film)
+    await expectStopped(film)
     await pin('film', 5000, '', { mode: 'direct' })
-    await isStopped(film)
+    await expectStopped(film)
     await pin('film', 5000, 'bob')
     await becomes(film, 'pinned')
   })

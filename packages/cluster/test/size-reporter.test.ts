@@ -16,7 +16,7 @@ function folder(name: string, bytes: number, options: Partial<Pin> = {}): Pin {
 }
 
 const sizes = async (): Promise<unknown[]> => (await consensus.all()).map(({ bytes }) => bytes)
-const sizesBecome = (expected: unknown[]): Promise<void> =>
+const expectSizes = (expected: unknown[]): Promise<void> =>
   eventually(async () => expect(await sizes()).toEqual(expected))
 
 describe('the sizes of copies', () => {
@@ -29,7 +29,7 @@ describe('the sizes of copies', () => {
     await startTracker({ ...QUICK, capacity: 2 })
     await eventually(() => expect(ipfs.pinned.size).toBe(expected.length))
     ready.resolve()
-    await sizesBecome(expected)
+    await expectSizes(expected)
     expect(writes.mock.calls.flatMap(([updates]) => updates)).toHaveLength(expected.length)
     expect(writes.mock.calls.length).toBeLessThan(expected.length / 2)
   })
@@ -40,7 +40,7 @@ describe('the sizes of copies', () => {
     const [absent, present] = [folder('absent', 5), folder('present', 0)]
     ipfs.local.add(present.cid.toString())
     for (const pin of [absent, present]) consensus.put(pin)
-    await sizesBecome([undefined, 0])
+    await expectSizes([undefined, 0])
   })
 
   it('are written after a change of the leader, and after a restart', async () => {
@@ -51,7 +51,7 @@ describe('the sizes of copies', () => {
     await stopTracker()
     write.mockRestore()
     await startTracker(QUICK)
-    await sizesBecome([7])
+    await expectSizes([7])
   })
 
   it('are left to the first holder of a pin for a while', async () => {
@@ -65,7 +65,7 @@ describe('the sizes of copies', () => {
     consensus.put(late)
     await becomes(late, 'pinned')
     consensus.put(folder('second', 2, { ...factors, allocations: [first, self] }))
-    await sizesBecome([undefined, 2])
+    await expectSizes([undefined, 2])
   })
 
   it('do not wait for a large pin, or for one that the node cannot measure', async () => {
@@ -80,9 +80,9 @@ describe('the sizes of copies', () => {
     }
     await startTracker(QUICK)
     for (const pin of [large, odd, small]) consensus.put(pin)
-    await sizesBecome([undefined, undefined, 3])
+    await expectSizes([undefined, undefined, 3])
     read.resolve()
-    await sizesBecome([1e12, undefined, 3])
+    await expectSizes([1e12, undefined, 3])
   })
 
   it('are those of the first block after the last recursive request is removed, and the node keeps only this block', async () => {
@@ -92,10 +92,10 @@ describe('the sizes of copies', () => {
     ipfs.local.add(pin.cid.toString())
     await consensus.logPin({ ...pin, owner: 'alice' })
     await consensus.logPin({ ...pin, owner: 'bob', mode: 'direct' })
-    await sizesBecome([1000])
+    await expectSizes([1000])
     ipfs.bytes.set(pin.cid.toString(), 10)
     await consensus.logUnpin(pin.cid, { owner: 'alice' })
-    await sizesBecome([10])
+    await expectSizes([10])
     expect(ipfs.pinned.get(pin.cid.toString())?.mode).toBe('direct')
   })
 
