@@ -55,6 +55,8 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly actor: string
   /** What the user may do. `admin` if the request has no credentials and needs none. */
   readonly scope: Scope
+  /** The token that the caller has sent, or the token for the caller's password. Empty: none. */
+  readonly token: string
   /** The owner of the pin requests that this call makes. Empty: the administrators. */
   readonly owner: string
   /** Set if the caller sees only the pin requests of this owner, which may be the empty text. Undefined: the caller sees all. */

@@ -31,6 +31,8 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** Null: the request has no valid credentials and needs none. */
     user: User | null
+    /** See `Call.token`. */
+    token: string
     /** See `Call.isAnonymous`. */
     isAnonymous: boolean
   }
@@ -55,6 +57,7 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
     hostNames: given.hostNames.map((name) => name.toLowerCase()),
   }
   app.decorateRequest('user', null)
+  app.decorateRequest('token', '')
   app.decorateRequest('isAnonymous', false)
   app.addHook('onRequest', async (request, reply) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
@@ -81,6 +84,7 @@ async function admitToken(request: FastifyRequest, scope: Permission, options: O
     else if (needsToken) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
   }
   request.user = findUser(given, options)
+  request.token = given?.token ?? ''
   if (request.user !== null) await request.server.limitUser(request)
   else if (needsToken && given !== null) await request.server.limitWrongTokens(request)
   check(request.user)
@@ -93,7 +97,8 @@ async function withToken(request: FastifyRequest, needsToken: boolean, options: 
   if (given === null || given.name === null || findUser(given, options) !== null) return given
   // People choose passwords that can be guessed. So an address that has guessed too often gets no more checks.
   if (needsToken) await request.server.limitWrongTokens(request, { increment: false })
-  return { ...given, token: (await options.cluster.users.tokenOfPassword(given.name, given.token)) ?? '' }
+  const token = await options.cluster.users.tokenOfPassword(given.name, given.token)
+  return token === null ? given : { ...given, token }
 }
 
 async function admitLink(request: FastifyRequest, { cluster }: Options): Promise<Recheck> {
@@ -169,7 +174,7 @@ interface Credentials {
 }
 
 /** Null: the request has none. */
-export function credentialsOf({ authorization }: IncomingHttpHeaders): Credentials | null {
+function credentialsOf({ authorization }: IncomingHttpHeaders): Credentials | null {
   if (authorization === undefined) return null
   const [, scheme = '', value = ''] = /^(\w+) +(\S+) *$/u.exec(authorization) ?? []
   if (scheme.toLowerCase() !== 'basic') return { name: null, token: scheme.toLowerCase() === 'bearer' ? value : '' }

@@ -3,7 +3,6 @@ import type { USERS } from '@pinset/endpoints'
 import { type Cluster, LOCAL_USER, type OwnerUsage, type UserWithUsage } from '@pinset/interface'
 
 import { type Handlers, revisionHeader } from '../endpoint.ts'
-import { credentialsOf } from '../plugins/authentication.ts'
 
 const UNUSED = { pins: 0, bytes: 0, unknownSizes: 0, maxPins: null, maxBytes: null }
 
@@ -41,15 +40,7 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
     return { kind: 'empty', headers: revisionHeader(await cluster.users.remove(params.name, { signal })) }
   },
 
-  async token({ headers, actor }, { cluster }) {
-    const { name = null, token = '' } = credentialsOf(headers) ?? {}
-    const isPassword = actor !== '' && name !== null && cluster.users.authenticate(token)?.name !== name
-    // The check of the password is cached.
-    return {
-      kind: 'json',
-      value: { token: isPassword ? ((await cluster.users.tokenOfPassword(name, token)) ?? '') : token },
-    }
-  },
+  token: ({ token }) => ({ kind: 'json', value: { token } }),
 }
 
 async function readUsage(cluster: Cluster, owner: string, signal: AbortSignal): Promise<OwnerUsage> {

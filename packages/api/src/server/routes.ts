@@ -38,7 +38,7 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
     config: { route: endpoint.route },
     schema: schemaOf(endpoint.route, definition),
     async handler(request, reply) {
-      const { params, query, body = null, headers, raw, user, isAnonymous, abortController } = request
+      const { params, query, body = null, headers, raw, user, token, isAnonymous, abortController } = request
       const actor = user === null || user.name === LOCAL_USER ? '' : user.name
       const scope = user?.scope ?? 'admin'
       const owner = user?.owner ?? ''
@@ -52,6 +52,7 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
         scope,
         owner,
         onlyOwner: seesAllOwners(scope) ? undefined : owner,
+        token,
         isAnonymous,
         signal: abortController.signal,
       } as Call
