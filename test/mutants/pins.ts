@@ -64,7 +64,7 @@ export const pinMutants: readonly Mutant[] = [
   {
     id: 'a-pins-of-old-holders-are-counted',
     file: `${consensus}/machine/pin-index.ts`,
-    find: '    count(before?.pin.allocations, -1)\n',
+    find: '    if (before !== undefined) count(before, -1)\n',
     replace: '',
     harm: 'A peer that leaves never seems to be free of pins, so `pinset peers rm` does not end.',
   },

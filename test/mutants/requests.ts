@@ -155,4 +155,25 @@ export const requestMutants: readonly Mutant[] = [
     replace: 'row.bytes',
     harm: 'A user pins the first block, and then gets all blocks past the quota.',
   },
+  {
+    id: 'q-quota-of-pins-is-ignored',
+    file: `${machine}/owner-table.ts`,
+    find: 'pins + more.pins > maxPins',
+    replace: 'pins > maxPins',
+    harm: 'A user gets one pin more than the quota allows.',
+  },
+  {
+    id: 'q-quota-ignores-unknown-sizes',
+    file: `${machine}/owner-table.ts`,
+    find: 'Math.max(more.bytes, 1)',
+    replace: 'more.bytes',
+    harm: 'A user whose quota is full still pins any number of CIDs.',
+  },
+  {
+    id: 'q-quota-forbids-changes',
+    file: `${machine}/owner-table.ts`,
+    find: 'needed > 0 && bytes + needed',
+    replace: 'bytes + needed',
+    harm: 'A user over the quota cannot give a pin an expiry, or let retention remove old versions.',
+  },
 ]

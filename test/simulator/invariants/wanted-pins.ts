@@ -66,7 +66,7 @@ export function recount(all: Iterable<Wanted>, owner: string): Pick<OwnerUsage, 
 
 /** @param found - what a peer has. @throws {Violation} */
 export function checkWanted(who: string, cid: CID, wanted: Wanted, found: PinRecord | undefined): void {
-  const compare = (rule: string, has: unknown, must: unknown): void => {
+  const compare = (rule: string, has: string, must: string): void => {
     if (has !== must) throw new Violation(rule, `${who} has ${has} for ${cid.toString()}; the log gives ${must}`)
   }
   const { requests = [], modifiedIndex = 0, pin = null } = found ?? {}
@@ -92,5 +92,5 @@ function pinText(pin: Pin | null): string {
 function optionsOf(of: Pin | StoredRequest): readonly unknown[] {
   const factors = [of.replicationFactorMin, of.replicationFactorMax]
   const places = [of.userAllocations, of.origins, of.pinUpdate?.toString()]
-  return [of.name, of.mode, ...factors, of.expireAtMs, of.visibility, Object.entries(of.metadata).sort(), ...places]
+  return [of.name, of.mode, ...factors, of.expireAtMs, of.visibility, Object.entries(of.metadata).map(String).sort(), ...places]
 }

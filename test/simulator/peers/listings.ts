@@ -59,9 +59,9 @@ export async function checkView(world: World, { name }: SimulatedPeer, view: Pin
     checkCounts({ allocatedPeers: view.allocatedPeers, held: (peer) => view.held(peer) }, pins)
     for (const [at, select] of selections.entries()) checkListed(select, lists[at] ?? [], requests)
     const expired = new Set(
-      requests.filter((each) => (each.expireAtMs ?? Infinity) < beforeMs).map(({ cid }) => `${cid}`),
+      requests.filter((each) => (each.expireAtMs ?? Infinity) < beforeMs).map(({ cid }) => cid.toString()),
     )
-    same('indexes', due.map(({ pin }) => `${pin.cid}`).sort(), [...expired].sort())
+    same('indexes', due.map(({ pin }) => pin.cid.toString()).sort(), [...expired].sort())
     for (const usage of usages) same('usage', usage, world.pinset.usageAt(usage.owner, revision))
   })
 }

@@ -6,7 +6,14 @@
  * - A used idempotency key never takes effect again, even if clocks are wrong.
  * - A pin request keeps its creation time, and fits into the quota of its owner.
  */
-import { type Membership, NO_MEMBERS, type OwnerUsage, type Pin, type StateWrite } from '@pinset/interface'
+import {
+  type Membership,
+  NO_MEMBERS,
+  type OwnerUsage,
+  type Pin,
+  type QuotaChange,
+  type StateWrite,
+} from '@pinset/interface'
 import type { Entry, Index, NodeId } from '@pinset/raft'
 import { CID } from 'multiformats/cid'
 import { crc32 } from 'node:zlib'
@@ -191,7 +198,16 @@ export class PinsetModel {
         return
       case 'update-many':
         for (const update of operation.updates.filter(isUnchanged)) this.#update(operation, update)
+        return
+      case 'user':
+        if (operation.change.kind === 'set-quota') this.#setQuota(operation.change.owner, operation.change.quota)
     }
+  }
+
+  #setQuota(owner: string, change: QuotaChange): void {
+    const before = this.usageAt(owner, Infinity)
+    const { maxPins = before.maxPins, maxBytes = before.maxBytes } = change
+    this.#quotas.push({ at: this.#index, owner, maxPins, maxBytes })
   }
 
   #pinName(operation: Operation, pin: LoggedRequest): void {

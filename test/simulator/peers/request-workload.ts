@@ -52,12 +52,20 @@ export function drawWrite(world: World, peer: SimulatedPeer, random: Random): Dr
   return { kind: 'pin', send: (consensus) => consensus.logPin({ ...request, createdMs }, options) }
 }
 
-/** A write for several CIDs. Some have a condition. */
+/** A write for several CIDs, or a new quota. Some have a condition. */
 export function drawList(world: World, peer: SimulatedPeer, random: Random): DrawnWrite {
   const first = random.int(world.swarm.workload.cids)
   const cids = Array.from({ length: random.between(1, 8) }, (_, at) => cidOf(first + at))
   const ifUnchangedSince = random.pick([0, Math.floor(peer.log.lastIndex / 2), undefined, undefined])
-  const kind = random.pick(['pins', 'pins', 'unpins', 'sizes', 'sizes', 'allocations'])
+  const kind = random.pick(['pins', 'pins', 'unpins', 'sizes', 'sizes', 'allocations', 'quota'])
+  if (kind === 'quota') {
+    const quota = {
+      maxPins: random.pick([undefined, null, 2, 5, 20]),
+      maxBytes: random.pick([undefined, null, 0, 60, 200]),
+    }
+    const change = { kind: 'set-quota', owner: random.pick(OWNERS.slice(1)), quota } as const
+    return { kind, send: (consensus) => consensus.logUserChange(change) }
+  }
   if (kind === 'unpins') {
     const removed = cids.map((cid) => {
       const known = random.chance(0.5) ? drawKnown(world, random, cid) : undefined

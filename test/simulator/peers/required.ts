@@ -91,6 +91,7 @@ export const required: readonly string[] = [
   'pin moved',
   'request: CID of several owners',
   'request: name has changed',
+  'request: over the quota',
   'request: removed, and others stay',
   'request: size is known',
   'request: successor is gone',
