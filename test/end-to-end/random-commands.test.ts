@@ -80,7 +80,7 @@ async function run(model: OwnersModel, { kind, user, number, ...rest }: Step): P
   const owner = OWNER_OF[user]
   const choice: VersionChoice = { ...rest, owner, ...(user === 'ci' && { keep: undefined, expireAtMs: null }) }
   const { name, file, keep, isPartial, note, expireAtMs, ifNewest } = choice
-  const cid = cids[file] as string
+  const cid = cids.at(file) as string
   const options = {
     name,
     ...(expireAtMs !== null && { expireAtMs }),
@@ -90,7 +90,7 @@ async function run(model: OwnersModel, { kind, user, number, ...rest }: Step): P
     ...options,
     keep,
     isPartial,
-    ifNewest: ifNewest === null || ifNewest === undefined ? ifNewest : CID.parse(cids[ifNewest] as string),
+    ifNewest: ifNewest === null || ifNewest === undefined ? ifNewest : CID.parse(cids.at(ifNewest) as string),
   }
   // Until a pin has its size, it needs one byte.
   const knownBytes = model.requests.some((each) => each.file === file) ? bytesOfFile(file) : 1

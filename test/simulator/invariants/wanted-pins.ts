@@ -92,5 +92,13 @@ function pinText(pin: Pin | null): string {
 function optionsOf(of: Pin | StoredRequest): readonly unknown[] {
   const factors = [of.replicationFactorMin, of.replicationFactorMax]
   const places = [of.userAllocations, of.origins, of.pinUpdate?.toString()]
-  return [of.name, of.mode, ...factors, of.expireAtMs, of.visibility, Object.entries(of.metadata).map(String).sort(), ...places]
+  return [
+    of.name,
+    of.mode,
+    ...factors,
+    of.expireAtMs,
+    of.visibility,
+    Object.entries(of.metadata).map(String).sort(),
+    ...places,
+  ]
 }

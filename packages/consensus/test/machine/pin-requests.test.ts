@@ -28,7 +28,7 @@ function update(serial: number, fields: Partial<LoggedUpdate>): Operation {
 }
 
 const requestsOf = (machine: MachineBench): readonly StoredRequest[] => record(machine, 1)?.requests ?? []
-const idOf = (machine: MachineBench, at: number): string => requestIdOf(requestsOf(machine)[at] as StoredRequest)
+const idOf = (machine: MachineBench, at: number): string => requestIdOf(requestsOf(machine).at(at) as StoredRequest)
 const timeOf = (outcome: OperationOutcome): unknown => (outcome.kind === 'pinned' ? outcome.request.createdMs : outcome)
 
 describe('the requests for one CID', () => {
