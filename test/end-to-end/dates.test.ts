@@ -44,10 +44,9 @@ describe('the dates of pins (N=1)', () => {
     const exported = datesIn(readFileSync(file, 'utf8'))
 
     for (const cid of versions) await request('DELETE', `/pins/${cid}`)
-    // These pins exist with the same options, but with other dates.
-    await request('POST', `/pins/${versions[0]}?name=report`)
     await peer.must('state', 'import', file)
     expect(await dates()).toEqual(exported)
+    // This version has the CID and the options of a listed one, but another date.
     await add('report', 'version 2')
     await peer.must('state', 'import', '--replace', '--yes', file)
     expect(await dates()).toEqual(exported)
@@ -65,12 +64,17 @@ describe('the dates of pins (N=1)', () => {
 
   it('stay when options change', async () => {
     const cid = await add('options', 'options')
-    const before = await dates()
-    await add('a-copy', 'options', '&keep-name=true')
-    const changes = ['name=other', 'replication=1', 'expire-in=1h', 'meta-a=b', `pin-update=${cid}`]
-    for (const query of changes) await request('POST', `/pins/${cid}?${query}`)
-    await request('POST', '/pins?replication=-1', `${cid}\n`)
-    expect(await dates()).toEqual(before)
+    const identity = async (): Promise<unknown> => {
+      const { id, created } = JSON.parse(await request('GET', '/requests?name=options')) as Record<string, unknown>
+      return [id, created]
+    }
+    const before = await identity()
+    await add('a-copy', 'options')
+    await request('POST', `/pins/${cid}?name=other`)
+    for (const query of ['replication=1', 'expire-in=1h', 'meta-a=b', `pin-update=${cid}`])
+      await request('POST', `/pins/${cid}?name=options&${query}`)
+    await request('POST', '/pins?replication=-1&name=options', `${cid}\n`)
+    expect(await identity()).toEqual(before)
   })
 
   it('are renewed when an old version is added again, or is the target of pin update', async () => {
@@ -98,7 +102,7 @@ describe('the dates of pins (N=1)', () => {
     expect((await peer.cli('state', 'import', file)).stderr).toContain('has all pins of the list already')
 
     // Nobody knows which of the two future dates is the newer one.
-    expect((await peer.cli('rm', 'odd', '--old')).stderr).toContain('2 pins with the name "odd" have the newest date')
+    expect((await peer.cli('rm', 'odd', '--old', '--wait')).stderr).toContain('2 versions of odd stay')
     const pins = await peer.pins()
     expect(listed.map((timestamp) => pins.has(inlineCidOf(timestamp)))).toEqual([true, true, false, false])
     await add('odd', 'added later')

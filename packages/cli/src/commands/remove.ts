@@ -27,7 +27,7 @@ interface RemoveFlags extends WaitFlags {
 
 type Removal =
   | { readonly kind: 'request'; readonly request: ListedRequest }
-  | { readonly kind: 'old'; readonly name: string }
+  | { readonly kind: 'old'; readonly name: string; readonly versions: number }
   /** All requests of an owner for some content. They are not known for a path. */
   | { readonly kind: 'content'; readonly content: CID | IpfsPath; readonly requests: readonly ListedRequest[] }
 
@@ -129,7 +129,7 @@ class Remover {
   /** A forgotten `--old` must not remove the backups of a year. */
   #versionsOf({ request, versions, hasNumber }: FoundName): readonly Removal[] {
     const { name } = request
-    if (this.#flags.keep !== undefined) return [{ kind: 'old', name }]
+    if (this.#flags.keep !== undefined) return [{ kind: 'old', name, versions: versions.length }]
     if (hasNumber || versions.length === 1) return [{ kind: 'request', request }]
     if (this.#flags.all === true) return versions.toReversed().map((each) => ({ kind: 'request', request: each }))
     const { owner } = this.#context.options
@@ -173,7 +173,12 @@ class Remover {
       return yield { ...(await this.#client.unpin(removal.content, write)), requests: removal.requests }
     }
     const old = await this.#client.prune(removal.name, { owner: options.owner, keep: this.#flags.keep, signal })
-    if (old.length === 0) this.#context.note(`${removal.name} has no older versions to remove`)
+    const left = removal.versions - old.length
+    if (left > (this.#flags.keep ?? 1))
+      this.#context.note(
+        `${left} versions of ${removal.name} stay, because a version does not replace others if it is partial, has the same date, or has weaker options; see ${commandText('versions', options.owner, removal.name)}`,
+      )
+    else if (old.length === 0) this.#context.note(`${removal.name} has no older versions to remove`)
     for (const request of old.toSorted((a, b) => a.version - b.version))
       yield { pin: requestToPin(request), requests: [request], revision: 0 }
   }
