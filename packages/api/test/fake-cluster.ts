@@ -284,6 +284,7 @@ export class FakeCluster extends FakePinset implements Cluster {
       allocations,
       origins: record?.pin.origins ?? [],
       ...(record?.pin.visibility && { visibility: record.pin.visibility }),
+      ...(record?.pin.bytes !== undefined && { bytes: record.pin.bytes }),
       createdMs: record?.pin.timestampMs ?? 0,
       metadata: record?.pin.metadata ?? {},
       revision: this.revision,

@@ -44,6 +44,11 @@ async function add(pin: object, path = '/pins'): Promise<RequestResult> {
 const operatorPin = async (): Promise<unknown> => cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a film') })
 
 describe('Pinning Service API: requests', () => {
+  it('show the size of their content when it is known', async () => {
+    await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid: await cidOf('a film'), bytes: 1234 })
+    expect((await add({ cid, name: 'film' })).info).toMatchObject({ dag_size: '1234' })
+  })
+
   it('each have an id and a time of their own, also for one CID', async () => {
     const film = await add({ cid, name: 'film', meta: { app: 'photos' } })
     const copy = await add({ cid, name: 'copy' })
