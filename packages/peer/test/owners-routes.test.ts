@@ -138,9 +138,11 @@ describe('the routes for users who see only their own pins', () => {
         const shared = await respond(file)
         expect(shared.text).not.toMatch(new RegExp(`hush|bob|${folder}`, 'u'))
         const isAllowed = user === 'alice' || (route.scope !== 'link' && includesScope('add', route.scope as 'add'))
-        if (decision === 'refuses' || !isAllowed) expect(shared.status).toBe(403)
-        else if (decision === 'pins') expect(shared.status, shared.text).not.toBe(403)
-        else expect(comparable(shared, name)).toEqual(comparable(await respond(unknown), name))
+        const isRefused = decision === 'refuses' || !isAllowed
+        // A link to a CID that its signer does not pin has ended.
+        expect(shared.status === 403, shared.text).toBe(isRefused || route.scope === 'link')
+        const other = decision === 'hides' ? await respond(unknown) : shared
+        expect(comparable(shared, name)).toEqual(comparable(other, name))
       }
       expect(await requestsOfBob()).toEqual(before)
       expect(scans.splice(0)).toEqual([])

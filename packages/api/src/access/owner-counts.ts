@@ -16,7 +16,7 @@ import { addAbortListener } from 'node:events'
 import { ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
 
-const FETCHING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+const FETCHING: ReadonlySet<PinStatus> = new Set(['pin_queued', 'pinning', 'pin_error'])
 const COUNT_TIMEOUT_MS = 60_000
 
 type Mutable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
@@ -68,7 +68,7 @@ async function count(infos: AsyncIterable<GlobalPinInfo>): Promise<OwnCounts> {
     const { peers } = info
     const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
     const silent = holders.filter(({ status }) => status === 'cluster_error')
-    const isUnfinished = peers.some(({ status }) => FETCHING.includes(status))
+    const isUnfinished = peers.some(({ status }) => FETCHING.has(status))
     copies.total += 1
     if (isUnfinished) copies.unfinished += 1
     if (isUnfinished || silent.length > 0) copies.incomplete += 1
