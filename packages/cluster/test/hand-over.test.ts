@@ -279,8 +279,9 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
         for (const { ipfs: node } of peers) {
           const unpin = node.unpin.bind(node)
           vi.spyOn(node, 'unpin').mockImplementation(async (cid) => {
-            await unpin(cid)
+            const result = await unpin(cid)
             fewest = Math.min(fewest, copies())
+            return result
           })
         }
         for (const each of steps) {

@@ -31,12 +31,16 @@ async function record(
   const list = async function* (): AsyncGenerator<ListedPin> {
     yield* lines
   }
-  return await Array.fromAsync(pinMany(consensus, list(), options))
+  const reports: PinManyProgress[] = []
+  for await (const report of pinMany(consensus, list(), options)) reports.push(report)
+  return reports
 }
 
 async function requestsOf(consensus: FakeConsensus): Promise<readonly StoredRequest[]> {
   await using view = await consensus.state()
-  return (await Array.fromAsync(view.pins())).flatMap(({ requests }) => requests)
+  const all: StoredRequest[] = []
+  for await (const { requests } of view.pins()) all.push(...requests)
+  return all
 }
 
 /** What a restore must bring back, in an order that does not depend on the writes. */

@@ -99,7 +99,7 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       const added = await collect(ipfs.add(entriesOf(upload), options))
       const root = must(added.at(-1)).cid
       await ipfs.pin(root, { mode: 'recursive' })
-      onTestFinished(() => ipfs.unpin(root))
+      onTestFinished(async () => void (await ipfs.unpin(root)))
       expect(
         added.map(({ cid, dagBytes }) => `${cid.toString()} ${dagBytes}`).toSorted(),
         JSON.stringify(options),
