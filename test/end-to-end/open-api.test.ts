@@ -39,6 +39,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('pinMany', '?dry-run=true', `${cidOf('c')}\n`)
   await ask('invite', '', JSON.stringify({ expire_at: new Date(Date.now() + 3_600_000) }))
   await ask('addUser', '', JSON.stringify({ name: 'alice', scope: 'read' }))
+  await ask('setQuota', 'alice', JSON.stringify({ max_pins: 5 }))
   await ask('identify', `?address=${other.runFile.addresses[0]}`)
   await ask('setReplication', '?min=1&max=2')
   await ask('setVisibility', `${cid}?visibility=public`)

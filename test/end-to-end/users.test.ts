@@ -1,4 +1,4 @@
-/** Many users, passwords and quotas, with real peers. */
+/** Users, passwords and quotas, with real peers. */
 import { Cluster } from '@nftstorage/ipfs-cluster'
 import { createClient, QuotaExceededError } from '@pinset/client'
 import { CID } from 'multiformats/cid'
@@ -107,17 +107,14 @@ describe('users with passwords and quotas (N=1)', () => {
   })
 })
 
-describe('10,000 users (N=2)', () => {
+describe('users and quotas (N=2)', () => {
   it('reach a peer that joins, and survive a crash and `cluster recover`', async () => {
     await using cluster = await TestCluster.of(1)
     const first = cluster.peer(1)
     const admin = createClient({ url: first.runFile.api })
     const tokens: string[] = []
-    const numbers = Array.from({ length: 10_000 }).keys()
-    const addUsers = async (): Promise<void> => {
-      for (const at of numbers) tokens[at] = (await admin.addUser({ name: `user-${at}`, scope: 'pin' })).token
-    }
-    await Promise.all(Array.from({ length: 64 }, addUsers))
+    for (const at of [0, 1, 2])
+      tokens.push((await admin.addUser({ name: `user-${at}`, scope: 'pin', maxPins: 7 })).token)
     await admin.rmUser('user-1')
 
     const second = await cluster.add(['--join', (await first.must('invite')).trim()])
@@ -127,8 +124,8 @@ describe('10,000 users (N=2)', () => {
     await second.kill()
     await second.must('cluster', 'recover', '--yes')
     await second.start(REQUIRE_LOGIN)
-    for (const at of [0, 5000, 9999]) expect(await nameOfToken(second, tokens[at] ?? '')).toBe(`user-${at}`)
+    for (const at of [0, 2]) expect(await nameOfToken(second, tokens[at] ?? '')).toBe(`user-${at}`)
     expect((await second.fetch('/id', { headers: bearer(tokens[1] ?? '') })).status).toBe(401)
-    expect((await second.must('users', 'ls')).trim().split('\n')).toHaveLength(9999)
+    expect((await second.must('users', 'ls')).match(/0 of 7/gu)).toHaveLength(2)
   })
 })

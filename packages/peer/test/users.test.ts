@@ -53,6 +53,21 @@ describe('ClusterUsers', () => {
     await expect(users.remove('bob')).rejects.toThrow(NotFoundError)
   })
 
+  it('knows each of 10,000 users by token and by link, also after a crash', { timeout: 120_000 }, async () => {
+    const tokens: string[] = []
+    while (tokens.length < 10_000) {
+      const names = Array.from({ length: 500 }, (_, at) => `user-${tokens.length + at}`)
+      for (const { token } of await Promise.all(names.map((name) => users.add({ name, ...forever }))))
+        tokens.push(token)
+    }
+    const peer = await cluster.leader()
+    await peer.crash()
+    await peer.start()
+    const restarted = new ClusterUsers(peer.consensus, local)
+    expect(tokens.filter((token, at) => restarted.authenticate(token)?.name !== `user-${at}`)).toEqual([])
+    expect(restarted.signerOf(linkWith(tokens[9999] ?? ''))?.name).toBe('user-9999')
+  })
+
   it('gives each user an owner', async () => {
     await users.add({ name: 'alice', ...forever })
     await users.add({ name: 'ci', ...forever, scope: 'add', owner: 'alice' })
