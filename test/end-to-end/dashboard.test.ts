@@ -6,7 +6,7 @@ import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { findBrowser } from '../tools.ts'
-import { cidOf, TestCluster, type TestPeer } from './harness.ts'
+import { cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const EXECUTABLE = findBrowser()
 
@@ -159,7 +159,9 @@ describe.skipIf(EXECUTABLE === null)(
       await page.getByRole('button', { name: 'Remove plan.txt@2' }).click()
       await page.getByText('Another pin keeps the content').first().waitFor()
       await page.goto('about:blank')
-      await expect.poll(() => peer.must('cat', 'plan.txt'), { timeout: 20_000 }).toBe('first plan')
+      const versions = async (): Promise<string> => await (await peer.fetch('/requests?name=plan.txt')).text()
+      await until('version 2 is removed', async () => !(await versions()).includes('"version":2'))
+      expect(await peer.must('cat', 'plan.txt')).toBe('first plan')
       expect(await peer.must('cat', 'copy.txt')).toBe('second plan')
     })
 
