@@ -14,7 +14,7 @@ interface Status {
 
 const PATIENT = { timeoutMs: 60_000 }
 const linesOf = (text: string): Record<string, unknown>[] =>
-  text.split('\n').flatMap((line) => (line === '' ? [] : (JSON.parse(line) as Record<string, unknown>)))
+  text.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line) as Record<string, unknown>]))
 
 describe.skipIf(!hasKubo)('sizes', () => {
   let outside: TestKubo
