@@ -103,7 +103,7 @@ describe('GET /signed: what is refused', () => {
     const expired = await send(`${url}${link(cid, Date.now() - 2000)}`)
     expect(expired).toMatchObject({ status: 403, text: expect.stringContaining('was valid until') as string })
     await cluster.users.remove('anna')
-    cluster.users.byToken.set('another-token', { ...anna, createdMs: 0 })
+    cluster.users.byToken.set('another-token', { ...anna, owner: 'anna', createdMs: 0 })
     expect((await send(`${url}${link(cid)}`)).status).toBe(403)
   })
 

@@ -111,7 +111,9 @@ describe('counts', () => {
     expect(await client.copies()).toMatchObject({ total: length })
     expect(await client.verify()).toMatchObject({ pins: length })
     await expect.poll(async () => (await client.id()).pins?.byStatus.pinned, WAIT).toBe(length)
-    expect((await Array.fromAsync(client.peers()))[0]?.pins?.byStatus.pinned).toBe(length)
+    const pinned: (number | undefined)[] = []
+    for await (const { pins } of client.peers()) pinned.push(pins?.byStatus.pinned)
+    expect(pinned).toEqual([length])
   })
 })
 
