@@ -27,7 +27,8 @@ import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
 import { toResponse } from '../../cluster/test/fakes/samples.ts'
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
 import { ClusterInvitations } from '../src/auth/invitations.ts'
-import { createToken, ClusterUsers } from '../src/auth/users.ts'
+import { createToken } from '../src/auth/tokens.ts'
+import { ClusterUsers } from '../src/auth/users.ts'
 import { Counters } from '../src/metrics/counters.ts'
 
 const SELF = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN' as PeerId
