@@ -169,7 +169,7 @@ describe('Pinning Service API: lists', () => {
     for (let before = {}; seen.length < times.length;) {
       const { count, results } = await list({ ...before, limit: String(limit) })
       expect(count).toBe(times.length - seen.length)
-      if (results.length > limit) expect(new Set(results.map(({ created }) => created)).size).toBe(1)
+      expect(results.length <= limit || results[0]?.created === results.at(-1)?.created).toBe(true)
       seen.push(...results.map(({ pin }) => pin.name))
       before = { before: results.at(-1)?.created }
     }

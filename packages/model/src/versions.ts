@@ -121,7 +121,7 @@ export function versionNumbers(stored: readonly number[]): number[] {
   return stored
     .toReversed()
     .map((number) => (last = Math.max(number, last + 1)))
-    .reverse()
+    .toReversed()
 }
 
 /** A request as lists show it. */

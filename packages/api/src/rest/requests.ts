@@ -61,7 +61,7 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
 }
 
 /** The owner whose requests a write makes. @param asked - the option `owner`. @throws {ForbiddenError} */
-export function ownerOf(call: Caller, asked: string | undefined): string {
+function ownerOf(call: Caller, asked: string | undefined): string {
   return selectedOwner(call, asked) ?? call.owner
 }
 

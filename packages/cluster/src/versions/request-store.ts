@@ -37,7 +37,7 @@ export function noRequest(id: string): NotFoundError {
 }
 
 /** A request after a write. */
-export interface Rewritten extends FoundRequest {
+interface Rewritten extends FoundRequest {
   readonly revision: number
 }
 
