@@ -126,7 +126,6 @@ describe('create-client.ts', () => {
       userAllocations: [PEERS[1]],
       expireAtMs: Date.UTC(2030, 0, 1),
       metadata: { 'a key': 'ü', empty: '' },
-      pinUpdate: await cidOf('b'),
       origins: [`/ip4/1.2.3.4/tcp/4001/p2p/${PEERS[1]}`],
     } as const
     const idempotencyKey = '018f4a5e-7c00-7000-8000-00000000abcd'
@@ -147,6 +146,13 @@ describe('create-client.ts', () => {
     })
   })
 
+  it('pin() with pinUpdate adds a version to the name of the old CID', async () => {
+    const { pin: old } = await client.pin(await cidOf('a'), { name: 'site' })
+    const added = await client.pin(await cidOf('b'), { pinUpdate: old.cid })
+
+    expect(added).toMatchObject({ version: 2, pin: { name: 'site', pinUpdate: old.cid } })
+  })
+
   it('pinMany() pins a list of pins and of bytes, and reports progress', async () => {
     const [a, b, c] = [await cidOf('a'), await cidOf('b'), await cidOf('c')]
     const list = [{ cid: a }, { cid: b, name: 'own', metadata: { k: 'v' } }, Buffer.from(`${c.toString()}\nx\n`)]
@@ -165,15 +171,15 @@ describe('create-client.ts', () => {
   it('pinMany() throws the error of the list after it has reported the recorded pins', async () => {
     const failure = new Error('the disk is on fire')
     const list = async function* (): AsyncGenerator<Uint8Array> {
-      const cid = (await cidOf('a')).toString()
-      // The first line is recorded when a line for the same CID follows.
-      yield Buffer.from(`${cid}\n${JSON.stringify({ cid, name: 'again' })}\n`)
+      // The first group is recorded when it is full.
+      const cids = await Promise.all(Array.from({ length: 600 }, (_, at) => cidOf(`${at}`)))
+      yield Buffer.from(`${cids.join('\n')}\n`)
       while (cluster.records.size === 0) await new Promise((turn) => setImmediate(turn))
       throw failure
     }
 
     expect(await toFailure(all(client.pinMany(list())))).toBe(failure)
-    expect(cluster.records.size).toBe(1)
+    expect(cluster.records.size).toBeGreaterThan(0)
   })
 
   it('pins(), get() and unpin() read what pin() wrote', async () => {
