@@ -57,6 +57,7 @@ async function restart(end: 'stop' | 'kill'): Promise<void> {
   say(`\nStart after a ${end}: ready after ${secondsSince(beginMs)}\n`)
   await peer.must('pin', 'add', cid, '--no-status')
   say(`  a new pin is recorded after ${secondsSince(beginMs)}\n`)
+  if (end === 'stop') return printPeer([0, 0])
   // Garbage collection waits for the comparison of the whole pinset with the IPFS node.
   const isCompared = async (): Promise<boolean> => (await peer.cli('ipfs', 'gc')).code === 0
   await until('the pinset is compared', isCompared, { timeoutMs: 7_200_000, pauseMs: 1000 })

@@ -248,7 +248,8 @@ export class Reconciler {
       const mayKeep = isAllocated || wasComplete || work !== undefined || this.#isTableNew
       // Kubo needs a request for each CID that is missing. The tracker already knows most of them.
       const isAsked = isUrgent ? mayKeep && !isHandedOver : isAllocated && work?.wanted !== 'pin'
-      return isAsked ? { ...pin, isAllocated, wasComplete } : []
+      const { cid, mode, name } = pin
+      return isAsked ? { cid, mode, name, isAllocated, wasComplete, hasJob: work?.wanted === 'pin' } : []
     })
     let copies = await this.#ipfs.copies(pins, options)
     const unpinned = pins.filter((_, at) => copies[at]?.state === 'missing')
@@ -256,13 +257,14 @@ export class Reconciler {
       await this.#ipfs.restorePins(unpinned, options)
       copies = await this.#ipfs.copies(pins, options)
     }
-    const losses = pins.flatMap(({ cid, isAllocated, wasComplete }, at) => {
+    const losses = pins.flatMap(({ cid, isAllocated, wasComplete, hasJob }, at) => {
       const state = copies[at]?.state ?? 'missing'
+      if (hasJob && !wasComplete && state === 'missing') return []
       return state === 'complete' || !(isAllocated || wasComplete) ? [] : { cid, state }
     })
     // A job also records a complete copy that has no row, so that the scrub finds it.
-    const wanted = pins.flatMap(({ cid, isAllocated, wasComplete }, at) =>
-      isAllocated && !(wasComplete && copies[at]?.state === 'complete') ? cid : [],
+    const wanted = pins.flatMap(({ cid, isAllocated, wasComplete, hasJob }, at) =>
+      isAllocated && !hasJob && !(wasComplete && copies[at]?.state === 'complete') ? cid : [],
     )
     return (await this.#jobs.lost(losses)) + (await this.#jobs.addMissing(wanted, 'pin'))
   }
