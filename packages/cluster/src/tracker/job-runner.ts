@@ -39,8 +39,8 @@ const GIVE_WAY = new Error('others wait for this slot')
 const MAX_NAMED = 10
 const HOUR_MS = 3_600_000
 const BATCH_JOBS = 512
-/** After a batch that has found no content, the next pins wait this long for each of its jobs. No peer fetches that many pins in this time. */
-const EMPTY_BATCH_MS = 1
+/** The pause after a batch that has found no content, while the pinset changes. No peer fetches that many pins in this time. */
+const EMPTY_BATCH_MS = { least: 10, perJob: 1 }
 
 export class JobRunner {
   readonly #components: JobRunnerComponents
@@ -50,6 +50,8 @@ export class JobRunner {
   #lastBatchQueue: 'new' | 'unpin' = 'unpin'
   /** When the next batch of pins may begin, as in `performance.now()`. */
   #nextPinsMs = 0
+  /** The revision of the pinset at the end of the last batch. */
+  #batchRevision = 0
   /** How many pins have failed in this hour, and how many a Kubo has kept. */
   #named = { hour: 0, failed: 0, kept: 0 }
 
@@ -133,8 +135,9 @@ export class JobRunner {
     ])
     this.#batch = null
     if (this.#isStopped) return
-    if (name === 'new' && copies.every((copy) => copy === undefined))
-      this.#nextPinsMs = performance.now() + Math.max(10, batch.length * EMPTY_BATCH_MS)
+    if (name === 'new' && jobs.revision !== this.#batchRevision && copies.every((copy) => copy === undefined))
+      this.#nextPinsMs = performance.now() + Math.max(EMPTY_BATCH_MS.least, batch.length * EMPTY_BATCH_MS.perJob)
+    this.#batchRevision = jobs.revision
     for (const [at, job] of batch.entries()) {
       if (job.work !== works[at]) continue // a change of the pinset has queued the job again
       job.wasInBatch = true
