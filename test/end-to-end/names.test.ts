@@ -50,7 +50,7 @@ async function requests(name: string): Promise<RequestJson[]> {
 
 /** The cluster removes old versions a moment after it has verified the newest. */
 async function untilVersions(name: string, ...numbers: readonly number[]): Promise<void> {
-  const versions = async (): Promise<number[]> => (await requests(name)).map(({ version }) => version).reverse()
+  const versions = async (): Promise<number[]> => (await requests(name)).map(({ version }) => version).toReversed()
   await expect.poll(versions, { timeout: 60_000, interval: 100 }).toEqual(numbers)
 }
 

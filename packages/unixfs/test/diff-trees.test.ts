@@ -27,7 +27,7 @@ async function build(sample: Sample, options: UnixfsOptions = {}, mtimeMs = 0): 
   const reads: CID[] = []
   const getBlock = async (cid: CID): Promise<Uint8Array> => {
     reads.push(cid)
-    return blocks.get(cid.toString()) ?? expect.unreachable('this block belongs to the other tree')
+    return blocks.get(cid.toString()) ?? Promise.reject(new Error('this block belongs to the other tree'))
   }
   return { cid: (await add(sample)).cid, getBlock, reads }
 }
