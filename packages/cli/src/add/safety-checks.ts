@@ -1,6 +1,7 @@
 /** Refuses an upload that would become the newest version of something else. Retention would then remove the real versions. */
 import type { ListedRequest } from '@pinset/client'
 import { bytesText } from '@pinset/model'
+import type { Built } from '@pinset/unixfs'
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
@@ -25,8 +26,8 @@ export interface SafetyFlags extends IfNewestFlags {
 export interface PlannedPin {
   readonly name: string
   readonly paths: readonly string[]
-  /** If the paths have no content: the bytes of their blocks. Otherwise undefined. */
-  readonly emptyBytes?: () => Promise<number | undefined>
+  /** If the paths have no content: their CID and size. Otherwise undefined. */
+  readonly buildEmpty?: () => Promise<Built | undefined>
 }
 
 /** `host:/absolute/path`. Several paths in one pin have the folder of the first one. */
@@ -73,9 +74,10 @@ function checkSource({ name, paths }: PlannedPin, newest: ListedRequest, flags: 
   ])
 }
 
-async function checkNotEmpty({ paths, emptyBytes }: PlannedPin, newest: ListedRequest): Promise<void> {
-  const bytes = await emptyBytes?.()
-  if (bytes === undefined || (newest.bytes ?? Infinity) <= bytes) return
+async function checkNotEmpty({ paths, buildEmpty }: PlannedPin, newest: ListedRequest): Promise<void> {
+  const empty = await buildEmpty?.()
+  // An empty folder with a new date has another CID, but the same size.
+  if (empty === undefined || empty.cid.equals(newest.cid) || (newest.bytes ?? Infinity) <= empty.dagBytes) return
   const size = newest.bytes === null ? 'may have content' : `has ${bytesText(newest.bytes)}`
   throw refusal(`${paths.join(', ')} is empty, and ${versionText(newest)} ${size}`, [
     'check that its disk is mounted, and that --exclude does not match everything',

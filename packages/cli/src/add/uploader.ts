@@ -98,8 +98,8 @@ export class Uploader {
     this.#report = transferReporter(context, 'adding')
   }
 
-  /** The bytes of the blocks of an empty file, or of folders without a file. Undefined if there is content, or something cannot be read. */
-  async emptyBytes(paths: readonly Found[]): Promise<number | undefined> {
+  /** Builds an empty file, or folders without a file, and sends nothing. Undefined if there is content, or something cannot be read. */
+  async buildEmpty(paths: readonly Found[]): Promise<Built | undefined> {
     const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
     const events = {
       onSkip() {},
@@ -118,9 +118,9 @@ export class Uploader {
       return await builder.directory(entries, parent && attributesOf(parent.stats))
     }
     const stats = this.#init.isWrapped ? undefined : paths[0]?.stats
-    if (stats?.isFile() === true && stats.size === 0) return (await builder.file([], attributesOf(stats))).dagBytes
+    if (stats?.isFile() === true && stats.size === 0) return await builder.file([], attributesOf(stats))
     try {
-      return (await build(paths))?.dagBytes
+      return await build(paths)
     } catch (error) {
       if (error instanceof UnreadableError) return undefined
       throw error

@@ -218,7 +218,7 @@ async function* uploads(
   })
   const pins = planned.map((pin, at) => {
     const found = uploader.uploads[at] ?? []
-    return { ...pin, found, emptyBytes: () => uploader.emptyBytes(found) }
+    return { ...pin, found, buildEmpty: () => uploader.buildEmpty(found) }
   })
   if (flags.pin) await checkPlannedPins(names, pins, flags)
   for (const { name, paths: group, found } of pins) {

@@ -220,7 +220,7 @@ export function quoted(text: string): string {
 }
 
 /** Names as arguments of a command, for a message. */
-export function argumentsText(...names: readonly string[]): string {
+function argumentsText(...names: readonly string[]): string {
   const text = names.map(quoted).join(' ')
   return names.some((name) => name.startsWith('-')) ? `-- ${text}` : text
 }
