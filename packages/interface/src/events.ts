@@ -4,8 +4,8 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from './options.ts'
 import type { PeerId } from './peer.ts'
 import type { MemberStatus } from './peer.ts'
-import type { StoredRequest } from './pin-request.ts'
-import type { Pin, PinRecord } from './pin.ts'
+import type { PinRecord, StoredRequest } from './pins/pin-request.ts'
+import type { Pin } from './pins/pin.ts'
 import type { PinProgress, PinStatus } from './status.ts'
 
 /** A change of the replicated pinset. */

@@ -1,7 +1,4 @@
 /** Options that several packages use. */
-import type { CID } from 'multiformats/cid'
-
-import type { PinRequestId } from './pin-request.ts'
 
 /** The options of every call that waits. */
 export interface AbortOptions {
@@ -37,39 +34,6 @@ export interface WriteOptions extends AbortOptions {
   readonly idempotencyKey?: string | undefined
   /** The name of the user who asked for the change. It is kept in the log. */
   readonly actor?: string | undefined
-}
-
-/** The options for recording one pin request. */
-export interface PinWriteOptions extends WriteOptions {
-  /** Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may get. */
-  readonly isNew?: boolean | undefined
-  /**
-   * Write only if `logPin` has written no request of this owner and name after this revision. Names share 65,536 counters, so the outcome `conflict` may
-   * have another cause: read the name at the `modifiedIndex` of the conflict, and decide again.
-   */
-  readonly ifNameUnchangedSince?: number | undefined
-  /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
-  readonly isUpload?: boolean
-}
-
-/** Says which requests for a CID are removed. By default: all. */
-export interface UnpinWriteOptions extends WriteOptions {
-  /** Only the requests of this owner. */
-  readonly owner?: string | undefined
-  /** Only this request. */
-  readonly requestId?: PinRequestId | undefined
-  /** Remove nothing, with the outcome `conflict`, unless this other request exists and is not removed too. */
-  readonly ifRequestExists?: PinRequestId | undefined
-}
-
-/** The options of the removal of one pin. */
-export interface UnpinOptions extends UnpinWriteOptions {
-  /**
-   * A pinned CID that replaces this pin. The call returns at once, but the old requests stay in the pinset until enough peers
-   * have verified all bytes of the successor. If the successor is removed before that, the old requests stay.
-   * Repeating such a call is safe, so `idempotencyKey` is ignored.
-   */
-  readonly successor?: CID | undefined
 }
 
 /** Options of a write that changes many pins. */

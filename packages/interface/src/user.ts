@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from './options.ts'
-import type { OwnerUsage } from './pin-request.ts'
+import type { OwnerUsage } from './pins/pin-request.ts'
 
 /**
  * What a user may do.

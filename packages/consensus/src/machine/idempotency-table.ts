@@ -11,7 +11,7 @@ import type { Envelope } from '../codec/entry-codec.ts'
 import { bytesEqual, idempotencyKeyTimeMs } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
 import type { KeyedOutcome } from '../codec/pin-codec.ts'
-import type { ChangingRows } from './loaded-rows.ts'
+import type { ChangingRows } from './changing-rows.ts'
 import type { AppliedOperation } from './rows.ts'
 import {
   decodeExpiryQueue,

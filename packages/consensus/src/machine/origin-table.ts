@@ -11,7 +11,7 @@ import type { Pin, RowKey } from '@pinset/interface'
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
 import { encodePin } from '../codec/pin-codec.ts'
-import type { ChangingRows } from './loaded-rows.ts'
+import type { ChangingRows } from './changing-rows.ts'
 import { type FinishedRequest, decodeOriginRow, encodeOriginRow, originRowKey, removedPinRowKey } from './rows.ts'
 
 interface Origin {

@@ -5,7 +5,7 @@ import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { timeMs } from '../codec/fields.ts'
-import type { ChangingRows } from './loaded-rows.ts'
+import type { ChangingRows } from './changing-rows.ts'
 import { addBytes } from './pin-index.ts'
 import { REFUSALS } from './rows.ts'
 

@@ -13,7 +13,7 @@ import {
 
 import { bytesKey } from '../codec/fields.ts'
 import { userRow } from '../codec/user-codec.ts'
-import type { ChangingRows } from './loaded-rows.ts'
+import type { ChangingRows } from './changing-rows.ts'
 import { ownerRowKey, type OwnerTable } from './owner-table.ts'
 import { REFUSALS, refused } from './rows.ts'
 

@@ -13,7 +13,7 @@ import {
   type StateWrite,
 } from '@pinset/interface'
 
-import { rowId } from '../../src/machine/loaded-rows.ts'
+import { rowId } from '../../src/machine/changing-rows.ts'
 import { compareRowKeys } from '../../src/snapshot/chunks.ts'
 
 export class MemoryStateStore implements StateStore {

@@ -4,6 +4,7 @@ import * as z from 'zod/mini'
 import { bytes, EMPTY, events, get, json, lines, post, remove } from '../declare.ts'
 import { peerId, text, texts } from '../fields.ts'
 import { format } from '../format.ts'
+import { VISIBILITY } from '../options/pin-options.ts'
 import {
   MEMBER_SETTINGS,
   CLUSTER_STATUS,
@@ -20,7 +21,6 @@ import {
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
 import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
-import { VISIBILITY } from '../pin-options.ts'
 
 /** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {

@@ -6,9 +6,9 @@ import { get, json, lines, post, remove } from '../declare.ts'
 import { integer, peerIds, text, unixTime } from '../fields.ts'
 import { format, renamed } from '../format.ts'
 import { OPTION_FIELDS, OPTION_NAMES } from '../formats.ts'
+import { PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
+import { READ_OPTIONS } from '../options/read-options.ts'
 import { about, CID_TEXT, FLAG, number, TEXT } from '../parameter.ts'
-import { PIN_OPTIONS, VERSION_OPTIONS } from '../pin-options.ts'
-import { READ_OPTIONS } from '../read-options.ts'
 
 /** A pin request. Its options have the same names as those of a pin. */
 export const LISTED_REQUEST = format<ListedRequest>(

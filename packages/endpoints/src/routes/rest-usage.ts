@@ -4,8 +4,8 @@ import { type Usage, USAGE_GROUPS } from '@pinset/interface'
 import { get, lines } from '../declare.ts'
 import { integer, peerId, text } from '../fields.ts'
 import { format, optional, renamed } from '../format.ts'
+import { READ_OPTIONS } from '../options/read-options.ts'
 import { about, word } from '../parameter.ts'
-import { READ_OPTIONS } from '../read-options.ts'
 
 /** The size of the pins of one name, owner or peer. */
 export const USAGE_LINE = format<Usage>(

@@ -4,12 +4,14 @@ import { cidText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
-import { ADD_OPTIONS } from '../add-options.ts'
 import { bytes, get, json, lines, post, remove } from '../declare.ts'
 import { cidList } from '../fields.ts'
 import { format } from '../format.ts'
 import { ADDED, GARBAGE, LINK, PIN, PIN_STATUS, VERIFICATION } from '../formats.ts'
 import { EXPORTED_REQUEST } from '../listed-pin.ts'
+import { ADD_OPTIONS } from '../options/add-options.ts'
+import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../options/pin-options.ts'
+import { READ_OPTIONS } from '../options/read-options.ts'
 import { PIN_LIST_PROGRESS } from '../own-formats.ts'
 import {
   about,
@@ -24,8 +26,6 @@ import {
   word,
   REVISION,
 } from '../parameter.ts'
-import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../pin-options.ts'
-import { READ_OPTIONS } from '../read-options.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'

@@ -3,16 +3,24 @@ import type { CID } from 'multiformats/cid'
 
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable } from '../options.ts'
-import type { PinWriteOptions, UnpinWriteOptions } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
-import type { IndexedRequest, OwnerUsage, PinRequest, PinRequestId } from '../pin-request.ts'
-import type { RequestSelection, StoredRequest } from '../pin-request.ts'
-import type { Pin, PinRecord, PinUpdate } from '../pin.ts'
+import type {
+  IndexedRequest,
+  OwnerUsage,
+  PinRecord,
+  PinRequest,
+  PinRequestId,
+  PinWriteOptions,
+  RequestSelection,
+  StoredRequest,
+  UnpinWriteOptions,
+} from '../pins/pin-request.ts'
+import type { Pin, PinUpdate } from '../pins/pin.ts'
+import type { SizeSum } from '../pins/usage.ts'
+import type { Visibility } from '../pins/visibility.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
-import type { SizeSum } from '../usage.ts'
 import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
-import type { Visibility } from '../visibility.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
 export interface ConflictOutcome {

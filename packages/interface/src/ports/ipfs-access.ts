@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
-import type { PinMode } from '../pin.ts'
+import type { PinMode } from '../pins/pin.ts'
 
 /** `foreign`: the CID is not pinned, and no member has it as private content. So the node may look for it outside. */
 export interface IpfsRoot {

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
-import type { PinMode } from '../pin.ts'
+import type { PinMode } from '../pins/pin.ts'
 import type { CompleteCopy, PinProgress } from '../status.ts'
 import type { IpfsCopies } from './ipfs-copies.ts'
 

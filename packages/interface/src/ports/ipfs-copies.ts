@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from '../options.ts'
-import type { Pin } from '../pin.ts'
+import type { Pin } from '../pins/pin.ts'
 import type { CompleteCopy } from '../status.ts'
 
 /** The fields of a pin that an IPFS node needs. */

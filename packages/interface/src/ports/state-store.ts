@@ -5,7 +5,7 @@
  */
 import type { AbortOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
-import type { SizeSum } from '../usage.ts'
+import type { SizeSum } from '../pins/usage.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
 export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name', 'user'] as const

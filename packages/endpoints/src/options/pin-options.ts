@@ -1,7 +1,7 @@
 /** Options of pins in the query of a request. IPFS Cluster has the same options. */
 import { InvalidRequestError, LOCAL_USER, type PinOptions, type VersionOptions } from '@pinset/interface'
 
-import type { QueryOf } from './declare.ts'
+import type { QueryOf } from '../declare.ts'
 import {
   about,
   CID_TEXT,
@@ -16,8 +16,8 @@ import {
   TIME,
   values,
   word,
-} from './parameter.ts'
-import { cidFromText } from './values.ts'
+} from '../parameter.ts'
+import { cidFromText } from '../values.ts'
 
 export const VISIBILITY = word(['private', 'public'])
 

@@ -1,5 +1,5 @@
 /** The options that say how new the result of a read must be. */
-import { about, REVISION, word } from './parameter.ts'
+import { about, REVISION, word } from '../parameter.ts'
 
 export const READ_OPTIONS = {
   'min-revision': about(

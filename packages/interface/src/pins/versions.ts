@@ -1,10 +1,11 @@
 /** The requests of one owner with one name are the versions of this name. Their dates order them. */
 import type { CID } from 'multiformats/cid'
 
-import type { PinWriteOptions, WriteOptions } from './options.ts'
-import type { PeerId } from './peer.ts'
+import type { WriteOptions } from '../options.ts'
+import type { PeerId } from '../peer.ts'
+import type { Committed, PinOutcome } from '../ports/consensus.ts'
+import type { PinWriteOptions } from './pin-request.ts'
 import type { PinOptions } from './pin.ts'
-import type { Committed, PinOutcome } from './ports/consensus.ts'
 
 /** A pin request, as lists show it. */
 export interface ListedRequest extends PinOptions {

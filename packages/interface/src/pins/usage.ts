@@ -1,5 +1,5 @@
 /** Sums of the sizes of pins. */
-import type { PeerId } from './peer.ts'
+import type { PeerId } from '../peer.ts'
 
 /** The size of some pins together. */
 export interface SizeSum {

@@ -1,8 +1,8 @@
 /** Options of `POST /add`. IPFS Cluster has the same options, except `profile` and those that only newer versions of Kubo have. */
 import { type AddOptions, PROFILE_NAMES } from '@pinset/interface'
 
-import type { QueryOf } from './declare.ts'
-import { about, CHUNKER, CID_VERSION, FLAG, HASH, number, word } from './parameter.ts'
+import type { QueryOf } from '../declare.ts'
+import { about, CHUNKER, CID_VERSION, FLAG, HASH, number, word } from '../parameter.ts'
 
 /** The options that decide about the CIDs of added files. The IPFS proxy has them too. */
 export const UNIXFS_OPTIONS = {

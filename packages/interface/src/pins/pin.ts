@@ -1,8 +1,7 @@
 /** Pins and their options. The names and meanings of the fields are those of `api.Pin` in IPFS Cluster. */
 import type { CID } from 'multiformats/cid'
 
-import type { MultiaddrText, PeerId } from './peer.ts'
-import type { StoredRequest } from './pin-request.ts'
+import type { MultiaddrText, PeerId } from '../peer.ts'
 import type { Visibility } from './visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
@@ -53,15 +52,6 @@ export interface PinUpdate {
   readonly bytes?: number | undefined
   /** Missing or empty: the allocations stay. */
   readonly allocations?: readonly PeerId[] | undefined
-}
-
-/** A pin with its requests, and the log index of its last change. */
-export interface PinRecord {
-  readonly pin: Pin
-  /** At least one, in the order of their last writes. */
-  readonly requests: readonly StoredRequest[]
-  /** The log index of the entry that last wrote this pin. `ifModifiedIndex` is compared with it. */
-  readonly modifiedIndex: number
 }
 
 /** The options of a pin if the user chooses nothing. The cluster then decides how many peers hold the pin. */

@@ -1,8 +1,9 @@
 /** Pin requests: the reasons why a CID is kept. */
 import type { CID } from 'multiformats/cid'
 
-import type { PeerId } from './peer.ts'
-import type { PinOptions } from './pin.ts'
+import type { WriteOptions } from '../options.ts'
+import type { PeerId } from '../peer.ts'
+import type { Pin, PinOptions } from './pin.ts'
 import type { SizeSum } from './usage.ts'
 
 /** The CID of a request, a hyphen, and 16 hexadecimal digits. `requestIdOf` computes it, so it survives an export and import. */
@@ -52,6 +53,48 @@ export interface StoredRequest extends PinRequest {
 /** A line of an export. An import ignores the allocations. */
 export interface ExportedRequest extends StoredRequest {
   readonly allocations: readonly PeerId[]
+}
+
+/** A pin with its requests, and the log index of its last change. */
+export interface PinRecord {
+  readonly pin: Pin
+  /** At least one, in the order of their last writes. */
+  readonly requests: readonly StoredRequest[]
+  /** The log index of the entry that last wrote this pin. `ifModifiedIndex` is compared with it. */
+  readonly modifiedIndex: number
+}
+
+/** The options for recording one pin request. */
+export interface PinWriteOptions extends WriteOptions {
+  /** Add a request, even if the owner has one with this name and CID. `createdMs` is then the earliest time that it may get. */
+  readonly isNew?: boolean | undefined
+  /**
+   * Write only if `logPin` has written no request of this owner and name after this revision. Names share 65,536 counters, so the outcome `conflict` may
+   * have another cause: read the name at the `modifiedIndex` of the conflict, and decide again.
+   */
+  readonly ifNameUnchangedSince?: number | undefined
+  /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
+  readonly isUpload?: boolean
+}
+
+/** Says which requests for a CID are removed. By default: all. */
+export interface UnpinWriteOptions extends WriteOptions {
+  /** Only the requests of this owner. */
+  readonly owner?: string | undefined
+  /** Only this request. */
+  readonly requestId?: PinRequestId | undefined
+  /** Remove nothing, with the outcome `conflict`, unless this other request exists and is not removed too. */
+  readonly ifRequestExists?: PinRequestId | undefined
+}
+
+/** The options of the removal of one pin. */
+export interface UnpinOptions extends UnpinWriteOptions {
+  /**
+   * A pinned CID that replaces this pin. The call returns at once, but the old requests stay in the pinset until enough peers
+   * have verified all bytes of the successor. If the successor is removed before that, the old requests stay.
+   * Repeating such a call is safe, so `idempotencyKey` is ignored.
+   */
+  readonly successor?: CID | undefined
 }
 
 /** What an index knows of a request. These fields identify it. `successor` is only there in a selection by successor. */
