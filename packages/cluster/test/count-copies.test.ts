@@ -89,7 +89,7 @@ describe('countCopies', () => {
         )
         expect(isExact || limit < world.pins.length).toBe(true)
         const hasToHold = ({ allocations }: World['pins'][number], at: number): boolean =>
-          allocations.includes(NAMES[at] ?? '') || (allocations.length === 0 && world.members[at]?.mayBeAway === false)
+          allocations.includes(NAMES[at] ?? '') || (allocations.length === 0 && !world.members[at]?.mayBeAway)
         const isNobodyUp = world.members.every(({ state }) => state !== 'up')
         const incomplete = world.pins.filter(
           (pin) =>

@@ -149,8 +149,8 @@ export class PrivateContent implements Startable {
       !hasPrivatePins || responses.size === members.length || (await this.#haveAllPins([...responses.keys()]))
     const lists = [...responses.values()]
     return cids.map((_, at) => {
-      const known = lists.map((response) => response[at])
-      return known.includes('foreign') || (isSure && !known.includes('private')) ? 'foreign' : 'private'
+      const isKnownAs = (provenance: Provenance): boolean => lists.some((list) => list[at] === provenance)
+      return isKnownAs('foreign') || (isSure && !isKnownAs('private')) ? 'foreign' : 'private'
     })
   }
 
