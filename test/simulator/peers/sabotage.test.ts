@@ -103,10 +103,7 @@ describe('simulatePeers, with a broken storage', () => {
       changedState(storage, ({ index, ...write }) =>
         index === undefined ? write : { ...write, index: { ...index, deletes: [] } },
       )
-    // The leader finds an expired pin by its old key, and removes it although somebody has given it more time.
-    expect(await findings(forgetful)).toBe('expired pins')
-    const lasting = (swarm: Swarm): Swarm => ({ ...swarm, workload: { ...swarm.workload, expiring: 0 } })
-    expect(await findings(forgetful, lasting)).toBe('indexes')
+    expect(await findings(forgetful)).toBe('indexes')
   })
 
   it('unreadable-state: a read fails although nothing is wrong with the disk', async () => {
