@@ -19,8 +19,11 @@ describe('three peers', () => {
   afterAll(() => cluster[Symbol.asyncDispose]())
 
   /** The newest first. */
-  const versions = (name: string): Promise<ListedRequest[]> =>
-    Array.fromAsync(client.requests({ name, consistency: 'linearizable' }))
+  const versions = async (name: string): Promise<ListedRequest[]> => {
+    const all: ListedRequest[] = []
+    for await (const request of client.requests({ name, consistency: 'linearizable' })) all.push(request)
+    return all
+  }
   const cidsOf = async (name: string): Promise<string[]> => (await versions(name)).map(({ cid }) => cid.toString())
   const deploy = (name: string, cid: string, keep?: number): ReturnType<PinsetClient['pin']> =>
     client.pin(cid, { name, keep, newVersion: true })
@@ -28,7 +31,7 @@ describe('three peers', () => {
   it('let exactly one of three conditional deployments win', async () => {
     let ifNewest: ListedRequest['cid'] | null = null
     for (let round = 1; round <= 5; round += 1) {
-      const options = { name: 'race', ifNewest }
+      const options: { name: string; ifNewest: ListedRequest['cid'] | null } = { name: 'race', ifNewest }
       const results = await Promise.allSettled(
         cluster.peers.map((peer) => clientOf(peer).pin(inlineCidOf(`${round} ${peer.name}`), options)),
       )

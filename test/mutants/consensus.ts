@@ -387,7 +387,7 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-digest-keeps-replaced-rows',
-    file: `${src}/machine/loaded-rows.ts`,
+    file: `${src}/machine/changing-rows.ts`,
     find: 'if (before !== undefined) digest.remove({ ...key, value: before })\n',
     replace: '',
     harm: 'Every snapshot of the state is refused, because its digest is wrong.',
