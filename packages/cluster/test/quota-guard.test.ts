@@ -86,6 +86,21 @@ describe('a pin of unknown size', () => {
     await becomes(film, 'pinned')
   })
 
+  it('keeps the first block when another owner removes the recursive request, also without room', async () => {
+    await start()
+    const film = await pin('film', 500, 'alice', { mode: 'direct' })
+    await becomes(film, 'pinned')
+    await pin('film', 500, 'bob')
+    await eventually(() => expect(ipfs.pinned.get(film.cid.toString())?.mode).toBe('recursive'))
+    await becomes(film, 'pinned')
+    consensus.setQuota('alice', { maxBytes: 1 })
+    await consensus.logUnpin(film.cid, { owner: 'bob' })
+    await eventually(async () => {
+      expect(ipfs.pinned.get(film.cid.toString())?.mode).toBe('direct')
+      expect(await responseFor(film)).toMatchObject({ status: 'pinned' })
+    })
+  })
+
   it('never costs a copy: a pin of the node stays, and a pin with a size is fetched', async () => {
     const old = pinOf('old')
     ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true, isUpload: false })

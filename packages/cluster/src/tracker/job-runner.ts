@@ -203,7 +203,8 @@ export class JobRunner {
       jobs.searchBegins(work)
       const copy = await jobs.store.copy(cid)
       const verified = copy?.isDirect === (mode === 'direct') ? copy : undefined
-      if (copy !== undefined && verified === undefined && mode === 'direct') {
+      const isWeakened = copy !== undefined && verified === undefined && mode === 'direct'
+      if (isWeakened) {
         // The last recursive request was removed. The node would keep its recursive pin, and all blocks.
         if (!this.#mayUnpin) throw new Error('this peer has not caught up with the cluster yet')
         await ipfs.unpin(cid, { signal })
@@ -222,7 +223,7 @@ export class JobRunner {
             onBytes(progress.bytes)
           },
         })
-      const wasComplete = verified !== undefined || isDamaged(work)
+      const wasComplete = verified !== undefined || isWeakened || isDamaged(work)
       return await fetchIfItMayFit(this.#components, work, () =>
         wasComplete ? fetch(signal, () => {}) : quotas.fetch(pin, signal, fetch),
       )
