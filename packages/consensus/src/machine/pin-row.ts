@@ -57,7 +57,10 @@ export function withRequest(
   const needed = mostPeers(others)
   // The leader has chosen peers for this request alone. The stronger request has the first choice.
   const isStrongest = request.replicationFactorMax > needed
-  const peers = needed === 0 ? chosen : isStrongest ? [...chosen, ...row.allocations] : [...row.allocations, ...chosen]
+  // But it cannot take the content away from the peers that another owner has asked for.
+  const asked = others.flatMap((each) => (each.owner === request.owner ? [] : each.userAllocations))
+  const first = isStrongest ? [...row.allocations.filter((peer) => asked.includes(peer)), ...chosen] : row.allocations
+  const peers = needed === 0 ? chosen : [...first, ...row.allocations, ...chosen]
   const bytes = sizeAfter(row, requests) ?? (request.mode === modeOf(requests) ? given.bytes : undefined)
   return { requests, allocations: [...new Set(peers)].slice(0, mostPeers(requests)).sort(), bytes }
 }

@@ -78,6 +78,17 @@ describe('the requests for one CID', () => {
     expect(record(machine, 1)?.pin).toMatchObject(copies(b, c))
   })
 
+  it('stay on the peers that their owner has chosen, whatever another owner asks for', () => {
+    const machine = bench()
+    machine.run(
+      add(1, { owner: 'alice', ...copies(c), userAllocations: [c] }),
+      add(2, { owner: 'bob', ...copies(a, b), userAllocations: [a, b] }),
+    )
+    expect(record(machine, 1)?.pin).toMatchObject(copies(a, c))
+    machine.run(unpinOp(1, envelope(3), { owner: 'bob' }))
+    expect(record(machine, 1)?.pin).toMatchObject(copies(c))
+  })
+
   it('of one user cannot fill the row, and can still be changed at the limit', () => {
     const machine = bench()
     const large = { owner: 'alice', metadata: { text: 'x'.repeat(1000) } }
