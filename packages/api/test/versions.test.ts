@@ -96,6 +96,13 @@ describe('a new version', () => {
     expect(await column('cid')).toEqual([A, B, C])
   })
 
+  it('has a number that clients can read, whatever number an import has brought', async () => {
+    await store('A', { createdMs: 1, version: Number.MAX_SAFE_INTEGER })
+    await store('B', { createdMs: 2 })
+    await add('C')
+    expect((await column('version')).map(Number.isSafeInteger)).toEqual([true, true, true])
+  })
+
   it('has the right number in a name with very many versions', async () => {
     for (let at = 1; at <= 1100; at += 1) await store(`${at}`, { createdMs: at, version: at === 7 ? 50 : 0 })
     await store('A', { name: 'zoo' })
@@ -137,6 +144,27 @@ describe('retention', () => {
     await send(`${url}/add?name=site`, multipart(['A', 'B'].map((content) => ({ path: content, content }))))
     await post('/names/prune?name=site')
     expect([await column('version'), await leaving()]).toEqual([[1, 2, 3], [1]])
+  })
+
+  it('removes nothing for an upload that fails after its first root', async () => {
+    await add('old', 'keep=1')
+    const { body, ...request } = multipart(['A', 'B', 'C'].map((content) => ({ path: content, content })))
+    await send(`${url}/add?name=site`, { ...request, body: body.slice(0, -20) })
+    expect(await column('cid')).toContain(A)
+    expect(await leaving()).toEqual([])
+  })
+
+  it.each([
+    ['change', 0, []],
+    ['change', 3, [1]],
+    ['upload', 0, []],
+    ['upload', 4, [1]],
+  ])('keeps the versions that still wait when a %s sets keep=%i', async (kind, keep, expected) => {
+    for (const content of '123') await add(content)
+    const id = String((await add('4', 'keep=1'))?.['request_id'])
+    expect(await leaving()).toEqual([1, 2, 3])
+    await (kind === 'change' ? post(`/requests/${id}?keep=${keep}`) : add('5', `keep=${keep}`))
+    expect(await leaving()).toEqual(expected)
   })
 
   it('does not count a version that waits for its removal', async () => {

@@ -120,8 +120,13 @@ export function versionNumbers(stored: readonly number[]): number[] {
   let last = 0
   return stored
     .toReversed()
-    .map((number) => (last = Math.max(number, last + 1)))
+    .map((number) => (last = Math.max(number, nextVersionNumber(last))))
     .toReversed()
+}
+
+/** An import may bring any number. Clients cannot read a list that has an unsafe integer. */
+export function nextVersionNumber(number: number): number {
+  return Math.min(number + 1, Number.MAX_SAFE_INTEGER)
 }
 
 /** A request as lists show it. */

@@ -113,6 +113,7 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
       await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) })
     yield { Name: path === UNNAMED ? cid.toString() : path, Hash: cid.toString(), Size: String(dagBytes) }
   }
+  await pinRoot.finish()
 }
 
 /** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */

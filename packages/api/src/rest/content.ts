@@ -50,6 +50,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
         const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }) : null
         yield { ...entry, allocations: [], ...pinned }
       }
+      await pinRoot.finish()
     }
     const headers = { 'x-chunked-output': '1' }
     return query['stream-channels'] === false

@@ -8,14 +8,22 @@ import { pinnedOrThrow } from '../outcomes.ts'
 
 type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isUnchanged' | 'wasPinned'>
 
+/** Pins one root. */
+interface RootPinner {
+  (root: VersionRequest): Promise<PinnedRoot>
+  /** Applies the retention of the names. Call this after the last root, because the first root alone cannot replace an old version. */
+  readonly finish: () => Promise<void>
+}
+
 /** Creates the function for one upload. Its roots with one name get one date, so that they never replace each other. */
 export function createRootPinner(
   cluster: Cluster,
   { actor, scope, signal }: Pick<Call, 'actor' | 'scope' | 'signal'>,
-): (root: VersionRequest) => Promise<PinnedRoot> {
+): RootPinner {
   const options = { actor, signal, isUpload: true }
   let first: StoredRequest | undefined
-  return async (root) => {
+  const deferred: (() => Promise<void>)[] = []
+  const pinRoot = async (root: VersionRequest): Promise<PinnedRoot> => {
     const { cid } = root
     if (first !== undefined && first.name !== '' && first.name === root.name) {
       const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null }, options)
@@ -24,10 +32,14 @@ export function createRootPinner(
     }
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, onlyAdds: scope === 'add' },
+      { ...options, onlyAdds: scope === 'add', deferRetention: (retain) => void deferred.push(retain) },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
     first = request
     return { allocations: pin.allocations, requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
   }
+  const finish = async (): Promise<void> => {
+    for (const retain of deferred.splice(0)) await retain()
+  }
+  return Object.assign(pinRoot, { finish })
 }

@@ -24,6 +24,7 @@ import {
   isWeaker,
   listRequests,
   newestRequest,
+  nextVersionNumber,
   versionNumbers,
   versionsIn,
   visibilityOf,
@@ -31,7 +32,7 @@ import {
 } from '@pinset/model'
 
 import type { VersionComponents } from './request-store.ts'
-import { noVersion, prune } from './retention.ts'
+import { cancelRemovals, noVersion, prune } from './retention.ts'
 
 /** After this many versions, the first stored number is trusted, so a long history does not slow down uploads. */
 const VERSIONS_TO_COUNT = 200
@@ -88,6 +89,7 @@ async function writeVersion(
       return { outcome: { kind: 'not-newest', newest: newest?.cid ?? null }, revision }
 
     const { request, isNew } = decide(read, options)
+    if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
     // Without a visibility, the request would get that of other requests for this CID.
     const visibility = request.visibility ?? (isUpload && isNew ? components.consensus.status().visibility : undefined)
     const checksPin = !isNew || request.name === '' || read.needsPin === true || options.ifModifiedIndex !== undefined
@@ -102,7 +104,11 @@ async function writeVersion(
     const { outcome } = written
     if (outcome.kind === 'conflict') continue
     if (outcome.kind !== 'pinned') return { ...written, outcome }
-    if (!outcome.request.isPartial) await applyRetention(components, outcome.request, { actor, signal })
+    const retain = (): Promise<void> => applyRetention(components, outcome.request, { actor, signal })
+    if (!outcome.request.isPartial && outcome.request.keep > 0) {
+      if (options.deferRetention === undefined) await retain()
+      else options.deferRetention(retain)
+    }
     const version = outcome.request.version
     return { ...written, outcome: { ...outcome, version, isAdded: isNew, wasPinned: record !== undefined } }
   }
@@ -182,7 +188,7 @@ function decide(
   }
   // The clock of the leader may be behind the date of the newest version.
   const order = newest === undefined ? {} : { createdMs: newest.createdMs + 1 }
-  return { request: { ...next, ...order, version: name === '' ? 0 : number + 1 }, isNew: true }
+  return { request: { ...next, ...order, version: name === '' ? 0 : nextVersionNumber(number) }, isNew: true }
 }
 
 /** A request without a visibility is public only because its content came from outside. This says nothing about the next version. */

@@ -25,7 +25,7 @@ import type { CID } from 'multiformats/cid'
 import { cidKey } from '../cid-key.ts'
 import { addVersion, applyRetention, rollback } from './add-version.ts'
 import { findRequest, noRequest, rewriteRequest, setSuccessor, type VersionComponents } from './request-store.ts'
-import { prune } from './retention.ts'
+import { cancelRemovals, prune } from './retention.ts'
 
 export function clusterVersions(components: VersionComponents): ClusterVersions {
   const { consensus } = components
@@ -42,6 +42,11 @@ export function clusterVersions(components: VersionComponents): ClusterVersions 
     },
 
     async changeRequest(id, given, options = {}) {
+      if (given.keep !== undefined) {
+        const found = await findRequest(components, id, options)
+        if (found !== undefined && (await asVersion(components, found, options)).isNewest)
+          await cancelRemovals(components, found.request, given.keep, options)
+      }
       const change = (present: StoredRequest): PinRequest => withOptions(present, given)
       const changed = await rewriteRequest(components, id, change, options)
       if (changed === undefined) throw noRequest(id)

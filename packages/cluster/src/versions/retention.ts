@@ -3,7 +3,14 @@
  *
  * A successor is always a complete version with a later date. So the newest complete version never gets one.
  */
-import { type ClusterVersions, type ListedRequest, NotFoundError, type PinOptions } from '@pinset/interface'
+import {
+  type ClusterVersions,
+  type ListedRequest,
+  NotFoundError,
+  type PinOptions,
+  type StoredRequest,
+  type WriteOptions,
+} from '@pinset/interface'
 import { isWeaker, keepsLess, listRequests } from '@pinset/model'
 
 import { setSuccessor, type VersionComponents } from './request-store.ts'
@@ -37,6 +44,27 @@ export async function* prune(
     if (batch.push(replacement) === MAX_CONCURRENT_WRITES) yield* (await Promise.all(batch.splice(0).map(mark))).flat()
   yield* (await Promise.all(batch.map(mark))).flat()
   if (count === 0) throw noVersion(name)
+}
+
+/**
+ * Call this before the newest version gets a new `keep`. If more versions stay then, those that wait for a later version lose their
+ * successor. So a person can undo a wrong `keep` while the versions are still there.
+ */
+export async function cancelRemovals(
+  { consensus }: VersionComponents,
+  { owner, name, keep: present }: StoredRequest,
+  keep: number,
+  options: Pick<WriteOptions, 'actor' | 'signal'>,
+): Promise<void> {
+  if (present === 0 || name === '' || (keep !== 0 && keep <= present)) return
+  const { actor, signal } = options
+  await using view = await consensus.state({ consistency: 'linearizable', signal })
+  const newer = new Set<string>()
+  for await (const { id, successor } of listRequests(view, { owner, name, signal })) {
+    if (successor !== null && newer.has(successor))
+      await setSuccessor(consensus, id, undefined, { actor, signal, onlyIf: (now) => now.successor === successor })
+    if (newer.size < MAX_SUCCESSORS) newer.add(id)
+  }
 }
 
 export function noVersion(name: string): NotFoundError {

@@ -60,6 +60,8 @@ export interface VersionWriteOptions extends Pick<
 > {
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
   readonly onlyAdds?: boolean | undefined
+  /** For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole. It never rejects. */
+  readonly deferRetention?: ((retain: () => Promise<void>) => void) | undefined
 }
 
 /** What `addVersion` did. Only `pinned` is a success. */
