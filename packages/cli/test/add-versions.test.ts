@@ -28,6 +28,7 @@ describe('add and versions', () => {
     write('site/index.html', 'one')
     expect(await firstNote('site', '--private')).toBe('this is version 1 of site')
     expect(await firstNote('site')).toBe('nothing has changed since site@1')
+    expect((await add('site')).stderr).toContain('\nchecked 1 file, 3 B;')
     write('site/index.html', 'two')
     await add('site', '--public', '--keep', '5')
     write('site/index.html', 'three')

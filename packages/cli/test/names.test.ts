@@ -1,6 +1,9 @@
 /** `NAME@VERSION`, owners, and the commands that list, change and remove versions. */
 import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
-import { describe, expect, it } from 'vitest'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
 import { cidOf } from '../../api/test/fake-cluster.ts'
@@ -123,6 +126,52 @@ describe('rm', () => {
     const [, undo = ''] = /^removed site@1; to keep it again, as the newest version:\s`(.*)`$/u.exec(screen) ?? []
     await inWindow(undo)
     expect(cluster.records.get(cid)?.requests, screen).toMatchObject([{ ...options, name: 'site' }])
+  })
+
+  it('prints a command that continues the numbers, the retention and the source of the name', async () => {
+    const cid = await version('site', '1', { keep: 5, source: 'nas:/site' })
+    await version('site', '2', { replicationFactorMin: 1, replicationFactorMax: 1 })
+    await inWindow(/`(.*)`$/u.exec(await inWindow('pinset rm site@1'))?.[1] ?? '')
+    const expected = { version: 3, keep: 5, source: 'nas:/site', replicationFactorMax: -1 }
+    expect(cluster.records.get(cid)?.requests).toMatchObject([expected])
+  })
+
+  it('prints no command that would bring a partial version back as a complete one', async () => {
+    await version('site', '1')
+    await version('site', '2', { isPartial: true })
+    expect(await inWindow('pinset rm site@2')).toBe('removed site@2, which was partial')
+  })
+})
+
+describe('a plain pin', () => {
+  it('says so when it ends the retention of its name', async () => {
+    const old = await version('site', '1', { keep: 5 })
+    await version('site', '2')
+    const pin = async (cid: string): Promise<string> => (await pinset(['pin', 'add', cid, '--name', 'site'])).stderr
+    expect(await pin(old)).toBe('')
+    expect(await pin((await cidOf('3')).toString())).toMatch(
+      /^site now keeps all versions.*`pinset pin set --keep 5 site`/u,
+    )
+  })
+})
+
+describe('get', () => {
+  it('does not mix a numbered version into the folder that has its name', async () => {
+    for (const text of ['old', 'new']) await version('site', text)
+    const directory = mkdtempSync(join(tmpdir(), 'pinset-names-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    expect(await pinset(['get', 'site@1', 'site', '-o', `${directory}/`])).toMatchObject({ code: 0 })
+    expect(['site@1', 'site'].map((name) => readFileSync(join(directory, name), 'utf8'))).toEqual(['old', 'new'])
+  })
+})
+
+describe('status', () => {
+  it('tells pins with the same name apart on a terminal', async () => {
+    for (const text of ['A', 'B', 'A']) await version('site', text)
+    await version('site', 'C', { owner: 'bob' })
+    await version('notes', 'D')
+    const names = (await inWindow('pinset status')).split('\n').map((row) => row.split('  ')[0])
+    expect(names.slice(1, -1)).toEqual(['notes', 'site@1 of bob', 'site@2', 'site@3'])
   })
 })
 

@@ -157,7 +157,8 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
     for (const { root, name } of added) await waitForSecondCopy(context, client, { ...root, name }, flags.waitTimeout)
   if (flags.pin && flags.wait === true) await waitForRoots(context, client, added, flags)
   else if (isForPerson(context, flags)) {
-    const text = `added ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
+    const verb = added.every(({ root }) => root.isUnchanged === true) ? 'checked' : 'added'
+    const text = `${verb} ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
     const which = added.length === 1 ? [first.name || first.root.cid.toString()] : []
     const status = commandText('status', context.options.owner, ...which)
     context.note(flags.pin ? `${text}; ${status} shows which peers have it` : `${text}; not pinned`)

@@ -1,7 +1,7 @@
 /** `pinset du`. */
 import { USAGE_LINE } from '@pinset/endpoints'
 import { type Usage, USAGE_GROUPS, type UsageGroup } from '@pinset/interface'
-import { bytesText, countText, ownerToName, sizeText, sumText } from '@pinset/model'
+import { bytesText, countText, ownerToName, seesAllOwners, sizeText, sumText } from '@pinset/model'
 import { Command, Option } from 'commander'
 
 import type { Context } from '../context.ts'
@@ -25,16 +25,14 @@ const COLUMNS: Readonly<Record<UsageGroup, readonly UsageColumn[]>> = {
     SIZE,
     { title: 'QUOTA', least: 7, text: ({ maxBytes }) => (maxBytes === undefined ? 'none' : bytesText(maxBytes)) },
   ],
-  peer: [
-    { title: 'PEER', least: 12, text: ({ name, peerId = '' }) => name || peerId },
-    PINS,
-    SIZE,
-    { title: 'ON DISK', least: 7, text: ({ diskBytes }) => sizeText(diskBytes) },
-    { title: 'FREE', least: 7, text: ({ freeBytes }) => sizeText(freeBytes) },
-  ],
+  peer: [{ title: 'PEER', least: 12, text: ({ name, peerId = '' }) => name || peerId }, PINS, SIZE],
 }
+const DISK_COLUMNS: readonly UsageColumn[] = [
+  { title: 'ON DISK', least: 7, text: ({ diskBytes }) => sizeText(diskBytes) },
+  { title: 'FREE', least: 7, text: ({ freeBytes }) => sizeText(freeBytes) },
+]
 
-const SHARED = 'SIZE counts shared blocks once for each pin, and versions share most of their blocks.'
+const SHARED = 'SIZE counts shared blocks once for each CID, and versions share most of their blocks.'
 
 export function duCommand(context: Context): Command {
   const command = new Command('du')
@@ -52,12 +50,17 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
   for await (const usage of lines) usages.push(usage)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
+  // The disks hold the pins of all owners, so the peer does not report them to everybody.
+  const seesDisks = seesAllOwners((await client.me({ signal: context.signal })).scope)
+  const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(
-    COLUMNS[by],
-    usages.map((usage) => COLUMNS[by].map(({ text }) => text(usage))),
+    columns,
+    usages.map((usage) => columns.map(({ text }) => text(usage))),
   )
-  if (by === 'peer') return context.note(`${SHARED} ON DISK counts each block once, and includes garbage.`)
+  if (by === 'peer')
+    return context.note(seesDisks ? `${SHARED} ON DISK counts each block once, and includes garbage.` : SHARED)
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)
   const total = sumText({ bytes: sum('bytes'), unknownSizes: sum('unknownSizes') })
-  context.note(`${countText(sum('pins'), 'pin')}: ${total}. ${SHARED} See the disks with \`pinset du --by peer\`.`)
+  const next = seesDisks ? 'See the disks with `pinset du --by peer`.' : 'See your quota with `pinset users me`.'
+  context.note(`${countText(sum('pins'), 'pin')}: ${total}. ${SHARED} ${next}`)
 }

@@ -20,7 +20,13 @@ import {
 import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { commandText, quoted, versionText } from '../output/format.ts'
-import { noteNewExpiry, notePrivate, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
+import {
+  noteEndOfRetention,
+  noteNewExpiry,
+  notePrivate,
+  noteStronger,
+  noteVainAllocations,
+} from '../output/pin-notes.ts'
 import { importCommand } from './import.ts'
 import { listCommand } from './list.ts'
 import { setPinCommand } from './pin-set.ts'
@@ -35,6 +41,7 @@ interface UpdateFlags extends WaitFlags, VisibilityFlags, IfNewestFlags {
 interface AddPinFlags extends PinFlags, WaitFlags {
   readonly mode?: Pin['mode']
   readonly origin?: readonly string[]
+  readonly newVersion?: boolean
 }
 
 export function pinCommand(context: Context): Command {
@@ -46,6 +53,7 @@ export function pinCommand(context: Context): Command {
   )
     .addOption(modeOption())
     .addOption(ownerOption())
+    .option('--new-version', 'make the CID the newest version of --name, with the options of the version before')
     .option(
       '--origin <multiaddr>',
       'address of an IPFS node that has the content; `ipfs id` prints it there; may be repeated',
@@ -81,6 +89,7 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
     ...(await pinOptionsOf(flags, client, { signal: context.signal })),
     ...(flags.mode === undefined ? {} : { mode: flags.mode }),
     ...(flags.origin === undefined ? {} : { origins: flags.origin }),
+    newVersion: flags.newVersion,
   }
   const found = await names.findContent(what)
   // Only the peer knows the CID of a path.
@@ -95,6 +104,10 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
   if (request !== undefined) {
     noteNewExpiry(context, before, request)
     noteStronger(context, flags, request, after)
+    if (request.name !== '' && flags.newVersion !== true) {
+      const newestTwo = { name: request.name, owner: request.owner, limit: 2, minRevision: revision }
+      noteEndOfRetention(context, request, await names.requests(newestTwo))
+    }
   }
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned' })
 }

@@ -227,16 +227,22 @@ class Remover {
     const cid = removed.cid.toString()
     const reader = await this.#names.owner()
     const owner = 'id' in removed ? removed.owner : reader
-    const hasVersions = name !== '' && (await this.#names.requests({ name, owner, limit: 1 })).length > 0
+    const [newest] = name === '' ? [] : await this.#names.requests({ name, owner, limit: 1 })
+    const hasVersions = newest !== undefined
     const isSimple = !('id' in removed) || (!hasVersions && removed.version <= 1 && owner === reader)
     const text = `removed ${isSimple || name === '' ? name || cid : requestText(removed, reader)}`
     // `pin add` would change that request.
     if (rest.some((other) => other.name === name && other.owner === owner)) return text
+    // It would come back as a complete version, which may replace others.
+    if ('id' in removed && removed.isPartial) return `${text}, which was partial`
+    // A new version inherits the options that the command does not give.
     const words = [
       `pin add ${cid}`,
       name !== '' && `--name ${quoted(name)}`,
+      hasVersions && '--new-version',
       max !== -1 && `--replication ${min === max ? min : `${min}..${max}`}`,
-      mode === 'direct' && '--mode direct',
+      max === -1 && hasVersions && newest.replicationFactorMax !== -1 && '--replication all',
+      mode !== (newest?.mode ?? 'recursive') && `--mode ${mode}`,
       `--${visibilityOf(removed)}`,
     ]
     const undo = commandText(words.filter(Boolean).join(' '), owner === reader ? this.#context.options.owner : owner)

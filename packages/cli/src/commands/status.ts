@@ -9,7 +9,7 @@ import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, example, ownerOption } from '../options/arguments.ts'
 import { PinNames } from '../options/pin-names.ts'
-import { NOTHING_PINNED, statusText } from '../output/format.ts'
+import { NOTHING_PINNED, requestText, statusText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../output/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../output/status-summary.ts'
 import { waitForAll } from '../wait.ts'
@@ -113,7 +113,27 @@ async function printAll(
   options: Parameters<typeof printStatusList>[2],
 ): Promise<void> {
   if (context.json) await context.printAll(infos, PIN_STATUS.write, statusText)
-  else await printStatusList(context, infos, options)
+  else await printStatusList(context, context.io.stdout.isTTY === true ? withVersions(context, infos) : infos, options)
+}
+
+/** Pins with the same name get their version and owner. Not in a long list, because each name needs a call. */
+async function* withVersions(context: Context, infos: AsyncIterable<GlobalPinInfo>): AsyncGenerator<GlobalPinInfo> {
+  const first: GlobalPinInfo[] = []
+  let count = 0
+  for await (const info of infos) {
+    count += 1
+    if (count <= MAX_LISTED) first.push(info)
+    else yield info
+  }
+  if (count > MAX_LISTED) return yield* first
+  const names = new PinNames(context, await context.client())
+  for (const [name, group] of Map.groupBy(first, (info) => info.name)) {
+    const requests = name === '' || group.length === 1 ? [] : await names.requests({ name })
+    for (const info of group) {
+      const request = requests.find(({ cid }) => cid.equals(info.cid))
+      yield request === undefined ? info : { ...info, name: requestText(request, await names.owner()) }
+    }
+  }
 }
 
 function filter(text: string): readonly StatusWord[] {

@@ -191,7 +191,9 @@ export async function withSource(
 
 async function findContent(context: Context, source: ContentSource, what: string, hint?: string): Promise<Content> {
   const found = await new PinNames(context, source).findRead(what, hint)
-  return { ...(await openContent(source, found)), name: found.name }
+  // The plain name is often the folder that the person works in. An old version must not be mixed into it.
+  const number = found.hasNumber && found.path === '' ? `@${found.request?.version}` : ''
+  return { ...(await openContent(source, found)), name: `${found.name}${number}` }
 }
 
 /** Follows the path. */
