@@ -219,6 +219,11 @@ describe('a token that can only add', () => {
       `GET ${signedPath(peer.tokens.ci, CID.parse(first), Date.now() + 600_000)}`,
     ])
       expect(await statusOf('ci', line), line).toBe(403)
+    // The scope `read` would show the content of all owners.
+    const refused = await fetch(`${peer.urls.api}/ipfs/${first}`, {
+      headers: { authorization: `Bearer ${peer.tokens.ci}` },
+    })
+    expect(await refused.text()).toContain('--scope pin --owner alice')
     await expect(add('ci', 'name=site&keep=1', { 'index.html': 'third' })).rejects.toThrow('can only add')
     await add('ci', 'name=site', { 'index.html': 'second' })
     expect(await statusOf('ci', pin)).toBe(200)

@@ -16,7 +16,7 @@ import {
   UnauthorizedError,
   type User,
 } from '@pinset/interface'
-import { includesScope } from '@pinset/model'
+import { includesScope, ownerToName } from '@pinset/model'
 import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
@@ -132,10 +132,14 @@ function checkLink({ expireAtMs }: SignedLink, signer: User | null): User {
   return { ...signer, name: `links of ${signer.name}` }
 }
 
-function checkScope(user: User, scope: Permission): void {
-  if (includesScope(user.scope, scope)) return
+function checkScope(user: User, needed: Permission): void {
+  if (includesScope(user.scope, needed)) return
+  // The scope `read` would show the content of all owners.
+  const scope = needed === 'read' ? 'pin' : needed
+  // Without the owner, the new user would not see the same pins.
+  const owner = user.scope === 'add' && scope === 'pin' ? ` --owner ${ownerToName(user.owner)}` : ''
   throw new ForbiddenError(
-    `the user ${user.name} has only the scope "${user.scope}", and this needs "${scope}". An administrator can create a user with \`pinset users add NAME --scope ${scope}\``,
+    `the user ${user.name} has only the scope "${user.scope}", and this needs "${scope}". An administrator can create a user with \`pinset users add NAME --scope ${scope}${owner}\``,
   )
 }
 

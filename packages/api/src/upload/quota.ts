@@ -20,7 +20,7 @@ export async function createQuotaMeter(cluster: Cluster, owner: string, options:
       receivedBytes += chunk.byteLength
       if (receivedBytes > leftBytes + OVERHEAD_BYTES)
         throw new QuotaExceededError(
-          `the upload is too large for the quota of ${ownerToName(owner)}, which has ${bytesText(leftBytes)} of ${bytesText(maxBytes)} left; remove some pins, or ask an administrator for a larger quota`,
+          `the upload is too large for the quota of ${ownerToName(owner)}, which has ${bytesText(leftBytes)} of ${bytesText(maxBytes)} left; ${bytes === 0 ? '' : 'remove some pins, or '}ask an administrator for a larger quota`,
         )
       yield chunk
     }

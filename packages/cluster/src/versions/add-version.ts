@@ -165,7 +165,7 @@ function decide(
 ): { readonly request: PinRequest; readonly isNew: boolean } {
   const { cid, bytes, ifNewest: _condition, isPartial = false, keep = newest?.keep ?? 0, source, ...options } = given
   if (onlyAdds && newest !== undefined && keep !== newest.keep)
-    throw new RefusedError(`this token can only add, so it cannot change how many versions stay; leave out keep`)
+    throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
   const parent = updated ?? newest
   const next: PinRequest = {
     ...withOptions({ ...DEFAULT_PIN_OPTIONS, ...inherited(parent) }, options),

@@ -21,6 +21,7 @@ export class Session {
   readonly #isLocked = signal(false)
   readonly #mayPin = signal(true)
   readonly #mayRemove = signal(true)
+  readonly #mayRead = signal(true)
 
   constructor(url: string) {
     this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
@@ -45,6 +46,11 @@ export class Session {
     return this.#mayRemove
   }
 
+  /** Whether this person may open content, and make links to it. */
+  get mayRead(): ReadonlySignal<boolean> {
+    return this.#mayRead
+  }
+
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
@@ -52,6 +58,7 @@ export class Session {
       const { scope } = await this.client.me()
       this.#mayPin.value = includesScope(scope, 'add')
       this.#mayRemove.value = includesScope(scope, 'pin')
+      this.#mayRead.value = includesScope(scope, 'read')
     } catch {
       // The peer still refuses what this person may not do.
     }

@@ -40,7 +40,7 @@ export function Login(): JSX.Element {
           />
         </label>
         <label>
-          Token
+          Token or password
           <input
             type="password"
             value={token}

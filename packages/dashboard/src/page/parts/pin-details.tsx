@@ -17,6 +17,7 @@ export function PinDetails({ pin, onClose }: { readonly pin: ListedPin; readonly
   useEffect(() => dialog.current?.showModal(), [])
   const [days, setDays] = useState(7)
   const cid = pin.cid.toString()
+  const mayRead = app.session.mayRead.value
   return (
     <dialog
       ref={dialog}
@@ -35,17 +36,21 @@ export function PinDetails({ pin, onClose }: { readonly pin: ListedPin; readonly
           </button>
         </header>
         <div class="details-actions">
-          <a class="button primary" href={app.session.linkTo(pin)} target="_blank" rel="noopener noreferrer">
-            <Open /> Open
-          </a>
-          <button type="button" class="button" onClick={() => void app.copyLink(pin, days)}>
-            Copy link
-          </button>
+          {mayRead && (
+            <>
+              <a class="button primary" href={app.session.linkTo(pin)} target="_blank" rel="noopener noreferrer">
+                <Open /> Open
+              </a>
+              <button type="button" class="button" onClick={() => void app.copyLink(pin, days)}>
+                Copy link
+              </button>
+            </>
+          )}
           <button type="button" class="button" onClick={() => void app.copy(cid, 'CID copied')}>
             Copy CID
           </button>
         </div>
-        {app.session.credentials.value !== null && <LinkLifetime days={days} onChange={setDays} />}
+        {mayRead && app.session.credentials.value !== null && <LinkLifetime days={days} onChange={setDays} />}
         <Copies pin={pin} />
         <Facts pin={pin} />
         <Requests pin={pin} onRemove={() => dialog.current?.close()} />

@@ -128,15 +128,17 @@ function Row({ pin, position, top, members, isWide, onOpen }: RowProps): JSX.Ele
         </span>
       )}
       <span role="cell" class="pin-open">
-        <a
-          href={session.linkTo(pin)}
-          target="_blank"
-          rel="noopener noreferrer"
-          aria-label={`Open ${titleOf(pin)} in a new tab`}
-          title="Open in a new tab"
-        >
-          <Open />
-        </a>
+        {session.mayRead.value && (
+          <a
+            href={session.linkTo(pin)}
+            target="_blank"
+            rel="noopener noreferrer"
+            aria-label={`Open ${titleOf(pin)} in a new tab`}
+            title="Open in a new tab"
+          >
+            <Open />
+          </a>
+        )}
       </span>
     </div>
   )
