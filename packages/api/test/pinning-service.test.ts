@@ -97,6 +97,18 @@ describe('Pinning Service API: requests', () => {
     expect(await list()).toMatchObject({ count: 1, results: [{ requestid: renamed.requestid }] })
   })
 
+  it('give their own options to a replacement, not those of another name of their CID', async () => {
+    const options = { replicationFactorMin: 1, replicationFactorMax: 2, visibility: 'private' } as const
+    const site = { ...DEFAULT_PIN_OPTIONS, ...options, cid: await cidOf('a film'), name: 'site' }
+    await cluster.pin(site)
+    const [old] = (await list()).results
+    await cluster.pin({ ...site, name: 'other', replicationFactorMax: 3, metadata: { a: 'b' } })
+    await add({ cid: firstCid }, `/pins/${old?.requestid}`)
+    const [next] = cluster.records.get(firstCid)?.requests ?? []
+    expect(next).toMatchObject({ ...options, name: 'site' })
+    expect(next?.metadata).toEqual({})
+  })
+
   it('are found by their CID too, as in IPFS Cluster', async () => {
     await add({ cid, name: 'film' })
     const copy = await add({ cid, name: 'copy' })

@@ -19,7 +19,6 @@ import {
   type PinRequest,
   type PinsetView,
   type ReadOptions,
-  RefusedError,
   type RemoveOptions,
   type SettingsChange,
   type StateMeta,
@@ -36,7 +35,7 @@ import type { CID } from 'multiformats/cid'
 
 import { type AdmissionRecord, membershipOrNone } from './codec/membership-codec.ts'
 import { type PinsetRequest, toLoggedRequest, toRemoval } from './codec/pin-codec.ts'
-import { ADDED_IN_VERSION, askedOf, type ChangeMembershipRequest } from './codec/rpc-messages.ts'
+import { askedOf, type ChangeMembershipRequest } from './codec/rpc-messages.ts'
 import { readRows } from './driver/applier.ts'
 import { turnScheduler } from './driver/ticker.ts'
 import { SyncEmitter } from './emitter.ts'
@@ -50,7 +49,6 @@ import { Joiner } from './membership/joiner.ts'
 import { describeSelf, promotions, SelfRecord } from './membership/leader-tasks.ts'
 import { MemberClocks } from './membership/member-clocks.ts'
 import type { Newcomer } from './membership/membership-change.ts'
-import { whyTooOld } from './membership/quorum.ts'
 import type { PinsetConsensusComponents } from './ports.ts'
 import { Reader } from './reads.ts'
 import { haltedError, Replica } from './replica.ts'
@@ -60,7 +58,10 @@ import { StatusWatch } from './status.ts'
 import { expiry } from './writes/expiry.ts'
 import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
-import { Requests, Serials } from './writes/requests.ts'
+import { checkWritable, type RequestKind, Requests, Serials } from './writes/requests.ts'
+
+/** A change of the membership or of the settings is committed at this revision. */
+type Changed = { readonly revision: number }
 
 /**
  * One node of a replicated pinset. It runs Raft over a transport, and applies the log to its storage.
@@ -210,10 +211,7 @@ export class PinsetConsensus implements Consensus {
     return await this.#write({ kind: 'update-many', updates }, options)
   }
 
-  async addPeer(
-    address: MultiaddrText,
-    options: AbortOptions = {},
-  ): Promise<{ readonly peerId: PeerId; readonly revision: number }> {
+  async addPeer(address: MultiaddrText, options: AbortOptions = {}): Promise<Changed & { readonly peerId: PeerId }> {
     this.#checkWritable()
     const { storage, rpc } = this.#components
     const newcomer = await newcomerAt(address, storage.identity, rpc, options)
@@ -224,22 +222,16 @@ export class PinsetConsensus implements Consensus {
     return { peerId: newcomer.peerId, revision }
   }
 
-  async rmPeer(peerId: PeerId, { force = false, signal }: RemoveOptions = {}): Promise<{ readonly revision: number }> {
+  async rmPeer(peerId: PeerId, { force = false, signal }: RemoveOptions = {}): Promise<Changed> {
     return await this.#change({ kind: 'rm-peer', peerId, force }, signal)
   }
 
-  async changeMember(
-    peerId: PeerId,
-    { vote, mayBeAway }: MemberSettingsChange,
-    { signal }: AbortOptions = {},
-  ): Promise<{ readonly revision: number }> {
-    return await this.#change(
-      { kind: 'change-member', peerId, vote: vote ?? null, mayBeAway: mayBeAway ?? null },
-      signal,
-    )
+  async changeMember(peerId: PeerId, change: MemberSettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
+    const { vote = null, mayBeAway = null } = change
+    return await this.#change({ kind: 'change-member', peerId, vote, mayBeAway }, signal)
   }
 
-  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<{ readonly revision: number }> {
+  async changeSettings(change: SettingsChange, { signal }: AbortOptions = {}): Promise<Changed> {
     return await this.#change(change, signal)
   }
 
@@ -330,10 +322,7 @@ export class PinsetConsensus implements Consensus {
     return (await this.#requests.ask(askedOf(request, options), options.signal)) as Committed<Outcome>
   }
 
-  async #change(
-    change: ChangeMembershipRequest['change'],
-    signal: AbortSignal | undefined,
-  ): Promise<{ readonly revision: number }> {
+  async #change(change: ChangeMembershipRequest['change'], signal: AbortSignal | undefined): Promise<Changed> {
     this.#checkWritable(change.kind)
     const wait = this.#wait(signal)
     const { revision } = await this.#requests.ask({ change }, signal)
@@ -422,15 +411,8 @@ export class PinsetConsensus implements Consensus {
     if (!this.#isStarted) throw new StoppedError('this peer has not started yet')
   }
 
-  #checkWritable(request?: keyof typeof ADDED_IN_VERSION): void {
+  #checkWritable(kind?: RequestKind): void {
     this.#checkRunning()
-    if (this.#replica.peerset.relation === 'removed') {
-      throw new RefusedError(`nothing was changed: ${this.#replica.describeQuorum()}`)
-    }
-    // An older leader would not understand a newer request. The committed members tell it, because their common version never becomes lower.
-    const version = request === undefined ? undefined : ADDED_IN_VERSION[request]
-    const why =
-      version === undefined ? null : whyTooOld(membershipOrNone(this.#replica.meta.membership).members, version)
-    if (why !== null) throw new RefusedError(why)
+    checkWritable(this.#replica, kind)
   }
 }

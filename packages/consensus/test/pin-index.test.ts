@@ -49,7 +49,7 @@ describe.concurrent('the holders of pins', () => {
     expect(await allocationsOf(await requestOf('x', factors(-1)))).toEqual([])
     const old = await requestOf('old', factors(1))
     expect(await allocationsOf(old)).toEqual([first])
-    const next = { ...request, cid: await cidOf('next'), name: '', pinUpdate: old.cid }
+    const next = { ...old, cid: await cidOf('next'), pinUpdate: old.cid }
     expect(await allocationsOf(next)).toEqual([first])
     await expect(consensus.logPin({ ...next, pinUpdate: await cidOf('unknown') })).rejects.toThrow(NotFoundError)
 

@@ -1,9 +1,7 @@
 /** The writes of one owner. They never change the requests of another owner. */
 import {
-  type AbortOptions,
   type Committed,
   type ListedPin,
-  NotFoundError,
   type PinListOptions,
   type PinManyProgress,
   type PinOutcome,
@@ -16,7 +14,7 @@ import {
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { checkOwner, findOwn, type Owned } from './owner-view.ts'
+import { checkOwner, type Owned } from './owner-view.ts'
 
 /** Like `Cluster.pin`. */
 export async function pinOwn(
@@ -24,7 +22,7 @@ export async function pinOwn(
   request: PinRequest,
   options: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
-  const own = await asOwn(owned, request, options)
+  const own = asOwn(owned, request)
   return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))
 }
 
@@ -41,23 +39,12 @@ export function pinManyOwn<Request extends ListedPin>(
   options: PinListOptions = {},
 ): AsyncIterable<PinManyProgress<Request>> {
   const own = async function* (): AsyncGenerator<Request> {
-    for await (const request of requests) yield await asOwn(owned, request, options)
+    for await (const request of requests) yield asOwn(owned, request)
   }
   return owned.cluster.pinMany(own(), { ...options, onlyOwner: owned.owner })
 }
 
-async function asOwn<Request extends PinRequest>(
-  owned: Owned,
-  request: Request,
-  { signal }: AbortOptions,
-): Promise<Request> {
-  const { pinUpdate } = request
-  // The leader lets the owner of the administrators copy the options of any pin.
-  if (pinUpdate !== null && owned.owner === '') {
-    const { records } = await findOwn(owned, [pinUpdate], { consistency: 'linearizable', signal })
-    if (records[0] === undefined)
-      throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
-  }
+function asOwn<Request extends PinRequest>(owned: Owned, request: Request): Request {
   return { ...request, owner: checkOwner(owned, request.owner) }
 }
 

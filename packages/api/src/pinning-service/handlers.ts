@@ -6,6 +6,7 @@ import {
   type GlobalPinInfo,
   NotFoundError,
   PIN_LIMITS,
+  type PinOptions,
   type ReadOptions,
   type StoredRequest,
 } from '@pinset/interface'
@@ -38,7 +39,7 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
 
   async replaceRequest(call, { cluster }) {
     const [old] = await find(cluster, call.params.id, call)
-    const value = await add(cluster, call.body, old.cid, call)
+    const value = await add(cluster, call.body, old, call)
     await cluster.rmRequest(requestIdOf(old), { successor: value.requestid, actor: call.actor, signal: call.signal })
     return { kind: 'json', status: 202, value }
   },
@@ -85,18 +86,33 @@ function noRequest(id: string): NotFoundError {
   return new NotFoundError(`there is no request ${id.slice(0, 160)}; it was deleted, or belongs to another user`)
 }
 
-/** @param replaced - the CID whose options the new request gets, and whose allocated peers have the common blocks. */
+/** @param replaced - the new request gets the options of this request, except the expiry. */
 async function add(
   cluster: Cluster,
-  { cid, name, origins: given, meta }: WantedPin,
-  replaced: CID | null,
+  { cid, name, origins, meta }: WantedPin,
+  replaced: StoredRequest | null,
   { actor, owner, signal }: Asking,
 ): Promise<RequestResult> {
-  // A node with many network interfaces sends more addresses than a pin can have.
-  const origins = given.slice(0, PIN_LIMITS.maxOrigins)
-  const wanted = { ...DEFAULT_PIN_OPTIONS, cid, owner, name, origins, metadata: meta, pinUpdate: replaced }
+  const old = replaced === null ? DEFAULT_PIN_OPTIONS : optionsToInherit(replaced)
+  const wanted = {
+    ...old,
+    cid,
+    owner,
+    name: name || old.name,
+    // A node with many network interfaces sends more addresses than a pin can have.
+    origins: origins.length > 0 ? origins.slice(0, PIN_LIMITS.maxOrigins) : old.origins,
+    metadata: Object.keys(meta).length > 0 ? meta : old.metadata,
+  }
   const { outcome } = await cluster.pin(wanted, { actor, signal, isNew: true })
   return resultOf(pinnedOrThrow(outcome, cid).request, await cluster.status(cid, { signal }))
+}
+
+/** This API cannot choose a visibility, so a replacement inherits only `private`. */
+function optionsToInherit(request: StoredRequest): PinOptions {
+  const { cid, name, mode, replicationFactorMin, replicationFactorMax, userAllocations, metadata, origins } = request
+  const options = { name, mode, replicationFactorMin, replicationFactorMax, userAllocations, metadata, origins }
+  const visibility = request.visibility === 'private' ? 'private' : undefined
+  return { ...options, visibility, expireAtMs: null, pinUpdate: cid }
 }
 
 async function resultsOf(

@@ -1,11 +1,5 @@
 /** Completes the request for a pin on the leader, before the pin is in the log. So every peer stores the same allocations and the same options. */
-import {
-  InvalidRequestError,
-  NotFoundError,
-  type Pin,
-  type PinRecord,
-  type ReplicationFactors,
-} from '@pinset/interface'
+import { InvalidRequestError, NotFoundError, type PinRecord, type ReplicationFactors } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -30,20 +24,15 @@ export function pinsToRead(request: LoggedRequest, defaults: ReplicationFactors)
 
 /**
  * @throws {InvalidRequestError} the replication factors do not fit each other, or the pin would expire at once.
- * @throws {NotFoundError} the pin to update does not exist.
+ * @throws {NotFoundError} the owner has no request for `pinUpdate`.
  * @throws {RefusedError} too few peers can hold the pin.
  */
-export function completePin(given: LoggedRequest, context: CompletionContext): LoggedRequest {
+export function completePin(request: LoggedRequest, context: CompletionContext): LoggedRequest {
   const { nowMs, defaults, find, allocate } = context
-  const old = given.pinUpdate === null ? undefined : find(given.pinUpdate)
-  // An administrator may update the pin of any owner.
-  const updated = (ownedBy(old, given.owner) ?? (given.owner === '' ? old : undefined))?.pin
-  if (given.pinUpdate !== null && updated === undefined) {
-    throw new NotFoundError(
-      `${given.pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`,
-    )
-  }
-  const request = updated === undefined ? given : inherit(given, updated, find(given.cid))
+  const { pinUpdate, owner } = request
+  const updated = pinUpdate === null ? undefined : ownedBy(find(pinUpdate), owner)?.pin
+  if (pinUpdate !== null && updated === undefined)
+    throw new NotFoundError(`${pinUpdate.toString()} is not pinned, so it cannot be updated; pin the new CID instead`)
   checkExpiry(request, find(request.cid), nowMs)
   const factors = factorsOf(request, defaults)
   const { min: replicationFactorMin, max: replicationFactorMax } = factors
@@ -51,8 +40,8 @@ export function completePin(given: LoggedRequest, context: CompletionContext): L
   if (isEverywhere(factors)) return { ...pin, allocations: [] }
   const allocated = [find(request.cid)?.pin, updated].flatMap((known) => known?.allocations ?? [])
   // See `PinRequest.holders`.
-  const related = given.bytes === undefined ? undefined : given.allocations
-  const present = allocated.length > 0 || related !== undefined ? allocated : given.allocations
+  const related = request.bytes === undefined ? undefined : request.allocations
+  const present = allocated.length > 0 || related !== undefined ? allocated : request.allocations
   const { cid, userAllocations, bytes = find(cid)?.pin.bytes } = request
   return {
     ...pin,
@@ -67,24 +56,6 @@ function checkExpiry({ expireAtMs }: LoggedRequest, present: PinRecord | undefin
   throw new InvalidRequestError(
     `the pin would be removed at once: by the clocks of the cluster, ${new Date(expireAtMs).toISOString()} has passed. Check the clock of your machine`,
   )
-}
-
-/** A new version of a pin has the options of the old one, except those that the request names. It expires only if the request says so. */
-function inherit(request: LoggedRequest, old: Pin, present: PinRecord | undefined): LoggedRequest {
-  const given = request.replicationFactorMin === 0 && request.replicationFactorMax === 0 ? old : request
-  return {
-    ...request,
-    ...(request.visibility === undefined &&
-      present === undefined &&
-      old.visibility === 'private' && { visibility: 'private' }),
-    mode: old.mode,
-    replicationFactorMin: given.replicationFactorMin,
-    replicationFactorMax: given.replicationFactorMax,
-    name: request.name || old.name,
-    metadata: Object.keys(request.metadata).length > 0 ? request.metadata : old.metadata,
-    origins: request.origins.length > 0 ? request.origins : old.origins,
-    userAllocations: request.userAllocations.length > 0 ? request.userAllocations : old.userAllocations,
-  }
 }
 
 /** 0 means the default of the cluster. If a default does not fit the other factor, both are the same. */

@@ -19,10 +19,17 @@ import { invariant } from '@pinset/raft'
 
 import type { RequestId } from '../codec/fields.ts'
 import { LOG_LIMITS } from '../codec/limits.ts'
+import { membershipOrNone } from '../codec/membership-codec.ts'
 import type { OperationOutcome } from '../codec/pin-codec.ts'
-import type { ChangeMembershipRequest, LeaderResponse, ProposedOperation } from '../codec/rpc-messages.ts'
+import {
+  ADDED_IN_VERSION,
+  type ChangeMembershipRequest,
+  type LeaderResponse,
+  type ProposedOperation,
+} from '../codec/rpc-messages.ts'
 import type { AppliedEntry } from '../machine/machine.ts'
 import { REFUSALS } from '../machine/rows.ts'
+import { whyTooOld } from '../membership/quorum.ts'
 import type { ConsensusStorage } from '../ports.ts'
 import type { Replica } from '../replica.ts'
 import { toError } from '../waiting.ts'
@@ -372,4 +379,15 @@ export class Serials {
     if (first > this.#end) this.#next = first
     this.#end = first + SERIALS_PER_BLOCK
   }
+}
+
+export type RequestKind = keyof typeof ADDED_IN_VERSION
+
+/** @throws {RefusedError} this peer was removed, or a member is too old for this kind of request. */
+export function checkWritable(replica: Replica, kind: RequestKind | undefined): void {
+  if (replica.peerset.relation === 'removed') throw new RefusedError(`nothing was changed: ${replica.describeQuorum()}`)
+  // An older leader would not understand a newer request. The common version of the committed members never becomes lower.
+  const version = kind && ADDED_IN_VERSION[kind]
+  const why = version === undefined ? null : whyTooOld(membershipOrNone(replica.meta.membership).members, version)
+  if (why !== null) throw new RefusedError(why)
 }

@@ -75,7 +75,7 @@ describe('completePin', () => {
     expect(complete(request, [present]).pin.allocations).toEqual([bob])
   })
 
-  it('copies the options and allocated peers of an updated pin, except its expiry and what the request names', async () => {
+  it('uses the allocated peers of an updated pin, and none of its options', async () => {
     const old = {
       ...(await requestOf('site', {
         replicationFactorMin: 1,
@@ -86,20 +86,17 @@ describe('completePin', () => {
       allocations: [alice],
       createdMs: 1,
     }
-    const next = await requestOf('next', { ...defaults, name: '', pinUpdate: old.cid })
+    const next = await requestOf('next', {
+      replicationFactorMin: 1,
+      replicationFactorMax: 1,
+      mode: 'direct',
+      pinUpdate: old.cid,
+    })
     const { pin, asked } = complete(next, [old])
     expect(asked?.present).toEqual([alice])
-    expect(pin).toEqual({
-      ...toLoggedRequest(old),
-      cid: next.cid,
-      pinUpdate: old.cid,
-      expireAtMs: null,
-      allocations: [bob],
-      createdMs: 0,
-    })
-    const renamed = complete({ ...next, name: 'new', expireAtMs: 9_000, metadata: { b: '2' } }, [old]).pin
-    expect(renamed).toMatchObject({ name: 'new', expireAtMs: 9_000, metadata: { b: '2' }, replicationFactorMax: 2 })
+    expect(pin).toEqual({ ...toLoggedRequest(next), allocations: [bob] })
     expect(() => complete(next)).toThrow(NotFoundError)
     expect(() => complete({ ...next, owner: 'bob' }, [old]), 'the pin of another owner').toThrow(NotFoundError)
+    expect(() => complete(next, [{ ...old, owner: 'bob' }]), 'also for an administrator').toThrow(NotFoundError)
   })
 })

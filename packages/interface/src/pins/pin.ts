@@ -20,7 +20,7 @@ export interface PinOptions {
   /** Unix time in milliseconds after which the pin may be removed. Null: never. */
   readonly expireAtMs: number | null
   readonly metadata: Readonly<Record<string, string>>
-  /** The pin whose options and allocations should be copied, or null. */
+  /** An older version that the owner pins, or null. The new pin gets its allocated peers. `addVersion` also copies its options. */
   readonly pinUpdate: CID | null
   /** Addresses of IPFS nodes that have the content, each with a `/p2p/` part. */
   readonly origins: readonly MultiaddrText[]
