@@ -32,7 +32,7 @@ export async function addRequest(
       record,
       (each) => each.name === name && each.createdMs === (createdMs ?? each.createdMs),
     )
-    // With `isNew`, a request that is added meanwhile stays as it is. Only the peer gives a date, to the roots of one upload.
+    // `isNew` protects a request that somebody adds meanwhile. Only the roots of one upload come with a date, which they must keep.
     if (record === undefined || present === undefined || options.isNew === true)
       return await pinOwn(owned, request, { isNew: createdMs === undefined, ...options })
     // A repeated call finds the request of the first one, so it needs no key.

@@ -114,7 +114,11 @@ async function keepAll(
   }
 }
 
-/** Removes the requests that wait for `verified`, also through other requests. The oldest goes first, so a new leader finds the rest. @returns their number. */
+/**
+ * Removes the requests whose chain of successors leads to `verified`. It removes the oldest first, so a new leader still finds the rest of the chain.
+ *
+ * @returns the number of removed requests.
+ */
 async function removeReplaced(
   consensus: OldVersionsComponents['consensus'],
   verified: FoundRequest & { readonly id: PinRequestId },

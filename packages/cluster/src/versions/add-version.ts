@@ -34,7 +34,7 @@ import {
 import type { VersionComponents } from './request-store.ts'
 import { cancelRemovals, noVersion, prune } from './retention.ts'
 
-/** After this many versions, the first stored number is trusted, so a long history does not slow down uploads. */
+/** After this many versions, counting stops at the next version with a stored number. So a long history does not slow down uploads. */
 const VERSIONS_TO_COUNT = 200
 
 /** See `ClusterVersions.addVersion`. */
@@ -198,7 +198,7 @@ function inherited(parent: StoredRequest | undefined): Partial<PinRequest> {
   return { replicationFactorMin, replicationFactorMax, mode, userAllocations, metadata, origins, visibility }
 }
 
-/** Prunes the name of its newest version. The write before has taken effect, so this never fails. The next version prunes again. */
+/** Applies the `keep` of the newest version to its name. Never rejects, because the version is already written. After a failure, the next version prunes again. */
 export async function applyRetention(
   components: VersionComponents,
   { owner, name, keep }: StoredRequest,

@@ -35,7 +35,7 @@ const UNUSED: OwnerRow = Object.freeze({
 /** How far creation times may run ahead of the leader's clock to stay unique. */
 const MAX_AHEAD_MS = 10_000
 
-/** A key has at least one byte, so the name ends with a 0. */
+/** The owner may be empty, but a key may not. So the key ends with the byte 0. */
 export function ownerRowKey(owner: string): RowKey {
   return { table: 'owner', key: new TextEncoder().encode(`${owner}\0`) }
 }

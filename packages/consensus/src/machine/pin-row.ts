@@ -36,7 +36,7 @@ export function requestToStore(
   }
 }
 
-/** Later versions inherit `public`. So the choice of another owner gives only a missing visibility, which is public too. */
+/** If only other owners have published the CID, the request gets no visibility. That counts as public too, but later versions do not inherit it. */
 function visibilityFor(owner: string, row: PinRow): StoredRequest['visibility'] {
   const own = row.requests.filter((request) => request.owner === owner)
   const { visibility } = mergeRequests(own.length > 0 ? own : row.requests, row)
@@ -97,7 +97,7 @@ export function withUpdate(
   return { ...row, requests, bytes, allocations: allocations.slice(0, mostPeers(requests)).sort() }
 }
 
-/** Requests for all peers do not count: the others need their allocations when these are removed. */
+/** The highest replication factor, ignoring "all peers". The row keeps this many allocations, for the time after a request for all peers is removed. */
 function mostPeers(requests: readonly StoredRequest[]): number {
   return requests.reduce((most, { replicationFactorMax }) => Math.max(most, replicationFactorMax), 0)
 }

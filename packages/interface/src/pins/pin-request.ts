@@ -24,13 +24,13 @@ export interface PinRequest extends PinOptions {
   readonly source?: string | undefined
   /** Some files could not be read when the content was added. */
   readonly isPartial?: boolean | undefined
-  /** The cluster removes this request when the content of that one is verified. */
+  /** The id of another request. The cluster removes this request when the content of the successor is verified. */
   readonly successor?: PinRequestId | undefined
   /** Sets `Pin.bytes`. Quotas count it, so it must not come from a user. */
   readonly bytes?: number | undefined
   /**
-   * Peers whose IPFS nodes have the content. They get the allocations of a new pin. With `bytes`, they may have only an
-   * older version, so they are merely preferred. Unlike `userAllocations`, this is not stored.
+   * Peers whose IPFS nodes have the content. Without `bytes`, they get the allocations of a new pin. With `bytes`, the request
+   * is an upload, and these peers have an older version: the allocator only prefers them. Unlike `userAllocations`, this is not stored.
    */
   readonly holders?: readonly PeerId[] | undefined
 }
@@ -109,7 +109,7 @@ export type RequestSelection =
       readonly beforeMs?: number | undefined
       readonly afterMs?: number | undefined
     }
-  /** Requests that have a name. Sorted by name, then by owner, then the newest first. An owner without a name reads the whole index. */
+  /** Requests that have a name. Sorted by name, then by owner, then the newest first. Without `name`, the whole index is read, also for one owner. */
   | { readonly by: 'name'; readonly name?: string | undefined; readonly owner?: string | undefined }
   /** Requests that wait for this successor, or for any. Sorted by successor. */
   | { readonly by: 'successor'; readonly successor?: PinRequestId | undefined }

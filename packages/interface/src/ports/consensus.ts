@@ -282,8 +282,8 @@ export interface Consensus extends Startable {
    */
   logPin(request: PinRequest, options?: PinWriteOptions): Promise<Committed<PinOutcome>>
   /**
-   * Records many pins of different CIDs as one operation, with much less work than single calls. If one of them cannot be recorded, throws the same
-   * errors as `logPin`, and records none.
+   * Records many requests for different CIDs as one operation, with much less work than single calls. If a request is invalid, throws the same
+   * errors as `logPin`, and records none. Requests that the state refuses, for example for a quota, are listed in `refused`; the others are recorded.
    *
    * @param pins - within `PIN_MANY_LIMITS`.
    */
