@@ -229,10 +229,12 @@ async function startAboveConsensus(
   owned: (() => Promise<unknown>)[],
 ): Promise<{ readonly cluster: Cluster; readonly ipfs: IpfsRpc; readonly tracker: PinTracker }> {
   const { peerId } = identity
+  let clusterId: string | null = null
   const ipfs = new KuboConnector({
     api: ipfsApi,
     authSecret: await readIpfsSecret(directory, config),
-    clusterId: () => consensus.status().clusterId,
+    // The name of each pin needs it, and a status takes longer than the rest of the name.
+    clusterId: () => (clusterId ??= consensus.status().clusterId),
     logger,
     onDamage: (): void => void watch.check(),
     maxBytes: maxBytesOf(config),
