@@ -173,7 +173,7 @@ describe('create-api.ts', () => {
       headers: { allow: 'POST', 'x-pinset-error': 'ERR_METHOD_NOT_ALLOWED' },
     })
     expect(json(response)['message']).toMatch(/^no such method: DELETE .*; the endpoint takes POST$/)
-    expect(patched).toMatchObject({ status: 405, headers: { allow: 'POST, DELETE, GET, HEAD' } })
+    expect(patched).toMatchObject({ status: 405, headers: { allow: 'POST, GET, HEAD, DELETE' } })
     expect((await send(`${fixture.url}/health`, { method: 'POST' })).status).toBe(405)
   })
 

@@ -205,7 +205,9 @@ describe('commands/add.ts', () => {
   it('add fails if the response ends before it names what was added', async () => {
     const proxy = createServer(({ url = '' }, response) =>
       url.startsWith('/users')
-        ? response.end('{"name":"local","scope":"admin","owner":""}')
+        ? response.end(
+            '{"name":"local","scope":"admin","owner":"","pins":0,"bytes":0,"unknown_sizes":0,"max_pins":null,"max_bytes":null}',
+          )
         : /^\/(?:add|requests)/u.test(url)
           ? response.writeHead(204).end()
           : response.end('{"has":[false]}\n'),

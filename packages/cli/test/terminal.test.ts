@@ -244,7 +244,7 @@ describe('a terminal window', () => {
     const terminal = openWindow(100)
 
     expect((await terminal.run('pinset status')).split('\n').slice(1)).toEqual([
-      expect.stringMatching(/^photos .* 1 of 1$/u),
+      expect.stringMatching(/^photos .* 1 of 1 +unknown$/u),
       '1 pin: 1 complete',
     ])
     expect(await terminal.run('pinset status photos')).toMatch(/\nnot needed on p1, p2$/u)
@@ -271,7 +271,7 @@ describe('a terminal window', () => {
     const terminal = openWindow()
 
     expect((await terminal.run('pinset status')).split('\n').slice(1)).toEqual([
-      expect.stringMatching(/^photos .* 0 of 1 +p0 does not answer$/u),
+      expect.stringMatching(/^photos .* 0 of 1 +unknown +p0 does not answer$/u),
       '1 pin: 1 incomplete; 1 pin has no reachable copy; p0 does not answer',
     ])
     expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual([

@@ -45,7 +45,7 @@ describe('errors.ts', () => {
     expect([option, body]).toEqual([expect.any(InvalidRequestError), expect.any(InvalidRequestError)])
     expect([option, body]).toMatchObject([
       { message: 'option replication-min is invalid: "-2" is not a whole number from -1 to 1000000' },
-      { message: 'the body is wrong: scope: must be read or pin or admin' },
+      { message: 'the body is wrong: scope: must be read or add or pin or admin' },
     ])
   })
 

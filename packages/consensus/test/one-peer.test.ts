@@ -83,7 +83,7 @@ describe.concurrent('PinsetConsensus of one peer', () => {
       InvalidRequestError,
     )
     await expect(consensus.state({ minRevision: 1.5 })).rejects.toBeInstanceOf(InvalidRequestError)
-    await expect(consensus.logPin(await requestOf('one', { name: 'x'.repeat(300) }))).rejects.toBeInstanceOf(
+    await expect(consensus.logPin(await requestOf('one', { name: 'x'.repeat(1025) }))).rejects.toBeInstanceOf(
       InvalidRequestError,
     )
     await expect(consensus.rmPeer(consensus.status().peerId)).rejects.toBeInstanceOf(RefusedError)

@@ -102,8 +102,8 @@ describe('createCodec', () => {
   })
 
   it('skips the fields of newer versions, and uses the last value of a field that comes twice', () => {
-    // Field 20, a text, and field 21, four bytes.
-    expect(pin.decode(Uint8Array.of(...pin.encode(small), 0xa2, 1, 1, 0x78, 0xad, 1, 1, 0, 0, 0))).toEqual(small)
+    // Field 100, a text, and field 101, four bytes.
+    expect(pin.decode(Uint8Array.of(...pin.encode(small), 0xa2, 6, 1, 0x78, 0xad, 6, 1, 0, 0, 0))).toEqual(small)
     expect(pin.decode(smallWith({ timestampMs: 9 })).timestampMs).toBe(9)
   })
 

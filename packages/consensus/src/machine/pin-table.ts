@@ -133,7 +133,7 @@ function readRow({ value }: LoadedRow): PinRow | undefined {
 function creationTime(given: LoggedRequest, row: PinRow | undefined, writing: Writing): number {
   if (given.createdMs !== 0 && !writing.isNew) return given.createdMs
   let createdMs = Math.max(given.createdMs, writing.createdMs(given.owner), 1)
-  while (row !== undefined && replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
+  while (replacedBy({ ...given, createdMs }, row) !== undefined) createdMs += 1
   return createdMs
 }
 
