@@ -65,7 +65,6 @@ function bodyOf(endpoint: RouteDefinition, cid: string): RawRequest {
 function valueOf(schema: JsonSchema): unknown {
   const {
     type,
-    anyOf,
     examples,
     enum: words,
     minimum = 0,
@@ -73,8 +72,7 @@ function valueOf(schema: JsonSchema): unknown {
     items,
     properties,
   } = schema as {
-    readonly type?: string
-    readonly anyOf?: readonly JsonSchema[]
+    readonly type?: string | string[]
     readonly examples?: readonly unknown[]
     readonly enum?: readonly unknown[]
     readonly minimum?: number
@@ -82,7 +80,7 @@ function valueOf(schema: JsonSchema): unknown {
     readonly items?: JsonSchema
     readonly properties?: Readonly<Record<string, JsonSchema>>
   }
-  if (anyOf?.[0] !== undefined) return valueOf(anyOf[0])
+  if (Array.isArray(type)) return valueOf({ ...schema, type: type[0] })
   if (words !== undefined) return words[0]
   if (examples !== undefined) return examples[0]
   if (type === 'integer') return Math.max(minimum, 0)

@@ -1,4 +1,4 @@
-import { DataLossError, type Row, StoppedError } from '@pinset/interface'
+import { DataLossError, MAX_ROW_BYTES, type Row, StoppedError } from '@pinset/interface'
 import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
@@ -70,7 +70,7 @@ describe('StateDatabase', () => {
     await storage.state.write({ puts: [], deletes: [], meta: meta(4) }, NO_SYNC)
     const attempts = [
       { puts: [], deletes: [], meta: meta(3) },
-      { puts: [{ ...row('a', ''), value: new Uint8Array(65_537) }], deletes: [], meta: meta(5) },
+      { puts: [{ ...row('a', ''), value: new Uint8Array(MAX_ROW_BYTES + 1) }], deletes: [], meta: meta(5) },
       { puts: [], deletes: [{ table: 'pin' as const, key: new Uint8Array(1025) }], meta: meta(5) },
     ]
     for (const attempt of attempts)
@@ -79,7 +79,7 @@ describe('StateDatabase', () => {
     await expect(storage.state.write(impossible, NO_SYNC)).rejects.toThrow('head: 1 bytes, must be 32 to 32')
     expect(storage.state.meta).toEqual(meta(4))
     await storage.state.write(
-      { puts: [{ ...row('a', ''), value: new Uint8Array(65_536) }], deletes: [], meta: meta(5) },
+      { puts: [{ ...row('a', ''), value: new Uint8Array(MAX_ROW_BYTES) }], deletes: [], meta: meta(5) },
       NO_SYNC,
     )
   })
