@@ -127,6 +127,8 @@ describe('credentials', () => {
     expect(cluster.calls.at(-1)?.options).toMatchObject({ actor: '' })
     expect((await send(path, { method: 'POST', headers: bearer('token-of-read') })).status).toBe(403)
     expect((await send(path, { method: 'POST', headers: bearer('wrong') })).status).toBe(200)
+    // The job of a removed user must not continue with the pins of the administrators.
+    expect((await send(path, { method: 'POST', headers: bearer(`pinset_${'0'.repeat(64)}`) })).status).toBe(401)
   })
 
   it('can be exchanged for a bearer token, as in IPFS Cluster', async () => {

@@ -28,6 +28,14 @@ describe('commands/users.ts', () => {
     expect((await pinset(['users', 'rm', 'ci'], { env })).stderr).toBe('pinset: there is no user ci\n')
   })
 
+  it('rm names the users that still have access to the same pins', async () => {
+    await pinset(['users', 'add', 'anna'], { env })
+    await pinset(['users', 'add', 'nightly', '--scope', 'add', '--owner', 'anna'], { env })
+    expect((await pinset(['users', 'rm', 'anna'], { env })).stderr).toContain(
+      'still have access to the pins of anna: nightly.',
+    )
+  })
+
   it('the first mistake says what to do', async () => {
     const missing = await pinset(['users', 'ls'])
     expect(missing).toMatchObject({ code: 2, stderr: expect.stringContaining('PINSET_TOKEN') as string })

@@ -79,9 +79,11 @@ function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options
 async function admitToken(request: FastifyRequest, scope: Permission, options: Options): Promise<Recheck> {
   const needsToken = mustLogIn(request, options)
   const given = await withToken(request, needsToken, options)
+  // Some clients must send a made-up secret. But the token of a removed user must not become that of an administrator.
+  const needsUser = needsToken || given?.token.startsWith('pinset_') === true
   const check = (user: User | null): void => {
     if (user !== null) checkScope(user, scope)
-    else if (needsToken) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
+    else if (needsUser) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
   }
   request.user = findUser(given, options)
   request.token = given?.token ?? ''

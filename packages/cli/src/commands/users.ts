@@ -8,6 +8,7 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, expireInOption } from '../options/arguments.ts'
+import { someOf } from '../options/names.ts'
 import { passwordFrom } from '../options/secrets.ts'
 import { dateText, quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
@@ -150,6 +151,10 @@ async function setQuota(context: Context, name: string, flags: QuotaFlags): Prom
 async function removeUser(context: Context, name: string): Promise<void> {
   const client = await context.client()
   const user = await tryFindUser(client, name, context)
+  const others = []
+  if (user?.owner === name)
+    for await (const other of client.users({ signal: context.signal }))
+      if (other.owner === name && other.name !== name) others.push(other.name)
   await client.rmUser(name, { signal: context.signal })
   await context.print(
     name,
@@ -160,6 +165,12 @@ async function removeUser(context: Context, name: string): Promise<void> {
     const list = `pinset ls --owner ${quoted(name)}`
     context.note(visible(`The pins of ${name} stay, and a new user with this name gets them. \`${list}\` lists them.`))
   }
+  if (others.length > 0)
+    context.note(
+      visible(
+        `These users still have access to the pins of ${name}: ${someOf(others).join(', ')}. Remove them with \`pinset users rm NAME\`.`,
+      ),
+    )
 }
 
 /** Only for notes, so a failure does not matter. */
