@@ -148,7 +148,7 @@ describe('retention', () => {
 
   it('removes nothing for an upload that fails after its first root', async () => {
     await add('old', 'keep=1')
-    const { body, ...request } = multipart(['A', 'B', 'C'].map((content) => ({ path: content, content })))
+    const { body = '', ...request } = multipart(['A', 'B', 'C'].map((content) => ({ path: content, content })))
     await send(`${url}/add?name=site`, { ...request, body: body.slice(0, -20) })
     expect(await column('cid')).toContain(A)
     expect(await leaving()).toEqual([])

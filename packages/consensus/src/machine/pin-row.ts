@@ -58,8 +58,8 @@ export function withRequest(
   // The leader has chosen peers for this request alone. The stronger request has the first choice.
   const isStrongest = request.replicationFactorMax > needed
   // But it cannot take the content away from the peers that another owner has asked for.
-  const asked = others.flatMap((each) => (each.owner === request.owner ? [] : each.userAllocations))
-  const first = isStrongest ? [...row.allocations.filter((peer) => asked.includes(peer)), ...chosen] : row.allocations
+  const asked = new Set(others.flatMap((each) => (each.owner === request.owner ? [] : each.userAllocations)))
+  const first = isStrongest ? [...row.allocations.filter((peer) => asked.has(peer)), ...chosen] : row.allocations
   const peers = needed === 0 ? chosen : [...first, ...row.allocations, ...chosen]
   const bytes = sizeAfter(row, requests) ?? (request.mode === modeOf(requests) ? given.bytes : undefined)
   return { requests, allocations: [...new Set(peers)].slice(0, mostPeers(requests)).sort(), bytes }
