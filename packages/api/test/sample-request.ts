@@ -80,7 +80,7 @@ function valueOf(schema: JsonSchema): unknown {
     readonly items?: JsonSchema
     readonly properties?: Readonly<Record<string, JsonSchema>>
   }
-  if (Array.isArray(type)) return valueOf({ ...schema, type: type[0] })
+  if (Array.isArray(type)) return valueOf({ ...schema, type: type[0] } as JsonSchema)
   if (words !== undefined) return words[0]
   if (examples !== undefined) return examples[0]
   if (type === 'integer') return Math.max(minimum, 0)
