@@ -126,7 +126,7 @@ describe('pinset add of a folder that was added before', () => {
     ]
     for (const change of changes) {
       change()
-      for (const flags of [[], ['--no-preserve'], ['--no-preserve', '--exclude', 'x']]) {
+      for (const flags of [[], ['--no-preserve'], ['--no-preserve', '--exclude', 'x', '--allow-empty']]) {
         const { stdout } = await add(flags, { env: { XDG_CACHE_HOME: '/dev/null' } })
         expect(await add(flags), change.toString()).toMatchObject({ code: 0, stdout })
       }
