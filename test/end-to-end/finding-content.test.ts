@@ -65,7 +65,8 @@ describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)',
       user.run('pin', 'remote', command, '--service=home', ...args)
     const anyStatus = '--status=queued,pinning,pinned,failed'
     const { pinningService = '' } = cluster.peer(1).runFile
-    await user.run('pin', 'remote', 'service', 'add', 'home', pinningService, 'any-key')
+    const token = (await cluster.peer(1).must('users', 'add', 'laptop', '--scope', 'pin')).trim()
+    await user.run('pin', 'remote', 'service', 'add', 'home', pinningService, token)
     await cluster.peer(3).kill()
 
     const photo = await addAndAnnounce(user, 'photo')
@@ -81,7 +82,7 @@ describe.skipIf(!hasKubo)('content of a Kubo node outside of the cluster (N=3)',
     await remote('rm', '--name=photos', '--force')
     await remote('rm', '--name=lost', anyStatus)
     expect(await remote('ls', anyStatus)).toBe('')
-    expect(await cluster.peer(2).pins()).not.toContain(photo)
+    expect(await cluster.peer(1).pins()).not.toContain(photo)
     await cluster.peer(3).start()
   })
 

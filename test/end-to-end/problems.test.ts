@@ -33,7 +33,7 @@ describe('bad input gets a helpful message and changes nothing', () => {
       'mode=sideways',
       'replication-min=x',
       'origins=/nowhere',
-      `name=${'n'.repeat(300)}`,
+      `name=${'n'.repeat(1025)}`,
       'expire-at=yesterday',
     ]) {
       const response = await cluster.peer(1).fetch(`/pins/${cid}?${query}`, { method: 'POST' })
