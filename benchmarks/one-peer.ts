@@ -32,10 +32,10 @@ rmSync(list)
 say(`  on disk: ${execFileSync('du', ['-sm', peer.directory], { encoding: 'utf8' }).split('\t')[0]} MiB\n`)
 await run('status')
 await run('status', `photo-${pins - 1}.jpg`)
+await restart('stop')
 await run('pin', 'ls', '--json')
 await run('ls')
 await run('state', 'export', join(cluster.directory, 'export.ndjson'))
-await restart('stop')
 await restart('kill')
 
 async function run(...args: readonly string[]): Promise<void> {
