@@ -186,7 +186,7 @@ describe('PinTracker', () => {
   describe('content without data does not delay other pins', () => {
     it('pins a new CID at once although hundreds of others have no data', async () => {
       ipfs.immediate = false
-      await startTracker({ newSliceMs: 1, capacity: 50 })
+      await startTracker({ newSliceMs: 1000, capacity: 50 })
       pinSome(500, 'dead')
       await eventually(() => expect(ipfs.fetching.size).toBeGreaterThan(0))
       const living = pinOf('living')
