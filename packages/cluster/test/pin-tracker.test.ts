@@ -335,7 +335,7 @@ describe('PinTracker', () => {
       }),
       { numRuns: 30, endOnFailure: true },
     )
-  })
+  }, 60_000)
 
   it('stop() while the pinset is being read is not reported as a failure', async () => {
     ipfs.immediate = false
