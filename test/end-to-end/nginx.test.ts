@@ -56,7 +56,7 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
       'api',
       `proxy_pass ${peer.runFile.api}; proxy_set_header X-Forwarded-For 192.0.2.1; proxy_cache cache; proxy_cache_valid 1h;`,
     )
-    const authorization = `Bearer ${(await peer.must('users', 'add', 'alice')).trim()}`
+    const authorization = `Bearer ${(await peer.must('users', 'add', 'alice', '--scope', 'read')).trim()}`
     for (const path of [`/ipfs/${cid}`, `/ipfs/${cid}?format=car`, `/allocations/${cid}`, '/peers']) {
       const statuses = []
       for (const headers of [{}, { authorization }, {}]) {

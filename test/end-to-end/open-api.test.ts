@@ -50,6 +50,11 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   for (const name of ['recoverAll', 'rebalance', 'token', 'collectGarbage'] as const) await ask(name)
   await ask('has', '', JSON.stringify({ cids: [cid] }))
   await ask('verifyContent', `?cids=${cid}`)
+  await ask('pin', `${cidOf('d')}?name=a&new-version=true`)
+  const { id } = JSON.parse(await ask('rollback', '?name=a')) as { id: string }
+  await ask('changeRequest', `${id}?meta-colour=red`)
+  await ask('prune', '?name=a&keep=2')
+  await ask('rmRequest', id)
   await ask('unpin', cidOf('b'))
   await ask('pin', `${cid}?origins=${other.runFile.addresses[0]}&user-allocations=${peer.runFile.peerId}`)
   await ask('transferLeadership')
