@@ -1,6 +1,6 @@
 /** A cluster in some layout of a network, and the check that content reaches every peer. */
 import { execFileSync } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -83,7 +83,10 @@ export class Layout extends MachineCluster {
     const blocks = Array.from({ length: 4 }, () => randomBytes(BLOCK_BYTES / 2).toString('hex'))
     writeFileSync(join(this.directoryOf(peer.name), 'file.txt'), blocks.join(''))
     const chunker = `--chunker=size-${BLOCK_BYTES}`
-    return { cid: (await peer.must('add', '-Q', '--no-wait', chunker, ...options, 'file.txt')).trim(), blocks }
+    return {
+      cid: (await peer.must('add', '-Q', '--name', randomUUID(), '--no-wait', chunker, ...options, 'file.txt')).trim(),
+      blocks,
+    }
   }
 
   /** Whether the file is in the peer's packs, or in its Kubo. Does not use the network. */
