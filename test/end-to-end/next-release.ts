@@ -17,16 +17,16 @@ const CHANGES: Readonly<Record<string, readonly (readonly [string, string])[]>> 
   'consensus/dist/codec/limits.js': [['OPERATION_VERSION = 1', 'OPERATION_VERSION = VERSION_HERE']],
   'consensus/dist/codec/entry-codec.js': [
     [
-      'const unpinMessage = ',
-      `const unpinMessageOf = (version) => (version < 2 ? unpinMessage : newUnpinMessage);
-       const newUnpinMessage = createCodec('operation', pb.UnpinManyOperation, field.mapped(common.extend({ cids }), {
-         encode: ({ cid, ...rest }) => ({ ...rest, cids: [cid] }),
-         decode: ({ cids: [cid], ...rest }) => ({ ...rest, cid }),
+      'const MESSAGES = ',
+      `const messageOf = (kind, version) => (kind === 'unpin' && version >= 2 ? newUnpinMessage : MESSAGES[kind]);
+       const newUnpinMessage = createCodec('operation', pb.UnpinManyOperation, field.mapped(common.extend({ removals }), {
+         encode: ({ removal, ...rest }) => ({ ...rest, removals: [removal] }),
+         decode: ({ removals: [removal], ...rest }) => ({ ...rest, removal }),
        }), maxOperation);
-       const unpinMessage = `,
+       const MESSAGES = `,
     ],
-    ['unpinMessage.encode(', 'unpinMessageOf(operation.version).encode('],
-    ['unpinMessage.decode(', 'unpinMessageOf(version).decode('],
+    ['MESSAGES[operation.kind].encode(', 'messageOf(operation.kind, operation.version).encode('],
+    ['MESSAGES[kind].decode(', 'messageOf(kind, version).decode('],
   ],
   // As if lists of pins were new. An old peer knows them, but a new one must not send them to it.
   'consensus/dist/codec/rpc-messages.js': [
