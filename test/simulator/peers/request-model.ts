@@ -41,7 +41,10 @@ export function withRequest(
   const others = before.requests.filter((each) => each !== old)
   const [present, chosen] = [before.peers, allocations.toSorted()]
   const isStrongest = request.replicationFactorMax > mostPeers(others)
-  const peers = mostPeers(others) === 0 ? chosen : isStrongest ? [...chosen, ...present] : [...present, ...chosen]
+  const isAskedByOthers = (peer: PeerId): boolean =>
+    others.some(({ owner, userAllocations }) => owner !== request.owner && userAllocations.includes(peer))
+  const ranked = isStrongest ? [...present.filter(isAskedByOthers), ...chosen, ...present] : [...present, ...chosen]
+  const peers = mostPeers(others) === 0 ? chosen : ranked
   let after = placed(before, [...others, request], peers)
   if (after.bytes === undefined && isRecursive([request]) === isRecursive(after.requests)) after = { ...after, bytes }
   const isSame = old !== undefined && requestText(old) === requestText(request)
