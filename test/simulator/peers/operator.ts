@@ -3,7 +3,8 @@
  *
  * - A disk may lose data only if every membership that may be in use has three voters, no other peer has a problem, and no removal is in progress. No
  *   cluster survives the loss of a majority of its disks.
- * - A peer that cannot recover gets an empty disk and joins again. So does a peer that was away while all members that it knows were replaced.
+ * - A peer that cannot recover gets an empty disk and joins again. So does a peer that was away while all members that it knows were replaced,
+ *   and an invited peer if all peers in its invitation were removed.
  */
 import { isMember, membershipOf, membersOf } from './memberships.ts'
 import type { SimulatedPeer } from './peer.ts'
@@ -56,16 +57,13 @@ export class Operator {
   }
 
   /** A peer that is still starting has not read the list of members yet. */
-  #knowsNobody({ id, transport, consensus, isStarting }: SimulatedPeer): boolean {
+  #knowsNobody({ id, join, transport, consensus, isStarting }: SimulatedPeer): boolean {
     const membership = membershipOf(this.#world.checker.history.membership())
     const others = this.#world.peers.filter((other) => other.id !== id && isMember(membership, other.id))
-    const isBound = transport !== null && !isStarting && transport.identity.clusterId !== null
-    return (
-      isBound &&
-      isMember(membership, id) &&
-      others.length > 0 &&
-      !others.some((other) => consensus?.admission.isMember(other.id))
-    )
+    if (transport === null || isStarting || !isMember(membership, id) || others.length === 0) return false
+    if (transport.identity.clusterId !== null) return !others.some((other) => consensus?.admission.isMember(other.id))
+    // A peer that has never joined believes only the peers in its invitation.
+    return join !== null && !others.some(({ address }) => join.includes(address))
   }
 
   #tend(peer: SimulatedPeer): void {
