@@ -171,8 +171,9 @@ export class DiskControl {
     this.readFault = null
     const database = databaseOf(read)
     this.#world.count(`read failed, ${read.isOfSnapshot ? 'snapshot' : database}`)
-    // A start needs all of its reads.
-    if (!read.isOfSnapshot || this.#world.peer(this.#id).isStarting) {
+    // A start needs all of its reads. So does the switch to a received state, which reads its users.
+    const { isStarting, log, consensus } = this.#world.peer(this.#id)
+    if (!read.isOfSnapshot || isStarting || log.base.index > (consensus?.status().appliedIndex ?? Infinity)) {
       this.unread[database] = true
       this.hasFailed = true
       this.isInDoubt ||= database === 'log'
