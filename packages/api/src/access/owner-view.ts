@@ -17,7 +17,7 @@ import { ForbiddenError } from '../failure.ts'
 /** Each needs about 600 bytes. */
 const MAX_SORTED_REQUESTS = 20_000
 
-/** The whole cluster, and the owner for whom it is read. */
+/** The whole cluster, and the owner whose pins the caller may see. */
 export interface Owned {
   readonly cluster: Cluster
   readonly owner: string

@@ -63,7 +63,7 @@ export class PinNames {
     this.#finder = finder
   }
 
-  /** The owner for whom this command acts. */
+  /** The owner whose pins this command uses. */
   async owner(): Promise<string> {
     const { options, signal } = this.#context
     return options.owner ?? (await (this.#owner ??= this.#finder.me({ signal }).then(({ owner }) => owner)))

@@ -8,7 +8,7 @@ const CLOCK_TOLERANCE_MS = 10_000
 const OLDEST_DATE_MS = 1
 
 export interface Comparison {
-  /** The requests of the pinset that this line stands for. */
+  /** The requests of the pinset that match this line. */
   readonly matches: readonly StoredRequest[]
   /** What to write. Null: nothing. */
   readonly wanted: PinRequest | null

@@ -40,7 +40,7 @@ export class Replacement {
     }
   }
 
-  /** A line stands for these requests, though it may have another date or none. */
+  /** A line matches these requests, even if it has another date or none. */
   keep(requests: readonly StoredRequest[]): void {
     for (const request of requests) this.#listed.add(keyOf(request))
   }
