@@ -1,5 +1,5 @@
 /** The content of `FakeCluster`, and its simulated errors. */
-import { readCar } from '@pinset/dag'
+import { IDENTITY, readCar } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddOptions,
@@ -8,6 +8,7 @@ import {
   type CatOptions,
   type IpfsContent,
   NotFoundError,
+  NotStoredError,
 } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 import { CID } from 'multiformats/cid'
@@ -30,6 +31,15 @@ export class FakeContent {
   failAfterItems = Number.POSITIVE_INFINITY
   /** Contains only files. A test that needs directories uses a real IPFS node instead. */
   content: IpfsContent = {
+    open: async (root, options) => {
+      await this.enter('open', { cid: root, ...options }, options?.signal)
+      const getBlock = async (cid: CID): Promise<Uint8Array> => {
+        if (cid.multihash.code === IDENTITY) return cid.multihash.digest
+        if (options?.offline === true && !this.files.has(cid.toString())) throw new NotStoredError('not stored')
+        return this.#file(cid)
+      }
+      return { getBlock, [Symbol.dispose]() {} }
+    },
     stat: async (cid, options) => {
       await this.enter('stat', { cid, ...options }, options?.signal)
       const { length } = this.#file(cid)

@@ -27,6 +27,12 @@ export class NotFoundError extends PinsetError {
   readonly code = 'ERR_NOT_FOUND'
 }
 
+/** An offline read needs a block that the IPFS node of this peer does not store. */
+export class NotStoredError extends PinsetError {
+  override readonly name = 'NotStoredError'
+  readonly code = 'ERR_NOT_FOUND'
+}
+
 /** There was no leader in time. Nothing was proposed, so it is safe to repeat the request. */
 export class NoLeaderError extends PinsetError {
   override readonly name = 'NoLeaderError'

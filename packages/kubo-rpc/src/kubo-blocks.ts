@@ -14,7 +14,7 @@ import type { RpcClient } from './rpc-client.ts'
 /** The bytes of a sound block, or why there are none. */
 export type BlockRead = Uint8Array | 'missing' | 'corrupt'
 
-const IS_MISSING = /not found locally|could not find/u
+export const IS_MISSING = /not found locally|could not find/u
 /** Other errors, such as too many open files, say nothing about the block. */
 const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */

@@ -254,6 +254,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     return await has(this.#rpc, cids, { ...options, idleTimeoutMs: this.#responseTimeoutMs })
   }
 
+  readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
+
   async stat(cid: CID, options?: ContentOptions): Promise<IpfsStat> {
     return await this.#content.stat(cid, options)
   }

@@ -17,17 +17,21 @@ import {
   type BlocksOptions,
   type CatOptions,
   type ContentOptions,
+  type DagReader,
   type GetOptions,
   InvalidRequestError,
   IpfsError,
   type IpfsLink,
   type IpfsStat,
   NotFoundError,
+  NotStoredError,
+  type OpenOptions,
 } from '@pinset/interface'
 import { describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError, writeTar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
+import { IS_MISSING } from './kubo-blocks.ts'
 import { NOT_FOUND } from './kubo-pins.ts'
 import type { RpcClient } from './rpc-client.ts'
 
@@ -59,24 +63,29 @@ export class KuboContent {
   /** @param onDamaged - called for a block that Kubo has sent with wrong bytes. */
   async *blocks(
     cids: readonly CID[],
-    options: BlocksOptions = {},
+    options: BlocksOptions & OpenOptions = {},
     onDamaged?: (cid: CID) => void,
   ): AsyncGenerator<Uint8Array> {
-    const { waitMs = this.#init.stallMs, pin, within, signal } = options
+    const { waitMs = this.#init.stallMs, pin, within, offline = false, signal } = options
     if (within !== undefined) return yield* this.#blocksWithin(within, cids, { waitMs, pin, signal })
     const idleTimeoutMs = waitMs + this.#init.stallMs + this.#init.responseTimeoutMs
     if (await this.#init.isBuiltIn(options)) {
-      const query = { arg: Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url'), wait: `${waitMs}ms` }
+      const query = {
+        arg: Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url'),
+        wait: `${waitMs}ms`,
+        offline,
+      }
       return yield* this.#rpc.bytes('pinset/blocks', { query, idleTimeoutMs, signal })
     }
     const read = async (cid: CID, waiting: AbortSignal): Promise<Uint8Array | undefined> => {
       const chunks: Uint8Array[] = []
-      const call = { query: { arg: cid.toString() }, idleTimeoutMs, signal: waiting }
+      const call = { query: { arg: cid.toString(), offline }, idleTimeoutMs, signal: waiting }
       try {
         for await (const chunk of this.#rpc.bytes('block/get', call)) chunks.push(chunk)
       } catch (err) {
         // Kubo has responded, but cannot read this block.
         if (!(err instanceof IpfsError && err.message.startsWith('The IPFS node says'))) throw err
+        if (offline && IS_MISSING.test(err.message)) return undefined
       }
       const block = Buffer.concat(chunks)
       if (isBlockOf(cid, block)) return block
@@ -85,6 +94,10 @@ export class KuboContent {
       return undefined
     }
     yield* writeBlockStream(cids, read, { waitMs, signal })
+  }
+
+  open(root: CID, options: OpenOptions = {}): DagReader {
+    return this.#reader(root, options)
   }
 
   async stat(root: CID, options: ContentOptions = {}): Promise<IpfsStat> {
@@ -167,7 +180,7 @@ export class KuboContent {
   /** Disposing of the reader ends the requests that read ahead. */
   #reader(
     root: CID,
-    { path = '', pin = root, signal: outer }: ContentOptions,
+    { path = '', pin = root, offline = false, signal: outer }: ContentOptions & OpenOptions,
   ): Disposable & { readonly getBlock: GetBlock; resolve(): Promise<CID> } {
     outer?.throwIfAborted()
     const controller = new AbortController()
@@ -177,11 +190,13 @@ export class KuboContent {
     const damaged = new Set<string>()
     const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
     const getBlock = createBlockReader({
-      request: (cids) => this.blocks(cids, { pin, signal: controller.signal }, onDamaged),
+      request: (cids) => this.blocks(cids, { pin, offline, signal: controller.signal }, onDamaged),
       unreadable: (cid) =>
         damaged.has(multihashKey(cid.multihash))
           ? damageError(cid)
-          : new IpfsError(`Block ${cid.toString()} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`),
+          : offline
+            ? new NotStoredError(`this peer does not store block ${cid.toString()}; ask a peer that has a copy`)
+            : new IpfsError(`Block ${cid.toString()} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`),
       broken: () => this.#rpc.incomplete('pinset/blocks'),
     })
     const names = path.split('/').filter((name) => name !== '')

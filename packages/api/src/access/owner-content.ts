@@ -21,6 +21,17 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
     if (!found.has(cid.toString()) && !(await isReadable(owned, cid, { ...options, isOneBlock }))) throw notOwn(cid)
   }
   return {
+    async open(root, options) {
+      if (!mayRead) throw onlyAdds('read content')
+      if (await isReadable(owned, root, options ?? {})) return await content.open(root, options)
+      await check(root, options, true)
+      // A direct pin has only one block.
+      const reader = await content.open(root, options)
+      return {
+        getBlock: (cid) => (cid.toV1().equals(root.toV1()) ? reader.getBlock(cid) : Promise.reject(notOwn(cid))),
+        [Symbol.dispose]: () => reader[Symbol.dispose](),
+      }
+    },
     async stat(cid, options) {
       await check(cid, options)
       const stat = await content.stat(cid, options)

@@ -129,6 +129,10 @@ export class FakeIpfs implements IpfsConnector {
     return ['neighbour']
   }
 
+  async open(): Promise<never> {
+    throw new Error('not part of this fake')
+  }
+
   async stat(): Promise<never> {
     throw new Error('not part of this fake')
   }

@@ -171,6 +171,25 @@ export interface ContentOptions extends AbortOptions {
   readonly pin?: CID | undefined
 }
 
+/** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */
+export interface OpenOptions extends AbortOptions {
+  /** Read only blocks that the IPFS node stores, and never ask other nodes. @default false */
+  readonly offline?: boolean | undefined
+}
+
+/** Reads the blocks of one DAG for one request. Dispose of it after the last read; this ends the reads that are pending. */
+export interface DagReader extends Disposable {
+  /**
+   * The bytes of a block, with a checked hash. Do not change them, because other readers share them. Calls in the same turn of the event loop
+   * become one request to the IPFS node. The caller limits its concurrent calls.
+   *
+   * @param cid - the root, or a link in a block of this reader. The reader does not check this, so never pass a CID from a client.
+   * @throws {NotStoredError} with `offline`, at once, when the node does not store the block.
+   * @throws {IpfsError} when the block is damaged, or does not arrive in time.
+   */
+  readonly getBlock: (cid: CID) => Promise<Uint8Array>
+}
+
 /** The options of `IpfsContent.blocks`. */
 export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
   /** The idle timeout for blocks that have to come from other nodes. */
@@ -262,6 +281,8 @@ export interface IpfsStorage {
 
 /** Reads content, checks its hashes, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
 export interface IpfsContent {
+  /** Checks that the caller may read the DAG of `root`. Reads no block yet. @throws {NotFoundError} when the caller may not read it. */
+  open(root: CID, options?: OpenOptions): Promise<DagReader>
   /** @throws {IpfsError} when the content is neither a file nor a directory. */
   stat(cid: CID, options?: ContentOptions): Promise<IpfsStat>
   /** The bytes of a file. @throws {InvalidRequestError} when the content is not a file. */

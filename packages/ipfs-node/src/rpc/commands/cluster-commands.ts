@@ -122,14 +122,15 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     // A block stream of `@pinset/dag`. `wait` is its idle timeout. The argument has binary CIDs, in base64url.
     'pinset/blocks': {
       argument: { name: 'cids', count: 'one' },
-      options: { wait: 'string' },
+      options: { wait: 'string', offline: 'bool' },
       run: ({ args: [text = ''], options, signal }) => {
         const reader = new Reader(node, signal)
         const cids: CID[] = []
         for (let rest: Uint8Array = Buffer.from(text, 'base64url'); rest.length > 0;)
           [cids[cids.length], rest] = CID.decodeFirst(rest)
         const waitMs = options.duration('wait') ?? 1
-        const bytes = writeBlockStream(cids, reader.getBlockUntil, { waitMs, signal })
+        const read = options.bool('offline', false) ? async (cid: CID) => await store.get(cid) : reader.getBlockUntil
+        const bytes = writeBlockStream(cids, read, { waitMs, signal })
         return { kind: 'bytes', type: 'application/octet-stream', bytes }
       },
     },
