@@ -181,13 +181,11 @@ describe.skipIf(EXECUTABLE === null)(
       await machine(leader.name).getByText('Leader').waitFor({ state: 'detached' })
       const next = await cluster.leader(cluster.peers.filter((each) => each !== leader))
       await machine(next.name).getByText('Leader').waitFor()
-      await page.getByText(`${next.name} leads now`).first().waitFor()
       await page.emulateMedia({ colorScheme: 'dark' })
       await expectAccessible(page)
 
       await leader.start()
       await heading('Everything is on 3 of 3 machines').waitFor()
-      await page.getByText(`${leader.name} is back`).first().waitFor()
     })
 
     it('is red while a pin is only on a machine that may be away and is off', async () => {
@@ -224,7 +222,7 @@ describe.skipIf(EXECUTABLE === null)(
       await heading('Everything is on 3 of 3 machines').waitFor()
     })
 
-    it('asks for a name and a token if the peer needs them, until the tab is closed', async () => {
+    it('asks for a token if the peer needs one, until the tab is closed', async () => {
       token = (await peer.must('users', 'add', 'anna', '--owner', 'local')).trim()
       // No machine has this content. anna does not see the pin, so all her pins are complete.
       await peer.fetch(`/pins/${cidOf('of bob')}?owner=bob&name=of-bob`, { method: 'POST' })
@@ -236,10 +234,9 @@ describe.skipIf(EXECUTABLE === null)(
       await peer.start()
       await page.reload()
 
-      await page.getByLabel('Name').fill('anna')
       await page.getByLabel('Token').fill('wrong')
       await page.getByRole('button', { name: 'Sign in' }).click()
-      await page.getByText('This name and token do not fit').waitFor()
+      await page.getByText('This token is wrong').waitFor()
       await expectAccessible(page)
       await page.getByLabel('Token').fill(token)
       await page.getByRole('button', { name: 'Sign in' }).click()
@@ -250,7 +247,6 @@ describe.skipIf(EXECUTABLE === null)(
       expect(await row('of-bob').count()).toBe(0)
       await page.getByRole('button', { name: 'Sign out anna' }).click()
 
-      await page.getByRole('textbox', { name: 'Name' }).fill('guest')
       await page.getByLabel('Token').fill(guestToken)
       await page.getByRole('button', { name: 'Sign in' }).click()
       await page.getByText('Read only').waitFor()
@@ -269,7 +265,6 @@ describe.skipIf(EXECUTABLE === null)(
       writeFileSync(join(site, 'next.html'), 'the next page')
       writeFileSync(join(site, 'dot.svg'), '<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>')
       await peer.must('add', site)
-      await page.getByLabel('Name').fill('anna')
       await page.getByLabel('Token').fill(token)
       await page.getByRole('button', { name: 'Sign in' }).click()
       const open = async (name: string, button: 'left' | 'middle'): Promise<Page> => {

@@ -4,7 +4,6 @@ import { cidFromText } from '@pinset/endpoints'
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 
-import { Activity } from './activity.ts'
 import { ClusterView } from './cluster-view.ts'
 import { Notices } from './notices.ts'
 import { type ListedPin, PinList } from './pin-list.ts'
@@ -16,7 +15,6 @@ export class App {
   readonly session: Session
   readonly cluster: ClusterView
   readonly pins: PinList
-  readonly activity = new Activity()
   readonly uploads: Uploads
   readonly notices = new Notices()
 
@@ -34,7 +32,6 @@ export class App {
   async follow(signal: AbortSignal): Promise<void> {
     await this.cluster.follow((event) => {
       if (event.kind === 'begin') void this.session.askScope()
-      this.activity.handle(event)
       this.pins.handle(event)
     }, signal)
   }
@@ -89,7 +86,7 @@ export class App {
     const isLocal = /^(?:localhost|127\..*|\[::1\])$/u.test(location.hostname)
     const title = titleOf({ cid, name })
     await this.copy(
-      `${location.origin}${this.session.linkTo({ cid, name }, expireAtMs)}`,
+      this.session.linkTo({ cid, name }, expireAtMs),
       isLocal
         ? 'Link copied. It works only on this computer'
         : `Link copied. Whoever has it can see ${title} until ${timeText(expireAtMs)}`,

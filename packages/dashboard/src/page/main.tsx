@@ -4,7 +4,8 @@ import { render } from 'preact'
 import { App, AppContext } from './app.ts'
 import { Page } from './parts/page.tsx'
 
-const app = new App(location.origin)
+// A reverse proxy may serve the peer below a path, such as /pinset/.
+const app = new App(new URL('.', location.href).href)
 const root = document.querySelector('#page')
 if (root === null) throw new Error('index.html has no place for the page')
 root.replaceChildren()

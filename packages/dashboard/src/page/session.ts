@@ -8,12 +8,13 @@ import { type ReadonlySignal, signal } from '@preact/signals'
 import { DAY_MS } from './text.ts'
 
 export interface Credentials {
+  /** Only a password needs a name. Empty: `token` is a token. */
   readonly name: string
   readonly token: string
 }
 
-/** The browser forgets this when the tab is closed. */
-const STORAGE_KEY = 'pinset-credentials'
+/** The browser forgets this when the tab is closed. One host may serve several clusters below different paths. */
+const STORAGE_KEY = `pinset-credentials ${location.pathname}`
 
 export class Session {
   readonly client: PinsetClient
@@ -22,6 +23,8 @@ export class Session {
   readonly #mayPin = signal(true)
   readonly #mayRemove = signal(true)
   readonly #mayRead = signal(true)
+  readonly #isAdmin = signal(false)
+  readonly #userName = signal('')
 
   constructor(url: string) {
     this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
@@ -51,11 +54,23 @@ export class Session {
     return this.#mayRead
   }
 
+  /** Whether this person may invite machines and manage users. */
+  get isAdmin(): ReadonlySignal<boolean> {
+    return this.#isAdmin
+  }
+
+  /** Empty: not known yet. */
+  get userName(): ReadonlySignal<string> {
+    return this.#userName
+  }
+
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
       await this.#replacePassword()
-      const { scope } = await this.client.me()
+      const { name, scope } = await this.client.me()
+      this.#userName.value = name
+      this.#isAdmin.value = includesScope(scope, 'admin')
       this.#mayPin.value = includesScope(scope, 'add')
       this.#mayRemove.value = includesScope(scope, 'pin')
       this.#mayRead.value = includesScope(scope, 'read')
@@ -79,15 +94,17 @@ export class Session {
   authorization(): Readonly<Record<string, string>> {
     const credentials = this.#credentials.value
     if (credentials === null) return {}
+    // `fetch` throws for a header with characters outside of Latin-1. No token has them.
+    if (credentials.name === '') return { authorization: `Bearer ${credentials.token.replaceAll(/[^!-~]/gu, '?')}` }
     const bytes = new TextEncoder().encode(`${credentials.name}:${credentials.token}`)
     return { authorization: `Basic ${btoa(String.fromCharCode(...bytes))}` }
   }
 
-  /** The address of this content. A new tab cannot send the token, so the address has a signature instead. The browser saves the content with its name. */
+  /** The URL of this content. A new tab cannot send the token, so the address has a signature instead. The browser saves the content with its name. */
   linkTo({ cid, name }: Pick<Pin, 'cid' | 'name'>, expireAtMs = endOfTomorrow()): string {
     const credentials = this.#credentials.value
     const path = credentials === null ? `/ipfs/${cid.toString()}` : signedPath(credentials.token, cid, expireAtMs)
-    return name === '' ? path : `${path}?filename=${encodeURIComponent(name)}`
+    return `${this.client.url}${path}${name === '' ? '' : `?filename=${encodeURIComponent(name)}`}`
   }
 
   /** Call this with the status of every response. */
@@ -100,7 +117,7 @@ export class Session {
     const given = this.#credentials.value
     if (given === null || given.token.startsWith('pinset_')) return
     const token = await this.client.token()
-    if (token !== '' && token !== given.token && this.#credentials.value === given) this.signIn({ ...given, token })
+    if (token !== '' && token !== given.token && this.#credentials.value === given) this.signIn({ name: '', token })
   }
 
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {

@@ -7,15 +7,14 @@ import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
 import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
 import type { Mark } from '../copies.ts'
+import { Machines } from '../machines/machines.tsx'
 import type { ListedPin } from '../pin-list.ts'
 import { CONNECTING, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
-import { Activity } from './activity.tsx'
+import { Login } from '../users/login.tsx'
 import { AddButtons } from './add-buttons.tsx'
 import { Finder } from './finder.tsx'
 import { Logo, StateMark } from './icons.tsx'
-import { Login } from './login.tsx'
-import { Machines } from './machines.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { Pins } from './pins.tsx'
 import { Toast } from './toast.tsx'
@@ -28,7 +27,7 @@ export function Page(): JSX.Element {
   return (
     <>
       <header class="top">
-        <a class="brand" href="/">
+        <a class="brand" href="./">
           <Logo /> Pinset
         </a>
         <Connection />
@@ -52,16 +51,13 @@ function Overview({ onOpen }: { readonly onOpen: (pin: ListedPin) => void }): JS
   return (
     <>
       <Machines />
-      <div class="columns">
-        <section aria-label="Files and folders">
-          {isEmpty && <Nothing />}
-          <Finder isFirst={isEmpty} />
-          <UploadList />
-          {!isEmpty && !isNothingFound && <Pins onOpen={onOpen} />}
-          <NothingFound />
-        </section>
-        <Activity />
-      </div>
+      <section class="files" aria-label="Files and folders">
+        {isEmpty && <Nothing />}
+        <Finder isFirst={isEmpty} />
+        <UploadList />
+        {!isEmpty && !isNothingFound && <Pins onOpen={onOpen} />}
+        <NothingFound />
+      </section>
     </>
   )
 }
@@ -100,7 +96,7 @@ function Connection(): JSX.Element {
             session.signOut()
           }}
         >
-          Sign out {credentials.name}
+          Sign out {session.userName.value}
         </button>
       )}
     </p>

@@ -5,9 +5,9 @@ import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
 import type { Mark } from '../copies.ts'
+import { Crown, StateMark } from '../parts/icons.tsx'
 import { isAlmostFull, progressOf } from '../summary.ts'
 import { allOf, byName, timeText } from '../text.ts'
-import { Crown, StateMark } from './icons.tsx'
 
 export function Machines(): JSX.Element | null {
   const { cluster } = useApp()

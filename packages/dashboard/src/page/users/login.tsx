@@ -1,0 +1,55 @@
+/** Asks for the token of a user when the peer needs one. Only a password also needs a name. */
+import type { JSX } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+
+import { useApp } from '../app.ts'
+import { Logo } from '../parts/icons.tsx'
+
+export function Login(): JSX.Element {
+  const { session } = useApp()
+  const refused = session.credentials.value
+  const dialog = useRef<HTMLDialogElement>(null)
+  const [hasPassword, setHasPassword] = useState(refused !== null && refused.name !== '')
+  useEffect(() => dialog.current?.showModal(), [])
+  useEffect(() => dialog.current?.querySelector('input')?.focus(), [hasPassword])
+  return (
+    <dialog ref={dialog} class="login" aria-labelledby="login-title" onCancel={(event) => event.preventDefault()}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault()
+          const fields = new FormData(event.currentTarget)
+          const text = (name: string): string => (fields.get(name) as string | null) ?? ''
+          session.signIn({ name: text('name').trim(), token: hasPassword ? text('password') : text('token').trim() })
+        }}
+      >
+        <Logo size={36} />
+        <h1 id="login-title">Sign in to this cluster</h1>
+        <p class="soft">
+          Ask an administrator for a token. On a machine of the cluster, <code>pinset users add NAME</code> creates one.
+        </p>
+        {refused !== null && (
+          <p class="error" role="alert">
+            {refused.name === '' ? 'This token is wrong' : 'This name or password is wrong'}, or it is no longer valid.
+          </p>
+        )}
+        {hasPassword && (
+          <label>
+            Name
+            <input name="name" defaultValue={refused?.name ?? ''} autocomplete="username" required />
+          </label>
+        )}
+        <label key={hasPassword}>
+          {hasPassword ? 'Password' : 'Token'}
+          <input name={hasPassword ? 'password' : 'token'} type="password" autocomplete="current-password" required />
+        </label>
+        <button type="submit" class="button primary">
+          Sign in
+        </button>
+        <button type="button" class="link" onClick={() => setHasPassword(!hasPassword)}>
+          {hasPassword ? 'I have a token' : 'I have a password'}
+        </button>
+        <p class="soft">The page forgets you when you close this tab.</p>
+      </form>
+    </dialog>
+  )
+}
