@@ -84,5 +84,6 @@ function selectedRequests(all: readonly StoredRequest[], select: RequestSelectio
   const keyOf = ({ name, owner }: StoredRequest): Buffer => Buffer.from(`${name}\0${owner}`)
   return owned
     .filter(({ name }) => name !== '' && (select.name ?? name) === name)
+    .filter(({ name }) => Buffer.from(name).compare(Buffer.from(select.fromName ?? '')) >= 0)
     .toSorted((a, b) => Buffer.compare(keyOf(a), keyOf(b)))
 }

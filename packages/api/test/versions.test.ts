@@ -188,6 +188,51 @@ describe('retention', () => {
   })
 })
 
+describe('the list of names', () => {
+  const names = async (query = '', headers = {}): Promise<unknown[]> =>
+    lines(await send(`${url}/names?${query}`, { headers })).map(({ owner, name, versions: count, cid }) => [
+      `${String(owner)}/${String(name)}`,
+      count,
+      cid,
+    ])
+  const ALL = [
+    ['alice/a/b', 1, B],
+    ['/site', 2, B],
+    ['alice/site', 1, A],
+    ['/', 1, C],
+  ]
+  const fill = async (): Promise<void> => {
+    for (const content of 'AB') await add(content)
+    await store('A', { owner: 'alice' })
+    await store('B', { owner: 'alice', name: 'a/b' })
+    await store('C', { name: '' })
+  }
+
+  it('has one line for each name of each owner, and continues after any line', async () => {
+    await fill()
+    expect(await names()).toEqual(ALL)
+    for (const [at, after] of ['alice/a/b', '/site', 'alice/site', C].entries())
+      expect(await names(`limit=2&after-name=${after}`)).toEqual(ALL.slice(at + 1, at + 3))
+    expect(await names('after-name=/removed')).toEqual(ALL.slice(1))
+  })
+
+  it('finds names by a part, and by the CID of an old version', async () => {
+    await fill()
+    expect(await names('search=SIT')).toEqual(ALL.slice(1, 3))
+    expect(await names(`search=${C.slice(0, 12)}`)).toEqual(ALL.slice(3))
+    expect(await names(`cids=${A}`)).toEqual([['/site', 1, A], ALL[2]])
+    expect((await get(`/names?cids=${A}&search=site`)).status).toBe(400)
+  })
+
+  it('shows a user only the own names', async () => {
+    await fill()
+    const alice = login('alice', 'pin')
+    expect(await names('', alice)).toEqual([ALL[0], ALL[2]])
+    expect(await names('after-name=/b', alice)).toEqual([ALL[2]])
+    expect(await names(`cids=${B},${C}`, alice)).toEqual([ALL[0]])
+  })
+})
+
 describe('a rollback', () => {
   it('adds the last complete version with other content, or the given one', async () => {
     for (const [content, query] of [['A'], ['B', 'partial=true'], ['C']] as const) await add(content, query)

@@ -10,7 +10,7 @@ export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
-export type { PruneOptions, RequestCalls, RequestFilters, RollbackOptions } from './request-calls.ts'
+export type { NameFilters, PruneOptions, RequestCalls, RequestFilters, RollbackOptions } from './request-calls.ts'
 export type { UsageCalls } from './usage-calls.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
@@ -42,6 +42,7 @@ export type {
   ClusterStatus,
   GlobalPinInfo,
   IpfsLink,
+  ListedName,
   ListedRequest,
   PeerId,
   PeerInfo,

@@ -2,6 +2,7 @@
 import { pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
 import type {
   AbortOptions,
+  ListedName,
   ListedRequest,
   ReadOptions,
   RequestChange,
@@ -22,6 +23,18 @@ export interface RequestFilters extends ReadOptions {
   readonly owner?: string | undefined
   readonly cid?: CidInput | undefined
   /** The highest number of requests. @default all */
+  readonly limit?: number | undefined
+}
+
+/** The options of `names`. */
+export interface NameFilters extends ReadOptions {
+  /** Only names that contain this text, in any case, and CIDs without a name that begin with it. */
+  readonly search?: string | undefined
+  /** The names of each of these CIDs, at most 1,000. Other versions do not count. Not with `search` or `after`. */
+  readonly cids?: readonly CidInput[] | undefined
+  /** The last line of the page before. It need not exist any more. */
+  readonly after?: Pick<ListedName, 'name' | 'owner' | 'cid'> | undefined
+  /** The highest number of lines. @default all */
   readonly limit?: number | undefined
 }
 
@@ -50,6 +63,16 @@ export interface RequestCalls {
    * ```
    */
   requests(filters?: RequestFilters): AsyncIterable<ListedRequest>
+  /**
+   * Lists each name once, with its newest version: in the order of the UTF-8 bytes, and then by owner. CIDs without a
+   * name come last.
+   *
+   * @example
+   * ```ts
+   * for await (const { name, versions } of client.names({ limit: 100 })) console.log(name, versions)
+   * ```
+   */
+  names(filters?: NameFilters): AsyncIterable<ListedName>
   /**
    * Changes the given options of a request. A new `keep` of the newest version also prunes its name. A write; needs
    * the scope `pin`.
@@ -87,6 +110,12 @@ export function requestCalls(http: Http): RequestCalls {
     async *requests({ name, owner, cid, limit, ...options } = {}) {
       const query = { ...readQuery(options), name, owner, cid: cid === undefined ? cid : toCid(cid), limit }
       yield* http.lines(REQUESTS.requests, { query, signal: options.signal })
+    },
+    async *names({ search, cids, after, limit, ...options } = {}) {
+      if (cids?.length === 0) return
+      const position = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)
+      const query = { ...readQuery(options), search, cids: cids?.map(toCid), 'after-name': position, limit }
+      yield* http.lines(REQUESTS.names, { query, signal: options.signal })
     },
     async changeRequest(id, { keep, source, ...change }, { signal } = {}) {
       const query = { ...pinOptionsToQuery(change), 'expire-at': change.expireAtMs, keep, source }

@@ -21,7 +21,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility pins countPins getPin statusAll status recover recoverAll
-      usage exportRequests requests changeRequest rmRequest prune rollback file signedFile list blocks
+      usage exportRequests requests names changeRequest rmRequest prune rollback file signedFile list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'metrics',

@@ -55,7 +55,7 @@ export async function openOwnView(owned: Owned, options?: ReadOptions): Promise<
     requests(select, reading) {
       if (select.by === 'successor') return ownRequests(view.requests(select, reading), owner)
       checkOwner(owned, select.owner)
-      if (select.by === 'name' && select.name === undefined) return ownNames(view, owner, reading)
+      if (select.by === 'name' && select.name === undefined) return ownNames(view, owner, select.fromName, reading)
       return view.requests({ ...select, owner }, reading)
     },
     find: async (cids) => (await view.find(cids)).map((record) => ownedBy(record, owner)),
@@ -91,12 +91,19 @@ async function* ownRequests(requests: AsyncIterable<IndexedRequest>, owner: stri
 }
 
 /** The index of names has all owners. So the few requests of one owner are sorted in memory. */
-async function* ownNames(view: PinsetView, owner: string, options?: AbortOptions): AsyncGenerator<IndexedRequest> {
-  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS) return yield* view.requests({ by: 'name', owner }, options)
+async function* ownNames(
+  view: PinsetView,
+  owner: string,
+  fromName: string | undefined,
+  options?: AbortOptions,
+): AsyncGenerator<IndexedRequest> {
+  if ((await view.usage(owner)).pins > MAX_SORTED_REQUESTS)
+    return yield* view.requests({ by: 'name', owner, fromName }, options)
   const named: { readonly request: IndexedRequest; readonly key: Buffer }[] = []
   for await (const request of view.requests({ by: 'owner', owner }, options))
     if (request.name !== '') named.push({ request, key: Buffer.from(request.name) })
-  for (const { request } of named.sort((a, b) => a.key.compare(b.key))) yield request
+  const from = Buffer.from(fromName ?? '')
+  for (const { request, key } of named.sort((a, b) => a.key.compare(b.key))) if (key.compare(from) >= 0) yield request
 }
 
 /** The number of CIDs that the owner pins. */

@@ -1,13 +1,14 @@
 /** Handlers for pin requests, names and versions. */
 import {
   chosenPinOptions,
+  cidFromText,
   type QueryOf,
   type REQUESTS,
   type PIN_OPTIONS,
   type VERSION_OPTIONS,
 } from '@pinset/endpoints'
-import type { ListedRequest, VersionRequest } from '@pinset/interface'
-import { listRequests, toListedRequest } from '@pinset/model'
+import { InvalidRequestError, type ListedName, type ListedRequest, type VersionRequest } from '@pinset/interface'
+import { listNames, listRequests, type NameFilter, namesOf, toListedRequest } from '@pinset/model'
 
 import { type Call, type Handlers, revisionHeader } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
@@ -31,6 +32,28 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
       }
     }
     return { kind: 'lines', headers: revisionHeader(view), items: requests() }
+  },
+
+  async names({ query, signal }, { cluster }) {
+    const { search, cids, 'after-name': afterName, limit = Infinity, 'min-revision': minRevision, consistency } = query
+    if (cids !== undefined && (search ?? afterName) !== undefined)
+      throw new InvalidRequestError('the option cids selects the names; leave out search and after-name')
+    const after = afterName === undefined ? undefined : positionOf(afterName)
+    const view = await cluster.state({ minRevision, consistency, signal })
+    const names = async function* (): AsyncGenerator<ListedName> {
+      await using open = view
+      const all =
+        cids === undefined
+          ? listNames(open, { search, after, signal })
+          : (await open.find(cids)).flatMap((record) => (record === undefined ? [] : namesOf(record)))
+      let count = 0
+      for await (const name of all) {
+        yield name
+        count += 1
+        if (count >= limit) return
+      }
+    }
+    return { kind: 'lines', headers: revisionHeader(view), items: names() }
   },
 
   async changeRequest({ params, query, actor, onlyOwner, signal }, { cluster }) {
@@ -58,6 +81,12 @@ export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
     const value = toListedRequest({ request: added.request, record: added }, added.version)
     return { kind: 'json', headers: revisionHeader(committed), value }
   },
+}
+
+/** Reads `OWNER/NAME` or a CID. No owner has a slash in its name. @throws {InvalidRequestError} */
+function positionOf(text: string): NameFilter['after'] {
+  const at = text.indexOf('/')
+  return at === -1 ? { cid: cidFromText(text) } : { owner: text.slice(0, at), name: text.slice(at + 1) }
 }
 
 /** The owner whose requests a write makes. @param asked - the option `owner`. @throws {ForbiddenError} */

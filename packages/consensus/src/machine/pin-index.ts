@@ -65,10 +65,11 @@ export function requestRangeOf(select: RequestSelection): IndexRange {
   if (select.by === 'successor')
     return { index: 'successor', prefix: select.successor === undefined ? keyOf() : keyOf(select.successor) }
   if (select.by === 'name') {
-    const { name, owner } = select
+    const { name, owner, fromName } = select
     return {
       index: 'name',
       prefix: name === undefined ? keyOf() : owner === undefined ? keyOf(name) : keyOf(name, owner),
+      ...(name === undefined && fromName !== undefined && { after: keyOf(fromName) }),
     }
   }
   const { owner, beforeMs, afterMs } = select

@@ -1,14 +1,14 @@
 /** The endpoints for pin requests, names and versions. IPFS Cluster does not have them. */
-import type { ListedRequest } from '@pinset/interface'
+import type { ListedName, ListedRequest } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { get, json, lines, post, remove } from '../declare.ts'
-import { integer, peerIds, text, unixTime } from '../fields.ts'
+import { cid, integer, peerIds, text, unixTime } from '../fields.ts'
 import { format, renamed } from '../format.ts'
 import { OPTION_FIELDS, OPTION_NAMES } from '../formats.ts'
 import { PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
-import { about, CID_TEXT, FLAG, number, TEXT } from '../parameter.ts'
+import { about, CID_TEXT, FLAG, number, TEXT, values } from '../parameter.ts'
 
 /** A pin request. Its options have the same names as those of a pin. */
 export const LISTED_REQUEST = format<ListedRequest>(
@@ -29,6 +29,25 @@ export const LISTED_REQUEST = format<ListedRequest>(
     { ...OPTION_NAMES, created: 'createdMs', partial: 'isPartial' },
   ),
   'Request',
+)
+
+const LISTED_NAME = format<ListedName>(
+  renamed(
+    {
+      name: text,
+      owner: text,
+      versions: integer,
+      id: text,
+      cid,
+      created: unixTime,
+      partial: z.boolean(),
+      bytes: z.nullable(integer),
+      allocations: peerIds,
+      visibility: z.enum(['private', 'public']),
+    },
+    { created: 'createdMs', partial: 'isPartial' },
+  ),
+  'Name',
 )
 
 const { owner, keep, source, 'if-newest': ifNewest } = VERSION_OPTIONS
@@ -64,6 +83,21 @@ export const REQUESTS = {
     scope: 'pin',
     query: { successor: about('The id of another request. This one stays until the other is verified', TEXT) },
     response: json(LISTED_REQUEST),
+  }),
+  names: get({
+    path: '/names',
+    summary: 'Each name with its newest version, by name and owner. CIDs without a name come last',
+    scope: 'list',
+    deadline: 'none',
+    stream: 'list',
+    query: {
+      ...READ_OPTIONS,
+      search: about('Only names that contain this text, and CIDs without a name that begin with it', TEXT),
+      cids: about('The names of each of these CIDs. Other versions do not count', values(CID_TEXT, 1000)),
+      'after-name': about('Begin after this line: `OWNER/NAME`, or the CID of a line without a name', TEXT),
+      limit: about('The largest number of lines', number(1, 1_000_000)),
+    },
+    response: lines(LISTED_NAME),
   }),
   prune: post({
     path: '/names/prune',

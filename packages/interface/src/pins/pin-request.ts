@@ -110,7 +110,13 @@ export type RequestSelection =
       readonly afterMs?: number | undefined
     }
   /** Requests that have a name. Sorted by name, then by owner, then the newest first. Without `name`, the whole index is read, also for one owner. */
-  | { readonly by: 'name'; readonly name?: string | undefined; readonly owner?: string | undefined }
+  | {
+      readonly by: 'name'
+      readonly name?: string | undefined
+      readonly owner?: string | undefined
+      /** Without `name`: leave out the names before this one. */
+      readonly fromName?: string | undefined
+    }
   /** Requests that wait for this successor, or for any. Sorted by successor. */
   | { readonly by: 'successor'; readonly successor?: PinRequestId | undefined }
 

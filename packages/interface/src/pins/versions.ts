@@ -6,6 +6,7 @@ import type { PeerId } from '../peer.ts'
 import type { Committed, PinOutcome } from '../ports/consensus.ts'
 import type { PinWriteOptions } from './pin-request.ts'
 import type { PinOptions } from './pin.ts'
+import type { Visibility } from './visibility.ts'
 
 /** A pin request, as lists show it. */
 export interface ListedRequest extends PinOptions {
@@ -30,6 +31,17 @@ export interface ListedRequest extends PinOptions {
   readonly bytes: number | null
   /** The peers that must have the content, for all requests of this CID. Empty: all peers. */
   readonly allocations: readonly PeerId[]
+}
+
+/** One name of one owner, with the fields of its newest version. All requests without a name for one CID count as one name. */
+export interface ListedName extends Pick<
+  ListedRequest,
+  'name' | 'owner' | 'id' | 'cid' | 'createdMs' | 'isPartial' | 'bytes' | 'allocations'
+> {
+  /** The number of requests, from 1. */
+  readonly versions: number
+  /** Of the content: public if any request for this CID is public. */
+  readonly visibility: Visibility
 }
 
 /** The options of a request that IPFS Cluster does not have. */

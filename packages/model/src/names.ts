@@ -1,0 +1,80 @@
+/** Lists one line for each name, in pages. Versions are counted in the index, so only the newest version of a name is read. */
+import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import { cidText } from './cid.ts'
+import { requestIdOf } from './pin-request.ts'
+import { visibilityOf } from './pin.ts'
+import { type FoundRequest, newestRequest } from './versions.ts'
+
+/** One read of the view has this many CIDs. */
+const PAGE_SIZE = 64
+
+/** Selects names. */
+export interface NameFilter extends AbortOptions {
+  /** A part of the name, in any case, or the beginning of the CID of a pin without a name. */
+  readonly search?: string | undefined
+  /** Begin after this name of this owner, or after this CID without a name. */
+  readonly after?: { readonly name: string; readonly owner: string } | { readonly cid: CID } | undefined
+}
+
+/** The names in the order of their UTF-8 bytes and then of their owners. The CIDs without a name follow, in the order of their bytes. */
+export async function* listNames(view: PinsetView, filter: NameFilter): AsyncGenerator<ListedName> {
+  const { search = '', after, signal } = filter
+  if (after === undefined || 'name' in after) yield* named(view, filter, after)
+  // The rest reads all pins, so skip it if no CID can match.
+  if (!/^(?:|ba[a-z2-7]+|Qm\w*)$/u.test(search)) return
+  for await (const record of view.pins({
+    signal,
+    ...(after !== undefined && 'cid' in after && { after: after.cid }),
+  })) {
+    const request = newestRequest(record, ({ name }) => name === '')
+    if (request !== undefined && (search === '' || cidText(request.cid).startsWith(search)))
+      yield toListedName({ request, record }, record.requests.filter(({ name }) => name === '').length)
+  }
+}
+
+/** The lines of `listNames` for a pinset that has only this record. */
+export function namesOf(record: PinRecord): ListedName[] {
+  const groups = new Map<string, { request: FoundRequest['request']; versions: number }>()
+  for (const request of record.requests.toSorted((a, b) => a.createdMs - b.createdMs)) {
+    const key = request.name === '' ? '' : `${request.owner}/${request.name}`
+    groups.set(key, { request, versions: (groups.get(key)?.versions ?? 0) + 1 })
+  }
+  return Array.from(groups.values(), ({ request, versions }) => toListedName({ request, record }, versions))
+}
+
+async function* named(
+  view: PinsetView,
+  { search = '', signal }: NameFilter,
+  after: { readonly name: string; readonly owner: string } | undefined,
+): AsyncGenerator<ListedName> {
+  const wanted = search.toLowerCase()
+  const page: { readonly newest: IndexedRequest; versions: number }[] = []
+  const flush = async (): Promise<ListedName[]> => {
+    const names = page.splice(0)
+    const records = names.length === 0 ? [] : await view.find(names.map(({ newest }) => newest.cid))
+    return names.flatMap(({ newest, versions }, at) => {
+      const record = records[at]
+      const request = newestRequest(record, ({ name, owner }) => name === newest.name && owner === newest.owner)
+      return record === undefined || request === undefined ? [] : toListedName({ request, record }, versions)
+    })
+  }
+  for await (const request of view.requests({ by: 'name', fromName: after?.name }, { signal })) {
+    const { name, owner } = request
+    if ((name === after?.name && owner <= after.owner) || !name.toLowerCase().includes(wanted)) continue
+    const last = page.at(-1)
+    if (last?.newest.name === name && last.newest.owner === owner) last.versions += 1
+    else {
+      if (page.length === PAGE_SIZE) yield* await flush()
+      page.push({ newest: request, versions: 1 })
+    }
+  }
+  yield* await flush()
+}
+
+function toListedName({ request, record: { pin } }: FoundRequest, versions: number): ListedName {
+  const { name, owner, cid, createdMs, isPartial } = request
+  const ofContent = { bytes: pin.bytes ?? null, allocations: pin.allocations, visibility: visibilityOf(pin) }
+  return { name, owner, versions, id: requestIdOf(request), cid, createdMs, isPartial, ...ofContent }
+}
