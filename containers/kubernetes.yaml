@@ -29,6 +29,9 @@ spec:
   ports:
     - name: api
       port: 9094
+    # Published sites and public pins, for an Ingress.
+    - name: gateway
+      port: 9098
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -97,11 +100,15 @@ spec:
               value: /dns/$(PINSET_NAME).pinset/tcp/9096
             - name: PINSET_API_LISTEN
               value: 0.0.0.0:9094
+            - name: PINSET_API_GATEWAY
+              value: 0.0.0.0:9098
           ports:
             - name: api
               containerPort: 9094
             - name: cluster
               containerPort: 9096
+            - name: gateway
+              containerPort: 9098
           startupProbe:
             httpGet:
               path: /health

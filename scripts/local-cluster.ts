@@ -30,7 +30,7 @@ const usage = `npm start -- [--peers N] [--data DIR] [--ports fixed|any]
 
   --peers N      number of peers, from 1 to 9 (default 3)
   --data DIR     directory for the data of the peers (default .pinset)
-  --ports fixed  new peers use ports 9094, 9194, … (API) and 9096, 9196, … (cluster), the first one's IPFS node at 4001 (default)
+  --ports fixed  new peers use ports 9094, 9194, … (API), 9096, 9196, … (cluster) and 9098, 9198, … (gateway), the first one's IPFS node at 4001 (default)
   --ports any    new peers use free ports and keep them; existing peers keep their ports
   --help         show this help
 `
@@ -245,6 +245,7 @@ interface RunFile {
   readonly pid: number
   readonly peerId: string
   readonly api: string
+  readonly gateway?: string
 }
 
 function runFileOf(peer: number): RunFile {
@@ -278,6 +279,7 @@ function isDefaultTarget(): boolean {
 }
 
 function whatToTry(): string {
+  const gateway = runFileOf(1).gateway?.replace('127.0.0.1', 'localhost')
   return [
     `Open ${apiOf(1).replace('127.0.0.1', 'localhost')} in a browser. Or try, in another terminal:`,
     '',
@@ -292,6 +294,7 @@ function whatToTry(): string {
           `${`  kill ${runFileOf(count).pid}`.padEnd(32)}stop peer-${count}; the others go on`,
         ]),
     '',
+    ...(gateway === undefined ? [] : [`Public files are at ${gateway}/ipfs/CID`]),
     'Ctrl-C stops all peers. Run the same command again to continue.',
     '',
   ].join('\n')

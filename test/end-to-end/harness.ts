@@ -194,6 +194,7 @@ export class TestPeer {
     readonly api: string
     readonly ipfsProxy?: string
     readonly pinningService?: string
+    readonly gateway?: string
     readonly addresses: readonly string[]
   } {
     return JSON.parse(readFileSync(join(this.directory, 'run.json'), 'utf8')) as TestPeer['runFile']

@@ -171,10 +171,11 @@ export class Machines extends TestCluster {
   #withRealAddresses(machine: TestPeer, commands: string): string {
     if (!/:909\d/u.test(commands)) return commands
     const peer = machine.pid === undefined ? this.machine('nas') : machine
-    const { api, ipfsProxy = '', pinningService = '' } = peer.runFile
+    const { api, ipfsProxy = '', pinningService = '', gateway = '' } = peer.runFile
     return commands
       .replaceAll(/https?:\/\/[\w.]+:9094/gu, api)
       .replaceAll('http://127.0.0.1:9095', ipfsProxy)
       .replaceAll('http://127.0.0.1:9097', pinningService)
+      .replaceAll(':9098', gateway.slice(gateway.lastIndexOf(':')))
   }
 }

@@ -12,5 +12,5 @@ export {
 export { effectiveConfig, settingValues, type SettingValue } from './effective-config.ts'
 export { type Environment, OTHER_VARIABLES, settingVariables, unknownVariables } from './environment.ts'
 export { OFF, valueToText } from './setting.ts'
-export { ALL_SETTINGS, type Config, type NamedSetting } from './settings.ts'
+export { ALL_SETTINGS, type Config, DEFAULT_GATEWAY, type NamedSetting } from './settings.ts'
 export { describeErrno, isErrno, syncDirectory, tryReadFile, writeFileAtomic } from './atomic-file.ts'

@@ -63,6 +63,9 @@ const TAGS: Kind<Readonly<Record<string, string>>> = {
   schema: z.record(TAG_PART, TAG_PART).check(z.refine((tags) => Object.keys(tags).length <= 8)),
 }
 
+/** The default of the setting `api.gateway`. */
+export const DEFAULT_GATEWAY = '127.0.0.1:9098'
+
 /** The settings in `config.json`. Its output has the defaults, too. */
 export const CONFIG = z.strictObject({
   name: setting(NAME, {
@@ -135,6 +138,18 @@ export const CONFIG = z.strictObject({
       default: '127.0.0.1:9097',
       example: '0.0.0.0:9097',
     }),
+    gateway: setting(HTTP_API_OR_OFF, {
+      about:
+        'Address of the public gateway. It serves published domains and public pins to everybody, without a token and without TLS.',
+      default: DEFAULT_GATEWAY,
+      example: '0.0.0.0:9098',
+    }),
+    gatewayHosts: setting(HOST_NAMES, {
+      about:
+        'At these host names, the public gateway gives each CID its own origin, `CID.ipfs.HOST`. Each needs a DNS record for `*.ipfs.HOST`. `localhost` always works.',
+      default: [],
+      example: 'files.example.org',
+    }),
     requireLogin: setting(FLAG, {
       about:
         'Programs on this machine need a token, too. Set this for a reverse proxy that does not send `X-Forwarded-For`.',
@@ -144,7 +159,7 @@ export const CONFIG = z.strictObject({
     tls: group({
       cert: setting(FILE, {
         about:
-          'Certificate (PEM) for the addresses that other machines reach. The peer uses a renewed file within ten seconds.',
+          'Certificate (PEM) for the addresses that other machines reach, except `api.gateway`. The peer uses a renewed file within ten seconds.',
         default: undefined,
         example: '/etc/pinset/fullchain.pem',
       }),

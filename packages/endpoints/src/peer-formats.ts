@@ -27,6 +27,8 @@ const PEER_FIELDS = renamed(
     ),
     /** Addition: properties of this peer. */
     tags: omitEmpty(textRecord, {}),
+    /** Addition: the URL of the public gateway. Missing if it is off. */
+    gateway: optional(text),
     /** Addition: the number of pins with each status on this peer. Missing if the peer does not respond. */
     pins: optional(z.record(text, integer)),
     /** Addition: of the pins with `pin_error`, those with a damaged copy and those with a missing copy. */

@@ -4,7 +4,8 @@
  * Members get everything. Outsiders get only the blocks of public pins. The peer names the members and the public
  * pins after each start of the node. Until then, there are none.
  */
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
 import type { SQLInputValue } from 'node:sqlite'
 import { raceSignal } from 'race-signal'
 
@@ -23,6 +24,8 @@ type Kind = Exclude<RootChange['state'], 'private'>
 /** The node remembers this many CIDs that are not pinned. */
 const MAX_REMEMBERED = 10_000
 const MAX_UNDECIDED = 128
+/** The peer needs only one pin that is still public. */
+const MAX_PUBLIC_PINS = 4
 const INSERT_ROOT = 'INSERT INTO roots (cid, multihash, codec, kind, isRecursive) VALUES (?, ?, ?, ?, ?)'
 
 export interface AccessInit {
@@ -62,6 +65,21 @@ export class Access {
   /** Whether a public pin contains the block. Reads only the index rows above this block. */
   isPublic(cid: CID): boolean {
     return !this.#init.isPrivate || this.#isIn(cid, 'public')
+  }
+
+  /**
+   * Some of the recursive public pins that contain the whole DAG of this CID.
+   *
+   * The codec must match, because the same bytes may have links to private blocks under another codec. The codec `raw` has no links.
+   */
+  publicPins({ multihash, code }: CID): readonly CID[] {
+    if (!this.#isCurrent) return []
+    const sql = `WITH RECURSIVE above (id) AS (
+        SELECT id FROM blocks WHERE multihash = ? AND ? IN (codec, ${raw.code})
+        UNION SELECT parent FROM links JOIN above ON child = id)
+      SELECT cid FROM above CROSS JOIN blocks USING (id) CROSS JOIN roots USING (multihash, codec)
+      WHERE kind = 'public' AND isRecursive LIMIT ${MAX_PUBLIC_PINS}`
+    return this.#store.db.all<{ cid: Uint8Array }>(sql, multihash.bytes, code).map(({ cid }) => CID.decode(cid))
   }
 
   /**

@@ -37,6 +37,8 @@ export function builtInAccess(
     },
     provenance: async (cids, options) =>
       (await send<Provenance>('pinset/provenance', cids.map(cidText), options)) ?? cids.map(() => 'unknown'),
+    publicPins: async (cid, options) =>
+      ((await send<string[]>('pinset/public-pins', [cidText(cid)], options))?.[0] ?? []).map((text) => CID.parse(text)),
     undecided: async (options) =>
       ((await send<string>('pinset/undecided', [], options)) ?? []).map((text) => CID.parse(text)),
   }

@@ -13,6 +13,7 @@ import {
   IpfsWatch,
   PinTracker,
   PrivateContent,
+  PublicContent,
   releaseOldVersions,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
@@ -62,6 +63,10 @@ export interface Peer {
   readonly cluster: Cluster
   readonly counters: Counters
   readonly ipfs: IpfsRpc
+  /** What everybody may read. */
+  readonly publicContent: Pick<PublicContent, 'open'>
+  /** Whoever starts the public gateway sets its URL here, for `PeerInfo.gateway`. */
+  readonly gateway: { url?: string }
   readonly addresses: readonly string[]
   /** Resolves when the peer has to be stopped and started again, because its database is damaged, a full disk has free space again, or it may create the cluster. */
   readonly ended: Promise<'damaged' | 'has-free-space' | 'founds'>
@@ -166,7 +171,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     await consensus.start()
     await consensus.leadAlone()
 
-    const { cluster, ipfs, tracker } = await startAboveConsensus(
+    const { tracker, ...parts } = await startAboveConsensus(
       options,
       { transport, consensus, allocator, counters, ipfsApi: await ipfsApi },
       owned,
@@ -178,9 +183,8 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     owned.push(() => waiting.stop())
     return {
       peerId,
-      cluster,
+      ...parts,
       counters,
-      ipfs,
       addresses: transport.listenAddresses(),
       ended: ended.promise,
       whileLeading: (leaderTask) => consensus.whileLeading(leaderTask),
@@ -227,7 +231,7 @@ async function startAboveConsensus(
     readonly ipfsApi: string
   },
   owned: (() => Promise<unknown>)[],
-): Promise<{ readonly cluster: Cluster; readonly ipfs: IpfsRpc; readonly tracker: PinTracker }> {
+): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
   const { peerId } = identity
   let clusterId: string | null = null
   const ipfs = new KuboConnector({
@@ -270,6 +274,8 @@ async function startAboveConsensus(
   owned.push(() => backups.stop())
   const privacy = { consensus, rpc: transport, access: ipfs.access, watch, logger }
   const privateContent = new PrivateContent(privacy, peerId)
+  const publicContent = new PublicContent({ ...privacy, content: ipfs })
+  const gateway: Peer['gateway'] = {}
   const cluster = createCluster(
     {
       consensus,
@@ -296,7 +302,7 @@ async function startAboveConsensus(
       logger,
       dialer: transport,
     },
-    { peerId, name: config.name, tags: config.tags, version: VERSION },
+    { peerId, name: config.name, tags: config.tags, version: VERSION, gateway },
   )
   const siblings = followSiblings(
     {
@@ -314,7 +320,7 @@ async function startAboveConsensus(
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  for (const part of [clusterSecret, watch, tracker, privateContent, cluster]) {
+  for (const part of [clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
     owned.push(() => part.stop())
     await part.start()
   }
@@ -323,7 +329,7 @@ async function startAboveConsensus(
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
-  return { cluster, ipfs, tracker }
+  return { cluster, ipfs, publicContent, gateway, tracker }
 }
 
 function scrubSettings({

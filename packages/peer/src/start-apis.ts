@@ -3,12 +3,14 @@ import {
   type Api,
   type ApiComponents,
   type ApiInit,
+  ApiListenError,
   createApi,
+  createGateway,
   createIpfsProxy,
   createPinningService,
   isLoopback,
 } from '@pinset/api'
-import { apiAddress, OFF } from '@pinset/config'
+import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
 import type { IpfsRpc } from '@pinset/interface'
 import { X509Certificate } from 'node:crypto'
@@ -26,11 +28,15 @@ export interface ApiUrls {
   readonly publicApi?: string
   readonly ipfsProxy?: string
   readonly pinningService?: string
+  readonly gateway?: string
 }
 
 type Components = ApiComponents & { readonly ipfs: IpfsRpc }
 
-const CREATE: Readonly<Record<ApiName, (components: Components, init: ApiInit) => Api>> = {
+type PrivateApi = Exclude<ApiName, 'gateway'>
+type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly peer: Peer }
+
+const CREATE: Readonly<Record<PrivateApi, (components: Components, init: ApiInit) => Api>> = {
   api: (components, init) => createApi(components, { ...init, page: pageDirectory }),
   ipfsProxy: createIpfsProxy,
   pinningService: createPinningService,
@@ -38,28 +44,30 @@ const CREATE: Readonly<Record<ApiName, (components: Components, init: ApiInit) =
 
 /** @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach it. */
 export async function startApis(
-  {
-    peer,
-    directory,
-    config,
-    logger,
-  }: Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly peer: Peer },
+  options: StartOptions,
   owned: (() => Promise<unknown>)[],
 ): Promise<{ readonly api: string; readonly local: ApiUrls }> {
+  const { peer, directory, config, logger } = options
   const { cluster, counters, ipfs } = peer
-  const { listen, ipfsProxy, pinningService, hostNames, tls, cors, ...access } = config.api
+  const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, requireLogin, maxRequestsPerSecond } =
+    config.api
   const files =
     tls.cert === undefined || tls.key === undefined
       ? undefined
       : { cert: resolve(directory.path, tls.cert), key: resolve(directory.path, tls.key) }
-  const common = { ...access, hostNames: [hostname(), ...hostNames], corsOrigins: cors.origins }
-  const startWith = async (name: ApiName, init: ApiInit): Promise<string> => {
+  const common = {
+    requireLogin,
+    maxRequestsPerSecond,
+    hostNames: [hostname(), ...hostNames],
+    corsOrigins: cors.origins,
+  }
+  const startWith = async (name: PrivateApi, init: ApiInit): Promise<string> => {
     const onResponse: ApiComponents['onResponse'] = (request) => counters.responded(name, request)
     const api = CREATE[name]({ cluster, ipfs, logger, onResponse }, { ...common, ...init })
     owned.push(() => api.stop())
     return (await api.start()).url
   }
-  const start = async (name: ApiName, address: string): Promise<string> => {
+  const start = async (name: PrivateApi, address: string): Promise<string> => {
     const { host, port } = apiAddress(address)
     const usedTls = isLoopback(host) ? undefined : files
     const url = await startWith(name, {
@@ -86,8 +94,41 @@ export async function startApis(
       ...(isLoopback(host) ? {} : { publicApi: await publicUrl(api, host, files?.cert) }),
       ...(ipfsProxy === OFF ? {} : { ipfsProxy: await start('ipfsProxy', ipfsProxy) }),
       ...(pinningService === OFF ? {} : { pinningService: await start('pinningService', pinningService) }),
+      ...(gateway === OFF ? {} : { gateway: await startGateway(options, owned) }),
     },
   }
+}
+
+/** @returns the URL for programs on this machine. */
+async function startGateway(
+  { peer, directory, config, logger }: StartOptions,
+  owned: (() => Promise<unknown>)[],
+): Promise<string> {
+  const { counters, publicContent: content } = peer
+  const { gateway: address, gatewayHosts: hosts } = config.api
+  const { host, port } = apiAddress(address)
+  const listenOn = async (wanted: number): Promise<string> => {
+    const api = createGateway(
+      { content, logger, onResponse: (request) => counters.responded('gateway', request) },
+      { host, port: wanted || (await recallPort(directory, 'gateway')), hosts },
+    )
+    owned.push(() => api.stop())
+    const { url } = await api.start()
+    if (wanted === 0) await rememberPort(directory, 'gateway', Number(new URL(url).port))
+    return url
+  }
+  const url = await listenOn(port).catch(async (error: unknown) => {
+    // Nobody has asked for the default port, so it must not stop a second peer on this machine.
+    if (!(error instanceof ApiListenError) || address !== DEFAULT_GATEWAY) throw error
+    const other = await listenOn(0)
+    logger.warn(
+      'The port of the public gateway is in use, so it uses another one. Choose one with `pinset config api.gateway HOST:PORT`',
+      { url: other },
+    )
+    return other
+  })
+  peer.gateway.url = isLoopback(host) ? url : await publicUrl(url, host, undefined)
+  return url
 }
 
 /** The URL for other machines, with a name that is in the certificate. */

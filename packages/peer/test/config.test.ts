@@ -25,7 +25,12 @@ describe('the files of a data directory', () => {
     expect(newSettings({ name: 'a' })).toEqual({ name: 'a' })
     expect(newSettings({ name: 'a', api: '127.0.0.1:7094' })).toEqual({
       name: 'a',
-      api: { listen: '127.0.0.1:7094', ipfsProxy: '127.0.0.1:7095', pinningService: '127.0.0.1:7097' },
+      api: {
+        listen: '127.0.0.1:7094',
+        ipfsProxy: '127.0.0.1:7095',
+        pinningService: '127.0.0.1:7097',
+        gateway: '127.0.0.1:7098',
+      },
     })
   })
 

@@ -57,7 +57,11 @@ export interface Api extends Omit<Startable, 'start'> {
  */
 export function createServer(definition: ApiDefinition, components: ApiComponents, init: ApiInit = {}): Api {
   const settings = { ...API_DEFAULTS, ...init }
-  const app = createApp(definition, components, settings)
+  return appToApi(createApp(definition, components, settings), settings, definition.setting)
+}
+
+/** @param setting - the setting that has the address, for messages. */
+export function appToApi(app: FastifyInstance, settings: ApiSettings, setting: string): Api {
   let stopped: Promise<void> | undefined
   return {
     async start() {
@@ -65,7 +69,7 @@ export function createServer(definition: ApiDefinition, components: ApiComponent
       const { host, port, tls } = settings
       await app.ready()
       await app.listen({ host, port }).catch((error: unknown) => {
-        throw listenError(error, host, port, definition.setting)
+        throw listenError(error, host, port, setting)
       })
       const address = reachableAddress(host, (app.server.address() as AddressInfo).port)
       return { url: `${tls === null ? 'http' : 'https'}://${address}` }
@@ -120,7 +124,8 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   return app
 }
 
-function createNodeServer(handler: RequestListener, { tls, headersMs }: ApiSettings): Server {
+/** The Node.js server below Fastify, with the limits for headers. */
+export function createNodeServer(handler: RequestListener, { tls, headersMs }: ApiSettings): Server {
   const options = {
     maxHeaderSize: MAX_HEADER_BYTES,
     headersTimeout: headersMs,

@@ -224,7 +224,7 @@ function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, pins: read
 }
 
 /** The same block can have a CID of version 0 and one of version 1. */
-function versionsOf(cid: CID): readonly CID[] {
+export function versionsOf(cid: CID): readonly CID[] {
   if (cid.version === 0) return [cid, cid.toV1()]
   const { code, multihash } = cid
   return code === DAG_PB && multihash.code === SHA2_256 && multihash.size === 32

@@ -68,7 +68,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
 /** What this peer tells about itself. */
 export async function describePeer(
   { consensus, dialer, ipfsConnections, tracker, watch }: ClusterComponents,
-  { peerId, name, tags, version }: ClusterInit,
+  { peerId, name, tags, version, gateway }: ClusterInit,
   options?: AbortOptions,
 ): Promise<PeerResponse> {
   const { identity: ipfs, error: ipfsError } = await watch.health()
@@ -87,6 +87,7 @@ export async function describePeer(
     ipfsDisconnected,
     storage,
     tags,
+    ...(gateway?.url !== undefined && { gateway: gateway.url }),
     pins,
     addedPins,
     queuedBytes,

@@ -40,6 +40,7 @@ export interface PeerResponse {
   readonly ipfsDisconnected: readonly PeerId[]
   readonly storage: IpfsStorage | null
   readonly tags: Readonly<Record<string, string>>
+  readonly gateway?: string
   readonly pins: PinCounts
   /** Pins whose content was added on this peer, and that are not pinned yet. */
   readonly addedPins: number
@@ -101,6 +102,7 @@ const infoMessage = createCodec(
     storageLimit: note,
     // A newer version may allow more than `config.json` does now.
     tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
+    gateway: text,
     revision: count,
     addedPins: count,
     queuedBytes: count,
@@ -112,6 +114,7 @@ const peerResponse: Codec<PeerResponse> = {
   encode: ({ ipfs, pins, storage, ...reply }) =>
     infoMessage.encode({
       ...reply,
+      gateway: reply.gateway ?? '',
       ipfsId: ipfs?.id ?? '',
       ipfsAddresses: ipfs?.addresses ?? [],
       ipfsIsKubo: ipfs?.isKubo ?? false,
@@ -139,10 +142,13 @@ const peerResponse: Codec<PeerResponse> = {
       usedBytes,
       freeBytes,
       storageLimit: limit,
+      gateway,
       ...reply
     } = infoMessage.decode(bytes)
     return {
       ...reply,
+      // The page makes a link of it.
+      ...(/^https?:\/\//u.test(gateway) && { gateway }),
       ipfs: ipfsId === '' ? null : { id: ipfsId, addresses: ipfsAddresses, ...(ipfsIsKubo && { isKubo: true }) },
       storage:
         usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes, ...(limit !== '' && { limit }) },

@@ -33,6 +33,8 @@ export interface PeerInfo {
   readonly storage: IpfsStorage | null
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
+  /** The URL of the public gateway, such as `http://127.0.0.1:9098`. Missing if it is off, or the peer did not respond. */
+  readonly gateway?: string
   /** Null if the peer did not respond. */
   readonly pins: PinCounts | null
   /** Why this peer did not respond. Empty if it did. */

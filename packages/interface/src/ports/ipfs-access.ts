@@ -24,6 +24,8 @@ export interface IpfsAccess {
   setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */
   provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
+  /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. A Kubo knows none. */
+  publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
   /** Blocks that somebody reads, and that no member sends. Waits up to ten seconds for one. */
   undecided(options?: AbortOptions): Promise<readonly CID[]>
 }

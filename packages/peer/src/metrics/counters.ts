@@ -17,7 +17,7 @@ import type { ApiName } from '../repo/ports-file.ts'
 const WRITE_RESULTS = ['committed', 'refused', 'conflict', 'no-leader', 'overloaded', 'unknown', 'failed'] as const
 type WriteResult = (typeof WRITE_RESULTS)[number]
 
-const API_LABELS = { api: 'rest', ipfsProxy: 'ipfs-proxy', pinningService: 'pinning-service' }
+const API_LABELS = { api: 'rest', ipfsProxy: 'ipfs-proxy', pinningService: 'pinning-service', gateway: 'gateway' }
 
 type Outcome = { readonly kind: string }
 

@@ -37,7 +37,14 @@ export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings
     ...(listen.length === 0 ? {} : { cluster: { listen } }),
     ...(api === undefined
       ? {}
-      : { api: { listen: api, ipfsProxy: localBeside(api, 1), pinningService: localBeside(api, 3) } }),
+      : {
+          api: {
+            listen: api,
+            ipfsProxy: localBeside(api, 1),
+            pinningService: localBeside(api, 3),
+            gateway: localBeside(api, 4),
+          },
+        }),
     ...(ipfs !== undefined
       ? { ipfs: { api: ipfs } }
       : listen.length === 0

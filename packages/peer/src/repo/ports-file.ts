@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { type DataDirectory, tryReadFile, writeFileAtomic } from './data-directory.ts'
 
 /** The HTTP APIs of a peer. They have these names in `run.json`, too. */
-export type ApiName = 'api' | 'ipfsProxy' | 'pinningService'
+export type ApiName = 'api' | 'ipfsProxy' | 'pinningService' | 'gateway'
 
 const PORT_ZERO = /\/tcp\/0(?=\/|$)/
 

@@ -86,6 +86,11 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     'pinset/provenance': {
       run: async (call) => value((await itemsOf<string>(call)).map((text) => access.provenance(parseCid(text)))),
     },
+    // Items: CIDs. See `Access.publicPins`.
+    'pinset/public-pins': {
+      run: async (call) =>
+        value((await itemsOf<string>(call)).map((text) => access.publicPins(parseCid(text)).map(String))),
+    },
     // A long poll. See `Access.addUndecided`.
     'pinset/undecided': {
       run: async ({ signal }) => value(await access.takeUndecided(UNDECIDED_WAIT_MS, signal)),
