@@ -1,11 +1,12 @@
 /** The REST API. Its endpoints are declared in `@pinset/endpoints`. */
-import { CLUSTER, CONTENT, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USAGE, USERS } from '@pinset/endpoints'
+import { CLUSTER, CONTENT, DOMAINS, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USAGE, USERS } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
 import { rewriteSiteUrl } from './gateway/site-address.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
+import { DOMAIN_HANDLERS } from './rest/domains.ts'
 import { HEALTH_HANDLERS } from './rest/health.ts'
 import { PAGE_HANDLERS } from './rest/page.ts'
 import { PEER_HANDLERS } from './rest/peers.ts'
@@ -20,6 +21,7 @@ const REST_API: ApiDefinition = {
   endpoints: [
     ...endpointsOf(PINS, PIN_HANDLERS),
     ...endpointsOf(REQUESTS, REQUEST_HANDLERS),
+    ...endpointsOf(DOMAINS, DOMAIN_HANDLERS),
     ...endpointsOf(STATUS, STATUS_HANDLERS),
     ...endpointsOf(USAGE, USAGE_HANDLERS),
     ...endpointsOf(CONTENT, CONTENT_HANDLERS),

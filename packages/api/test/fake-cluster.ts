@@ -35,6 +35,7 @@ import {
 import { isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { fakeDomains } from './fake-domains.ts'
 import { FakeInvitations } from './fake-invitations.ts'
 import { cidOf, clusterStatusOf, peerInfoOf, PEERS, pinInfoOf } from './fake-peers.ts'
 import { FakePinset } from './fake-pinset.ts'
@@ -44,6 +45,10 @@ export { cidOf, cidText, PEERS } from './fake-peers.ts'
 
 export class FakeCluster extends FakePinset implements Cluster {
   readonly users = new FakeUsers(
+    (method, details) => this.enter(method, details),
+    () => (this.revision += 1),
+  )
+  readonly domains = fakeDomains(
     (method, details) => this.enter(method, details),
     () => (this.revision += 1),
   )

@@ -10,7 +10,14 @@ export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
-export type { NameFilters, PruneOptions, RequestCalls, RequestFilters, RollbackOptions } from './request-calls.ts'
+export type {
+  NameFilters,
+  PruneOptions,
+  PublishOptions,
+  RequestCalls,
+  RequestFilters,
+  RollbackOptions,
+} from './request-calls.ts'
 export type { UsageCalls } from './usage-calls.ts'
 export { ApiError, ApiUnreachableError } from './errors.ts'
 export type { FailureFields } from './errors.ts'
@@ -40,6 +47,8 @@ export type {
   AddSourceEntry,
   ClusterEvent,
   ClusterStatus,
+  DomainResult,
+  DomainStatus,
   GlobalPinInfo,
   IpfsLink,
   ListedName,

@@ -1,7 +1,9 @@
-/** The methods of the client for pin requests, names and versions. */
-import { pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
+/** The methods of the client for pin requests, names, versions and domains. */
+import { DOMAINS, pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
 import type {
   AbortOptions,
+  DomainResult,
+  DomainStatus,
   ListedName,
   ListedRequest,
   ReadOptions,
@@ -50,6 +52,14 @@ export interface PruneOptions extends AbortOptions, Pick<VersionOptions, 'owner'
 export interface RollbackOptions extends AbortOptions, Pick<VersionOptions, 'owner' | 'ifNewest'> {
   /** @default the last complete version with other content than the newest */
   readonly version?: number | undefined
+}
+
+/** The options of `publish`. */
+export interface PublishOptions extends AbortOptions, Pick<VersionOptions, 'owner'> {
+  /** A host name, such as `www.example.org`. */
+  readonly domain: string
+  /** Also publish if the domain serves another name. */
+  readonly replace?: boolean | undefined
 }
 
 /** The methods for pin requests. The requests of one owner with one name are the versions of this name. */
@@ -103,6 +113,27 @@ export interface RequestCalls {
    * @throws {ApiError} with the code `ERR_CONFLICT` when `ifNewest` does not match.
    */
   rollback(name: string, options?: RollbackOptions): Promise<RequestResult>
+  /** Lists the published names by domain, each with the version that the asked peer serves. Works without a quorum. */
+  domains(filters?: AbortOptions & Pick<RequestFilters, 'name' | 'owner'>): AsyncIterable<DomainStatus>
+  /**
+   * Serves a name under a domain, on the public listener of every peer. The newest version and all later versions
+   * become public. It is safe to repeat the call. A write; needs the scope `admin`.
+   *
+   * @throws {InvalidRequestError} when `domain` is not a host name.
+   * @throws {NotFoundError} when the name has no version.
+   * @throws {RefusedError} when the domain serves another name, or the name has no complete version.
+   * @example
+   * ```ts
+   * await client.publish('site', { domain: 'www.example.org' })
+   * ```
+   */
+  publish(name: string, options: PublishOptions): Promise<DomainResult>
+  /**
+   * Removes a domain, and returns what it served. The versions stay pinned and public. A write; needs the scope `admin`.
+   *
+   * @throws {NotFoundError} when the domain is not published.
+   */
+  unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
 }
 
 export function requestCalls(http: Http): RequestCalls {
@@ -132,6 +163,16 @@ export function requestCalls(http: Http): RequestCalls {
       const query = { name, owner, version, 'if-newest': ifNewest }
       const { value, headers } = await http.call(REQUESTS.rollback, { query, signal })
       return { request: value, ...committed(headers) }
+    },
+    domains: ({ name, owner, signal } = {}) => http.lines(DOMAINS.domains, { query: { name, owner }, signal }),
+    async publish(name, { domain, owner, replace, signal }) {
+      const query = { name, owner, replace }
+      const { value, headers } = await http.call(DOMAINS.publish, { params: { domain }, query, signal })
+      return { domain: value, ...committed(headers) }
+    },
+    async unpublish(domain, { signal } = {}) {
+      const { value, headers } = await http.call(DOMAINS.unpublish, { params: { domain }, signal })
+      return { domain: value, ...committed(headers) }
     },
   }
 }

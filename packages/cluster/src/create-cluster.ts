@@ -6,6 +6,8 @@ import type { Cluster, Startable } from '@pinset/interface'
 
 import { clusterPeers } from './cluster-peers.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
+import { clusterDomains } from './domains/cluster-domains.ts'
+import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { Alerts } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
@@ -23,11 +25,13 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
   const pins = clusterPins(components, init, statuses)
   const feed = new EventFeed(components)
+  const served = new ServedVersions(components)
+  const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const alerts = new Alerts()
   const ends: (() => void)[] = []
   return {
     async start() {
-      ends.push(handleMemberRequests(components, init))
+      ends.push(handleMemberRequests(components, init), served.followPinset())
       await feed.start()
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
@@ -40,7 +44,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     },
     ...clusterPeers(components, init, statuses),
     ...pins,
-    ...clusterVersions({ ...components, pin: (...write) => pins.pin(...write) }),
+    ...clusterVersions({ ...components, pin }),
+    domains: clusterDomains({ consensus, pin, served }),
     invitations,
     users,
     version: () => init.version,

@@ -24,6 +24,8 @@ import {
   type StateMeta,
   StoppedError,
   type UnpinOutcome,
+  type Domain,
+  type DomainChange,
   type UserChange,
   type UserDirectory,
   type UserOutcome,
@@ -241,6 +243,14 @@ export class PinsetConsensus implements Consensus {
 
   users(): UserDirectory {
     return this.#replica.users
+  }
+
+  async logDomainChange(change: DomainChange, options: AbortOptions = {}): Promise<Committed<UserOutcome>> {
+    return await this.#write({ kind: 'domain', change }, options)
+  }
+
+  domains(): ReadonlyMap<string, Domain> {
+    return this.#replica.domains
   }
 
   settings(): Omit<Membership, 'members'> {

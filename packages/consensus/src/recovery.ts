@@ -48,7 +48,7 @@ export function newestMembership({ log }: Pick<ConsensusStorage, 'log'>): Member
 }
 
 /**
- * Make this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. Users, secrets and the replication factors
+ * Make this peer the only member of its cluster, in a new epoch. Everything in its log counts as committed. Users, domains, secrets and the replication factors
  * stay.
  *
  * The other members must be lost for good: if they still run, there are two clusters.

@@ -15,6 +15,7 @@ import {
   type StateMeta,
   type StateSnapshot,
   StoppedError,
+  type Domain,
   type UserDirectory,
 } from '@pinset/interface'
 import { haltedText } from '@pinset/model'
@@ -189,6 +190,10 @@ export class Replica {
     return this.#applier.meta
   }
 
+  get domains(): ReadonlyMap<string, Domain> {
+    return this.#applier.domains.byHost
+  }
+
   get users(): UserDirectory {
     return this.#applier.users
   }
@@ -245,7 +250,7 @@ export class Replica {
       if (!this.#isStopped) this.driver.halt(failure)
     })
     const reading = buildIndexes(this.storage.state)
-      .then(() => this.#applier.loadUsers())
+      .then(() => this.#applier.loadCaches())
       .then(() => this.#countKeys())
     this.#background.add(reading.catch(() => {})) // So `stop` waits until nobody uses the storage.
     await reading

@@ -8,7 +8,15 @@ import type { Json } from './format.ts'
 import { CID_TEXT, type Parameter, type ParameterValue, PEER_ID, TEXT } from './parameter.ts'
 
 /** The values that a path can contain. `*` is the rest of the path. */
-export const PATH_PARAMETERS = { cid: CID_TEXT, peer: PEER_ID, name: TEXT, id: TEXT, signature: TEXT, '*': TEXT }
+export const PATH_PARAMETERS = {
+  cid: CID_TEXT,
+  peer: PEER_ID,
+  domain: TEXT,
+  name: TEXT,
+  id: TEXT,
+  signature: TEXT,
+  '*': TEXT,
+}
 
 type PathName<Path extends string> = Path extends `${infer Before}/${infer After}`
   ? PathName<Before> | PathName<After>

@@ -83,7 +83,7 @@ export type UserChange =
   | { readonly kind: 'rm-user'; readonly name: string }
   | { readonly kind: 'set-quota'; readonly owner: string; readonly quota: QuotaChange }
 
-/** The outcome of `Consensus.logUserChange`. */
+/** The outcome of `Consensus.logUserChange` and `Consensus.logDomainChange`. */
 export type UserOutcome = { readonly kind: 'done' } | { readonly kind: 'refused'; readonly reason: string }
 
 /** A link to a CID that works without a token. It is signed with the token of a user. */

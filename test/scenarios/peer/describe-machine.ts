@@ -99,7 +99,8 @@ export function describeRow({ table, key, value }: Row): string {
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
     }
     case 'user':
-      return `user ${textOf(key)}`
+    case 'domain':
+      return `${table} ${textOf(key)}`
     case 'expiry':
       return describeExpiry(key, value)
   }

@@ -3,7 +3,7 @@
  *
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner may do with it.
  */
-import type { AddEntry, Cluster, ClusterPeers, ClusterPins, ClusterVersions, User } from '@pinset/interface'
+import type { AddEntry, Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
 import { entriesFromSource } from '@pinset/model'
 
 import { ForbiddenError } from '../failure.ts'
@@ -29,6 +29,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
     get users() {
       return needsAdmin()
     },
+    domains: ownDomains(owned),
     newSecret: needsAdmin,
     version: () => cluster.version(),
     alerts: () => cluster.alerts(),
@@ -125,6 +126,18 @@ function versionMethods(owned: Owned, mayChange: boolean): ClusterVersions {
       checkMayChange(mayChange, 'remove a pin')
       return await cluster.rmRequest(id, { ...options, onlyOwner })
     },
+  }
+}
+
+function ownDomains({ cluster: { domains }, owner }: Owned): Domains {
+  const isOwn = (host: string): boolean => domains.find(host)?.owner === owner
+  return {
+    list: () => domains.list().filter((each) => each.owner === owner),
+    find: (host) => (isOwn(host) ? domains.find(host) : undefined),
+    resolve: async (host, options) => (isOwn(host) ? await domains.resolve(host, options) : undefined),
+    status: async (domain, options) => await (domain.owner === owner ? domains.status(domain, options) : needsAdmin()),
+    publish: needsAdmin,
+    unpublish: needsAdmin,
   }
 }
 

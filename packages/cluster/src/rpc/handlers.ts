@@ -9,6 +9,7 @@ import { keptByKubo } from '../tracker/job-runner.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
+  COMPLETE,
   FREE_SPACE,
   INFO,
   LEAVE,
@@ -47,6 +48,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     ),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
+    rpc.handle(COMPLETE, (cids) => tracker.complete(cids)),
     rpc.handle(RECOVER, async (cid) => {
       await tracker.recover(cid)
       return null

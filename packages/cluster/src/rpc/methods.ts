@@ -304,6 +304,9 @@ export const CHECK = call(
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
 export const NEVER_FOUND = call('tracker.never-found', cids, cids)
 
+/** Those of the CIDs whose whole content the member has verified. See `PinTracker.complete`. */
+export const COMPLETE = call('tracker.complete', cids, cids)
+
 /** Pins of a member whose status has changed. See `ChangedPins.since`. */
 export const CHANGES = call('tracker.changes', changesRequest, changesResponse)
 

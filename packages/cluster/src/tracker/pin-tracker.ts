@@ -249,6 +249,13 @@ export class PinTracker implements Startable {
     return this.#components.watch.error !== null ? [] : await this.#jobs.neverFound(cids)
   }
 
+  /** The CIDs whose whole content this peer has verified. Unlike the status `pinned`, this stays true while a pin gets new requests. */
+  async complete(cids: readonly CID[]): Promise<readonly CID[]> {
+    if (this.#components.watch.error !== null) return []
+    const tracked = await this.#jobs.store.find(cids)
+    return cids.filter((_, at) => tracked[at]?.copy?.isDirect === false)
+  }
+
   /** Unfinished CIDs with one of these statuses, in order, beginning after `after`. */
   unfinished(statuses: ReadonlySet<PinStatus>, after: CID | null, limit: number): Promise<readonly CID[]> {
     return this.#jobs.store.list(statuses, after, limit)

@@ -239,6 +239,14 @@ export class FakeConsensus implements Consensus {
     return { byName: new Map(), withTokenId: () => undefined }
   }
 
+  async logDomainChange(): Promise<Committed<UserOutcome>> {
+    return { outcome: { kind: 'refused', reason: 'this fake has no domains' }, revision: this.#revision }
+  }
+
+  domains(): ReadonlyMap<string, never> {
+    return new Map<string, never>()
+  }
+
   /** This peer always leads. */
   whileLeading(leaderTask: LeaderTask): void {
     void leaderTask({ term: 1, signal: new AbortController().signal })

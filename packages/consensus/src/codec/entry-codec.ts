@@ -10,6 +10,7 @@ import type { Entry } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
+import { domainChange } from './domain-codec.ts'
 import { actor, hash, idempotencyKey, index, requestId, timeMs } from './fields.ts'
 import { LOG_LIMITS, OPERATION_VERSION, UpgradeRequiredError } from './limits.ts'
 import { decodeMembershipEntry, type MembershipEntry } from './membership-codec.ts'
@@ -46,6 +47,7 @@ export function cidsOf(request: PinsetRequest): readonly CID[] {
     case 'update-many':
       return request.updates.map(({ cid }) => cid)
     case 'user':
+    case 'domain':
       return []
   }
 }
@@ -68,6 +70,7 @@ const MESSAGES = {
   'unpin-many': createCodec('operation', pb.UnpinManyOperation, common.extend({ removals }), maxOperation),
   'update-many': createCodec('operation', pb.UpdateManyOperation, common.extend({ updates }), maxOperation),
   user: createCodec('operation', pb.UserOperation, common.extend({ change: userChange }), maxOperation),
+  domain: createCodec('operation', pb.DomainOperation, common.extend({ change: domainChange }), maxOperation),
 } as Record<Operation['kind'], MessageCodec<Operation>>
 
 /** @throws {InvalidRequestError} a field is invalid, or the operation is larger than 32 KiB. */

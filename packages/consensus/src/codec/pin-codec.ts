@@ -18,6 +18,7 @@ import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
+import { domainChange } from './domain-codec.ts'
 import { cid, cids, index, optional, optionalVisibility, origins, owner, peerId, pinRequestId } from './fields.ts'
 import { replicationFactor, timeMs } from './fields.ts'
 import { LOG_LIMITS } from './limits.ts'
@@ -197,6 +198,7 @@ export const pinsetRequest = field.oneof({
   'unpin-many': z.object({ removals }),
   'update-many': z.object({ updates }),
   user: ['change', userChange],
+  domain: ['change', domainChange],
 })
 export const encodePinsetRequest = createCodec('request', pb.PinsetRequest, pinsetRequest).encode
 export type PinsetRequest = ValueOf<typeof pinsetRequest>

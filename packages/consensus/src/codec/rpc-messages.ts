@@ -70,7 +70,7 @@ export function askedOf(
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
   }
-  if (request.kind !== 'user') checkMany(cidsOf(request))
+  if (request.kind !== 'user' && request.kind !== 'domain') checkMany(cidsOf(request))
   return {
     idempotencyKey: idempotencyKey === undefined ? null : parseIdempotencyKey(idempotencyKey),
     ifModifiedIndex,

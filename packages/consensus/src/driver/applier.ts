@@ -14,9 +14,10 @@ import {
 import { type Entry, type Index, type Input, invariant, type SnapshotMeta } from '@pinset/raft'
 
 import { decodeEntries } from '../codec/entry-codec.ts'
+import { DomainCache } from '../machine/domain-table.ts'
 import { loadRows } from '../machine/loaded-rows.ts'
 import { type Applied, applyEntries } from '../machine/machine.ts'
-import { isUserRow, UserCache } from '../machine/user-table.ts'
+import { UserCache } from '../machine/user-table.ts'
 import type { Clock, ConsensusStorage } from '../ports.ts'
 import type { ConsensusLimits } from '../settings.ts'
 import { toError } from '../waiting.ts'
@@ -56,6 +57,7 @@ export class Applier {
   readonly #init: ApplierInit
   #meta: StateMeta
   #users = new UserCache()
+  #domains = new DomainCache()
   /** Committed entries that wait. */
   #entries: Entry[] = []
   /** The received state that the peer has to switch to. */
@@ -88,10 +90,16 @@ export class Applier {
     return this.#users
   }
 
+  /** The domains in the state that can be read now. */
+  get domains(): DomainCache {
+    return this.#domains
+  }
+
   /** Call this before the first entry is applied. */
-  async loadUsers(): Promise<void> {
+  async loadCaches(): Promise<void> {
     await using snapshot = await this.#components.storage.state.snapshot()
     this.#users = await UserCache.load(snapshot)
+    this.#domains = await DomainCache.load(snapshot)
   }
 
   /** To apply some entries together costs little more than to apply one. So entries wait for others, unless a caller waits for them. */
@@ -200,11 +208,11 @@ export class Applier {
       const { meta } = applied.write
       const compact = this.#compactIndex(meta.appliedIndex)
       const hasNewMembership = meta.membershipIndex > this.#meta.membershipIndex
-      const hasNewUsers = applied.write.puts.some(isUserRow) || applied.write.deletes.some(isUserRow)
+      const changesCaches = applied.write.puts.some(isCachedRow) || applied.write.deletes.some(isCachedRow)
       // Sync before the log is compacted, because it must keep all entries that a crash could remove from the state. Sync new members, too: a peer
-      // that has lost its log needs them to find its cluster. And a crash must not bring back a revoked token.
-      await storage.state.write(applied.write, { sync: compact !== null || hasNewMembership || hasNewUsers })
-      if (hasNewUsers) this.#users.apply(applied.write)
+      // that has lost its log needs them to find its cluster. And a crash must not bring back a revoked token or a removed domain.
+      await storage.state.write(applied.write, { sync: compact !== null || hasNewMembership || changesCaches })
+      if (changesCaches) for (const cache of [this.#users, this.#domains]) cache.apply(applied.write)
       this.#meta = meta
       if (this.#closed) return
       handler.applied(applied)
@@ -236,7 +244,7 @@ export class Applier {
   async #restore({ index, term }: SnapshotMeta): Promise<void> {
     const { storage, handler, logger, input } = this.#components
     await storage.adoptState()
-    await this.loadUsers()
+    await this.loadCaches()
     const { meta } = storage.state
     invariant(
       meta.appliedIndex === index && meta.appliedTerm === term && index >= this.#meta.appliedIndex,
@@ -253,6 +261,10 @@ export class Applier {
       input({ kind: 'applied', index })
     }
   }
+}
+
+function isCachedRow({ table }: RowKey): boolean {
+  return table === 'user' || table === 'domain'
 }
 
 /** Peers compare their states at multiples of this index. */

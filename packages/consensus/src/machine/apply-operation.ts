@@ -11,6 +11,7 @@ import { cidsOf, type Envelope, type Operation } from '../codec/entry-codec.ts'
 import { bytesEqual } from '../codec/fields.ts'
 import { decodePin, type KeyedOutcome, type LoggedRequest, type OperationOutcome } from '../codec/pin-codec.ts'
 import type { ChangingRows } from './changing-rows.ts'
+import { changeDomain } from './domain-table.ts'
 import type { IdempotencyTable } from './idempotency-table.ts'
 import type { Admittance, OriginTable } from './origin-table.ts'
 import type { OwnerTable } from './owner-table.ts'
@@ -64,6 +65,7 @@ function applyNewRequest(run: MachineRun, index: number, operation: Operation): 
   const { envelope } = operation
   const known = run.idempotency.lookUp(envelope)
   if (known !== null) return { operation, revision: index, repeated: false, ...known }
+  if (operation.kind === 'domain') return decided(operation, index, changeDomain(run.rows, operation.change))
   if (operation.kind === 'user')
     return decided(operation, index, changeUsers(run.rows, run.owners, operation.change, envelope.timeMs))
   const writing = writingOf(run, index, envelope)
@@ -189,7 +191,7 @@ function firstOutcome(
     case 'expired':
       return { kind: 'expired' }
     case 'done':
-      return operation.kind === 'user' ? { kind: 'done' } : null
+      return operation.kind === 'user' || operation.kind === 'domain' ? { kind: 'done' } : null
     case 'pinned-many': {
       if (operation.kind === 'pin' || operation.kind === 'unpin') return null
       // The state keeps only the first refusal. So every pin that the operation has not visibly written counts as refused.

@@ -10,6 +10,7 @@ import type { CID } from 'multiformats/cid'
 import { cidsOf, type DecodedEntry, type Operation } from '../codec/entry-codec.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
 import { type LoadedRows, rowId } from './changing-rows.ts'
+import { rowOfDomainChange } from './domain-table.ts'
 import { ownerRowKey } from './owner-table.ts'
 import {
   type CommittedClock,
@@ -121,6 +122,7 @@ function wantOperation(operation: Operation, origins: Map<string, OriginUse>, wa
     want(pinRowKey(cidOfRequestId(operation.removal.ifRequestExists) as CID))
   const pins = operation.kind === 'pin' ? [operation.pin] : operation.kind === 'pin-many' ? operation.pins : []
   for (const owner of new Set(pins.map((pin) => pin.owner))) want(ownerRowKey(owner))
+  if (operation.kind === 'domain') want(rowOfDomainChange(operation.change))
   if (operation.kind === 'user') for (const key of rowsOfUserChange(operation.change)) want(key)
   if (idempotencyKey !== null) want(idempotencyRowKey(idempotencyKey))
   const text = `${requestId.peerId} ${requestId.storageId}`

@@ -4,6 +4,7 @@
  * - `pin`: CID → requests, allocations, size and index. A CIDv0 and a CIDv1 with the same multihash are two pins.
  * - `owner`: owner → usage and quota.
  * - `user`: name → scope, owner and the hash of the token.
+ * - `domain`: host name → the owner and the name that it serves.
  * - `name`: hash of owner and name → the last entry that wrote a version.
  * - `origin`: peer and database → the low-water mark and the responses above it.
  * - `request`: origin and serial → the pin that this request removed. It exists as long as `origin` contains the response `unpinned`.
@@ -101,6 +102,8 @@ export const REFUSALS = Object.freeze({
   byteQuota: QUOTA_REFUSALS.bytes,
   userExists: 'there is already a user with this name',
   unknownUser: 'there is no user with this name',
+  domainInUse: 'the domain serves another name',
+  unknownDomain: 'the domain is not published',
 })
 
 export function refused(reason: string): { readonly kind: 'refused'; readonly reason: string } {

@@ -80,7 +80,7 @@ export class UserCache implements UserDirectory {
   }
 }
 
-export function isUserRow({ table }: RowKey): boolean {
+function isUserRow({ table }: RowKey): boolean {
   return table === 'user'
 }
 

@@ -29,6 +29,7 @@ import {
 import { STATUS_FILTER } from '../status-filter.ts'
 import { cidFromText } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
+import { DOMAINS } from './rest-domains.ts'
 import { REQUESTS } from './rest-requests.ts'
 import { USAGE } from './rest-usage.ts'
 import { USERS } from './rest-users.ts'
@@ -336,6 +337,7 @@ export const CONTENT = {
 export const SECTIONS = {
   Pins: PINS,
   'Requests, names and versions': REQUESTS,
+  Domains: DOMAINS,
   Status: STATUS,
   Sizes: USAGE,
   'Files and folders': CONTENT,
@@ -350,6 +352,7 @@ export const SECTIONS = {
 export const REST = {
   ...PINS,
   ...REQUESTS,
+  ...DOMAINS,
   ...STATUS,
   ...USAGE,
   ...CONTENT,

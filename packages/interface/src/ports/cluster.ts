@@ -2,6 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AddSource } from '../add-source.ts'
+import type { Domains } from '../domain.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
 import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../options.ts'
@@ -368,6 +369,7 @@ export interface ClusterPins {
 export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions {
   readonly invitations: Invitations
   readonly users: Users
+  readonly domains: Domains
   /** The version of Pinset, such as `0.1.0`. */
   version(): string
   /** The latest alerts since this peer was started, the oldest first. */

@@ -1,6 +1,7 @@
 /** The replicated pinset, for the other parts of a peer. */
 import type { CID } from 'multiformats/cid'
 
+import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
 import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
@@ -354,6 +355,15 @@ export interface Consensus extends Startable {
 
   /** The users in the applied state. Reads only memory, so it works without a quorum. */
   users(): UserDirectory
+  /**
+   * Adds, replaces or removes a domain. Resolves when the change is applied on this peer.
+   *
+   * @returns the outcome `refused` if the domain serves another name and may not be replaced, or the domain to remove does not exist.
+   * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
+   */
+  logDomainChange(change: DomainChange, options?: AbortOptions): Promise<Committed<UserOutcome>>
+  /** The domains in the applied state, by host name. Reads only memory. */
+  domains(): ReadonlyMap<string, Domain>
   /** The settings at the applied revision. Reads only memory. */
   settings(): Omit<Membership, 'members'>
 

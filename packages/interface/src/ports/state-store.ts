@@ -8,7 +8,17 @@ import type { PeerId } from '../peer.ts'
 import type { SizeSum } from '../pins/usage.ts'
 
 /** The tables of the state. All their rows are part of the state digest and of snapshots. */
-export const STATE_TABLES = ['pin', 'origin', 'request', 'idempotency', 'expiry', 'owner', 'name', 'user'] as const
+export const STATE_TABLES = [
+  'pin',
+  'origin',
+  'request',
+  'idempotency',
+  'expiry',
+  'owner',
+  'name',
+  'user',
+  'domain',
+] as const
 /** The name of a table of the replicated state. */
 export type StateTable = (typeof STATE_TABLES)[number]
 

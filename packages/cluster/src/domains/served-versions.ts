@@ -1,0 +1,177 @@
+/**
+ * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
+ *
+ * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
+ */
+import {
+  type Consensus,
+  DOMAIN_LIMITS,
+  type DomainStatus,
+  type ListedRequest,
+  type OwnedName,
+  type PeerId,
+  type Rpc,
+} from '@pinset/interface'
+import { listRequests, visibilityOf } from '@pinset/model'
+
+import { cidKey } from '../cid-key.ts'
+import { COMPLETE, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import type { PinTracker } from '../tracker/pin-tracker.ts'
+
+/** How long a choice is cached: if it is the newest version, and if a newer version waits for copies. */
+const CACHED_MS = { newest: 1_000, waiting: 100 }
+/** Visitors wait for the responses of the members. */
+const MEMBER_WAIT_MS = 2_000
+/** Without a copy of its own, a peer waits for this many. `pinset add` waits for the same number. */
+const SAFE_COPIES = 2
+
+export interface ServedVersionsComponents {
+  readonly consensus: Pick<Consensus, 'events' | 'state' | 'status'>
+  readonly tracker: Pick<PinTracker, 'complete'>
+  readonly rpc: Pick<Rpc, 'call'>
+}
+
+export type Choice = Pick<DomainStatus, 'served' | 'problem'>
+
+interface CachedName {
+  /** The newest version, and the complete versions before it. Undefined: read them again. */
+  versions?: Promise<readonly ListedRequest[]> | undefined
+  choice?: Promise<Choice> | undefined
+  /** When `choice` gets too old, as in `performance.now()`. */
+  untilMs: number
+  /** The date of the version that this peer has chosen last. */
+  chosenCreatedMs: number
+}
+
+/** Whether the whole folder of a version is pinned. */
+export function isWhole({ isPartial, mode }: ListedRequest): boolean {
+  return !isPartial && mode === 'recursive'
+}
+
+export class ServedVersions {
+  readonly #components: ServedVersionsComponents
+  readonly #names = new Map<string, CachedName>()
+
+  constructor(components: ServedVersionsComponents) {
+    this.#components = components
+  }
+
+  /** Call this before the first `choose`. @returns a function that stops following. */
+  followPinset(): () => void {
+    const { events } = this.#components.consensus
+    const ends = [
+      events.on('pin:apply', ({ changes }) => {
+        if (this.#names.size === 0) return
+        for (const change of changes)
+          for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined])
+            for (const request of requests ?? []) if (request.name !== '') forget(this.#names.get(keyOf(request)))
+      }),
+      events.on('snapshot:install', () => this.#names.forEach(forget)),
+    ]
+    return () => {
+      for (const end of ends) end()
+    }
+  }
+
+  /** Concurrent calls share their work, so it has a time limit instead of a signal. */
+  choose(name: OwnedName): Promise<Choice> {
+    const cached = this.#cached(name)
+    if (cached.choice !== undefined && performance.now() < cached.untilMs) return cached.choice
+    cached.untilMs = Infinity
+    const choice: Promise<Choice> = this.#choose(name, cached).then(
+      ({ cachedMs, ...chosen }) => {
+        if (cached.choice === choice) cached.untilMs = performance.now() + cachedMs
+        return chosen
+      },
+      (error: unknown) => {
+        if (cached.choice === choice) forget(cached)
+        throw error
+      },
+    )
+    return (cached.choice = choice)
+  }
+
+  #cached(name: OwnedName): CachedName {
+    const found = this.#names.get(keyOf(name))
+    if (found !== undefined) return found
+    // Only names that are not published any more can fill the cache.
+    if (this.#names.size >= 2 * DOMAIN_LIMITS.maxDomains) this.#names.clear()
+    const cached = { untilMs: 0, chosenCreatedMs: 0 }
+    this.#names.set(keyOf(name), cached)
+    return cached
+  }
+
+  async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
+    const all = await (cached.versions ??= this.#readVersions(name))
+    const usable = all.filter((version) => isWhole(version) && msUntilExpiry(version) > 0)
+    const chosen = await this.#newestWithCopy(usable, cached.chosenCreatedMs)
+    cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
+    const isPublic = chosen !== undefined && visibilityOf(chosen) === 'public'
+    return {
+      served: isPublic ? { cid: chosen.cid, version: chosen.version } : null,
+      problem: problemOf(all[0], usable[0], chosen),
+      cachedMs: Math.min(chosen === usable[0] ? CACHED_MS.newest : CACHED_MS.waiting, msUntilExpiry(chosen)),
+    }
+  }
+
+  async #readVersions({ owner, name }: OwnedName): Promise<readonly ListedRequest[]> {
+    await using view = await this.#components.consensus.state()
+    const versions: ListedRequest[] = []
+    for await (const version of listRequests(view, { owner, name }))
+      if ((versions.length === 0 || isWhole(version)) && versions.push(version) === MAX_CIDS_PER_REQUEST) break
+    return versions
+  }
+
+  async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
+    const { consensus, rpc, tracker } = this.#components
+    const here = new Set((await tracker.complete(versions.map(({ cid }) => cid))).map(cidKey))
+    const own = versions.find(({ cid }) => here.has(cidKey(cid)))
+    const newer = own === undefined ? versions : versions.slice(0, versions.indexOf(own))
+    if (newer.length === 0) return own
+
+    const { members, peerId: self } = consensus.status()
+    const reachable = members.flatMap(({ peerId, reachable }) => (reachable || peerId === self ? peerId : []))
+    const holdersOf = ({ allocations }: ListedRequest): readonly PeerId[] =>
+      reachable.filter((peerId) => allocations.length === 0 || allocations.includes(peerId))
+    const cids = newer.map(({ cid }) => cid)
+    const signal = AbortSignal.timeout(MEMBER_WAIT_MS)
+    const copies = new Map([[self, here]])
+    const asked = [...new Set(newer.flatMap(holdersOf))].filter((peerId) => peerId !== self)
+    await Promise.allSettled(
+      asked.map(async (id) => copies.set(id, new Set((await rpc.call(id, COMPLETE, cids, { signal })).map(cidKey)))),
+    )
+    /** For each holder: whether it has a copy. Undefined: it has not responded. */
+    const responsesFor = (version: ListedRequest): readonly (boolean | undefined)[] =>
+      holdersOf(version).map((peerId) => copies.get(peerId)?.has(cidKey(version.cid)))
+    const isSafe = (version: ListedRequest): boolean => {
+      const responses = responsesFor(version)
+      // A site must not go back to an older version because one of its peers is lost or slow.
+      if (version.createdMs === chosenMs) return responses.some((has) => has !== false)
+      return responses.filter(Boolean).length >= Math.max(1, Math.min(SAFE_COPIES, responses.length))
+    }
+    return newer.find(isSafe) ?? own ?? newer.find((version) => responsesFor(version).includes(true))
+  }
+}
+
+function keyOf({ owner, name }: OwnedName): string {
+  return `${owner}\0${name}`
+}
+
+function forget(cached: CachedName | undefined): void {
+  if (cached !== undefined) cached.versions = cached.choice = undefined
+}
+
+function msUntilExpiry(version: ListedRequest | undefined): number {
+  return (version?.expireAtMs ?? Infinity) - Date.now()
+}
+
+/** @param usable - the newest version that could be served if it had copies. */
+function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
+  if (newest === undefined) return 'the name has no version; add one, and publish it again'
+  if (usable !== undefined && visibilityOf(usable) === 'private')
+    return `version ${usable.version} is private; publish the name again to make it public`
+  if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`
+  if (chosen === newest) return ''
+  if (msUntilExpiry(newest) <= 0) return `version ${newest.version} has expired; add a new version`
+  return `version ${newest.version} ${newest.isPartial ? 'lacks files' : 'has only its first block'}; add it again`
+}
