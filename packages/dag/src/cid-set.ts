@@ -16,6 +16,15 @@ export class CidSet {
   /** The codec by multihash. If a multihash has more codecs, their keys also contain the codec. */
   readonly #shards: Map<string, number>[] = []
 
+  has({ version, code, multihash }: CID): boolean {
+    const shard = this.#shards[shardOf(multihash)]
+    if (shard === undefined) return false
+    const codec = version === 0 ? VERSION_0 : code
+    const block = multihashKey(multihash)
+    const firstCodec = shard.get(block)
+    return firstCodec === codec || (firstCodec !== undefined && shard.has(`${block}/${codec}`))
+  }
+
   /** @returns true if the CID is new. */
   add({ version, code, multihash }: CID): boolean {
     const shard = (this.#shards[shardOf(multihash)] ??= new Map())

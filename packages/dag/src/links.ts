@@ -34,7 +34,7 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
     )
   try {
     if ('links' in codec) return codec.links(bytes)
-    if (cid.code !== dagPb.code) return [...linksIn(codec.decode(bytes))]
+    if (cid.code !== dagPb.code) return linksIn(codec.decode(bytes), cid.code, [])
     return dagPb.decode(bytes).Links.map(({ Hash, Tsize = 0 }) => {
       if (Tsize > 0 && Tsize <= SMALL_BLOCK_BYTES) small?.add(Hash)
       return Hash
@@ -56,8 +56,18 @@ export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): 
 }
 
 /** Unlike `Block.links` of multiformats, this never takes a map for a CID: only a real CID refers to itself. */
-function* linksIn(value: unknown): Generator<CID> {
-  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return
-  if ('asCID' in value && value.asCID === value) yield value as CID
-  else for (const each of Object.values(value)) yield* linksIn(each)
+function linksIn(value: unknown, code: number, links: CID[]): CID[] {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return links
+  if ('asCID' in value && value.asCID === value) links.push(value as CID)
+  else for (const each of Array.isArray(value) ? value : valuesOf(value, code)) linksIn(each, code, links)
+  return links
+}
+
+/** JavaScript moves keys such as "10" to the front of an object. This restores the canonical order of the codec. */
+function valuesOf(map: object, code: number): unknown[] {
+  if (!/^\d+$/u.test(Object.keys(map)[0] ?? '')) return Object.values(map)
+  return Object.entries(map)
+    .map(([key, value]: [string, unknown]) => ({ key: Buffer.from(key), value }))
+    .sort((a, b) => (code === dagCbor.code && a.key.length - b.key.length) || a.key.compare(b.key))
+    .map(({ value }) => value)
 }

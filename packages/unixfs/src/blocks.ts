@@ -1,11 +1,10 @@
 /** Hashes finished blocks, and hands them to the caller of the builder. */
-import { type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
+import { type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, pause, RAW } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
 import { encodeNode, type UnixfsNode } from './encode.ts'
-import { Pacer } from './pacer.ts'
 import type { Settings } from './settings.ts'
 
 /** A finished file, symbolic link or directory. */
@@ -20,7 +19,6 @@ export type PutBlock = (block: Block) => void | Promise<void>
 
 export class BlockWriter {
   readonly settings: Settings
-  readonly pacer = new Pacer()
   readonly #put: PutBlock
   readonly #hash: (bytes: Uint8Array) => MultihashDigest
 
@@ -38,7 +36,7 @@ export class BlockWriter {
       )
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
     await this.#put({ cid, bytes })
-    await this.pacer.pause()
+    await pause()
     return { cid, dagBytes: (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length) }
   }
 
@@ -46,7 +44,7 @@ export class BlockWriter {
     const bytes = Buffer.from(data)
     const cid = CID.createV1(RAW, this.#hash(bytes))
     await this.#put({ cid, bytes })
-    await this.pacer.pause()
+    await pause()
     return { cid, dagBytes: bytes.length }
   }
 }

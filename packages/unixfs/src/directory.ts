@@ -1,5 +1,6 @@
-/** Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large. @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory */
 import { murmur364 } from '@multiformats/murmur3'
+/** Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large. @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory */
+import { pause } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 
 import type { BlockWriter, Built } from './blocks.ts'
@@ -38,7 +39,7 @@ export async function buildDirectory(
     checkName(entry.name, undefined)
     // This hash function is synchronous.
     hashed.push({ entry, hash: murmur364.encode(entry.name) as Uint8Array })
-    await writer.pacer.pause()
+    await pause()
   }
   return await buildShard(writer, hashed, 0, attributes)
 }

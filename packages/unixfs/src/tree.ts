@@ -1,4 +1,5 @@
 /** Builds the entries of an upload, which come with paths and in any order. */
+import { pause } from '@pinset/dag'
 import {
   type AddedEntry,
   type AddEntry,
@@ -12,7 +13,6 @@ import { CID } from 'multiformats/cid'
 import type { Built, PutBlock } from './blocks.ts'
 import { type Builder, createBuilder } from './builder.ts'
 import type { DirectoryEntry } from './directory.ts'
-import { Pacer } from './pacer.ts'
 
 /** Report progress after this many bytes. */
 const PROGRESS_BYTES = 262_144
@@ -70,12 +70,12 @@ export async function* buildTree(
     if (wrapWithDirectory || names.length > 1)
       yield { path: entry.path || name, cid, dagBytes, contentBytes, isRoot: false }
   }
-  const finishing = { builder, pacer: new Pacer(), keepsEmpty: options.emptyDirectories ?? true }
+  const finishing = { builder, keepsEmpty: options.emptyDirectories ?? true }
   if (wrapWithDirectory)
     return yield { path: '', ...(yield* finish(top, '', finishing)), contentBytes: 0, isRoot: true }
   const roots: BuiltEntry[] = []
   for (const [path, child] of top.children) {
-    await finishing.pacer.pause()
+    await pause()
     const built = 'children' in child ? yield* finish(child, `${path}/`, finishing) : builtOf(child)
     roots.push({ path, ...built, contentBytes: 'children' in child ? 0 : child.contentBytes, isRoot: true })
   }
@@ -105,11 +105,11 @@ async function buildLeaf(
 async function* finish(
   { children, attributes }: Directory,
   prefix: string,
-  finishing: { readonly builder: Builder; readonly pacer: Pacer; readonly keepsEmpty: boolean },
+  finishing: { readonly builder: Builder; readonly keepsEmpty: boolean },
 ): AsyncGenerator<BuiltEntry, Built> {
   const entries: DirectoryEntry[] = []
   for (const [name, child] of children) {
-    await finishing.pacer.pause()
+    await pause()
     if (!('children' in child)) entries.push({ name: pathToBytes(name), ...builtOf(child) })
     else if (child.children.size > 0 || finishing.keepsEmpty) {
       const built = yield* finish(child, `${prefix}${name}/`, finishing)

@@ -32,6 +32,8 @@ interface Common {
   readonly mtimeSeconds: number | undefined
   /** The bytes of this block and of all blocks below it, as its links tell them. */
   readonly dagBytes: number
+  /** The size of this block. */
+  readonly blockBytes: number
 }
 
 /** The content is `data`, followed by the parts. `bytes` is its size. */
@@ -66,7 +68,16 @@ const EMPTY = Buffer.alloc(0)
 export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
   const { byteLength: bytes } = block
   if (cid.code === RAW)
-    return { kind: 'file', data: block, parts: [], bytes, dagBytes: bytes, mode: undefined, mtimeSeconds: undefined }
+    return {
+      kind: 'file',
+      data: block,
+      parts: [],
+      bytes,
+      dagBytes: bytes,
+      blockBytes: bytes,
+      mode: undefined,
+      mtimeSeconds: undefined,
+    }
   try {
     if (cid.code !== DAG_PB) throw new Error('it has another codec')
     return decodeDagPb(Buffer.from(block.buffer, block.byteOffset, bytes))
@@ -87,6 +98,7 @@ function decodeDagPb(block: Buffer): UnixfsNode {
   const mode = numberOf(permissions)
   const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (numberOf(nanoseconds) ?? 0) / 1e9
   const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, block.length)
+  const blockBytes = block.length
   switch (numberOf(type) ?? -1) {
     case TYPE.raw:
     case TYPE.file: {
@@ -96,10 +108,10 @@ function decodeDagPb(block: Buffer): UnixfsNode {
       if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes))
         throw new Error('it does not tell the size of each part')
       const parts = links.map(({ cid }, at) => ({ cid, bytes: lengths[at] as number }))
-      return { kind: 'file', data, parts, bytes, mode, mtimeSeconds, dagBytes }
+      return { kind: 'file', data, parts, bytes, mode, mtimeSeconds, dagBytes, blockBytes }
     }
     case TYPE.directory:
-      return { kind: 'directory', entries: links, shards: [], fanout: 0, mode, mtimeSeconds, dagBytes }
+      return { kind: 'directory', entries: links, shards: [], fanout: 0, mode, mtimeSeconds, dagBytes, blockBytes }
     case TYPE.shard: {
       const fanout = numberOf(width) ?? 0
       if (fanout < 2 || fanout > MAX_FANOUT || !Number.isInteger(Math.log2(fanout))) throw new Error('wrong fanout')
@@ -108,10 +120,10 @@ function decodeDagPb(block: Buffer): UnixfsNode {
       const entries = links
         .filter(({ name }) => name.length > digits)
         .map((link) => ({ ...link, name: link.name.subarray(digits) }))
-      return { kind: 'directory', entries, shards, fanout, mode, mtimeSeconds, dagBytes }
+      return { kind: 'directory', entries, shards, fanout, mode, mtimeSeconds, dagBytes, blockBytes }
     }
     case TYPE.symlink:
-      return { kind: 'symlink', target: bytesOf(content), mode, mtimeSeconds, dagBytes }
+      return { kind: 'symlink', target: bytesOf(content), mode, mtimeSeconds, dagBytes, blockBytes }
     default:
       throw new Error('it has no known type')
   }

@@ -3,7 +3,8 @@ import type { GetBlock } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { type DirectoryNode, type FileNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
-import { decodeShard, ExpansionLimit, readNode } from './read-directory.ts'
+import { ExpansionLimit } from './expansion-limit.ts'
+import { decodeShard, readNode } from './read-directory.ts'
 import { decodePart, readFile } from './read-file.ts'
 
 const READ_AHEAD = 32

@@ -1,27 +1,14 @@
 /** Reads directories and paths. */
 import { murmur364 } from '@multiformats/murmur3'
-import { CidSet, CODECS, DAG_PB, type GetBlock, RAW } from '@pinset/dag'
+import { CODECS, DAG_PB, DagWalk, type GetBlock, RAW } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
 import { decodeNode, type DirectoryNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
+import { ExpansionLimit } from './expansion-limit.ts'
 
-const READ_AHEAD = 32
+const GROUP_ENTRIES = 32
 const HASH_BITS = 64
-const FREE_REPEATS = 10_000
-const REPEATS_PER_LINK = 100
-
-/** Stops a DAG whose few blocks describe a huge tree, because its directories link to each other many times. */
-export class ExpansionLimit {
-  readonly #seen = new CidSet()
-  #allowed = FREE_REPEATS
-
-  /** Call this for each visit of a block of a directory. @returns false if the limit is reached. */
-  allows(cid: CID, { entries, shards }: DirectoryNode): boolean {
-    this.#allowed += (entries.length + shards.length) * (this.#seen.add(cid) ? REPEATS_PER_LINK : -1)
-    return this.#allowed >= 0
-  }
-}
 
 /** Reads and decodes a block. */
 export async function readNode(getBlock: GetBlock, cid: CID): Promise<UnixfsNode> {
@@ -35,24 +22,28 @@ export function decodeShard(cid: CID, block: Uint8Array): DirectoryNode {
   throw new UnixfsError(`block ${cid.toString()} does not fit into its directory; the content is damaged`)
 }
 
-/** The entries of a directory, in groups whose blocks may be read together. @throws {UnixfsError} at the limit. */
+/** The entries of a directory, in groups whose blocks may be read together. @throws {DagLimitError} */
 export async function* readEntries(
   getBlock: GetBlock,
-  { cid, node }: { readonly cid: CID; readonly node: DirectoryNode },
+  directory: { readonly cid: CID; readonly node: DirectoryNode },
   limit = new ExpansionLimit(),
 ): AsyncGenerator<readonly Link[]> {
-  for (let level = [{ cid, node }], shards: CID[] = []; level.length > 0;) {
-    if (!level.every((each) => limit.allows(each.cid, each.node)))
-      throw new UnixfsError('the directory repeats its content too often; `pinset get --no-limit` can save it')
-    const entries = level.flatMap((each) => each.node.entries)
-    for (let at = 0; at < entries.length; at += READ_AHEAD) yield entries.slice(at, at + READ_AHEAD)
-    for (const each of level) for (const shard of each.node.shards) shards.push(shard.cid)
-    level = await Promise.all(
-      shards
-        .splice(-READ_AHEAD)
-        .map(async (shard) => ({ cid: shard, node: decodeShard(shard, await getBlock(shard)) })),
-    )
+  const walk = new DagWalk<Link>(getBlock)
+  let group: Link[] = []
+  for (let { cid, node } = directory; ;) {
+    limit.check(cid, node)
+    for (const entry of node.entries) {
+      if (group.push(entry) < GROUP_ENTRIES) continue
+      yield group
+      group = []
+    }
+    walk.add(node.shards)
+    const next = await walk.next()
+    if (next === undefined) break
+    cid = next.step.cid
+    node = decodeShard(cid, next.block)
   }
+  if (group.length > 0) yield group
 }
 
 /** The kind and the size of an entry. A raw block is not read, because its link has its size. */

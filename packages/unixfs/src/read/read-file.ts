@@ -1,10 +1,9 @@
 /** Reads the content of files. */
-import { DAG_PB, type GetBlock, isBlockOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
+import { DAG_PB, DagWalk, type GetBlock, isBlockOf, MAX_BLOCK_BYTES, RAW } from '@pinset/dag'
 import { varint } from 'multiformats'
 
 import { decodeNode, type FileNode, type FilePart, UnixfsError, type UnixfsNode } from './decode-node.ts'
-
-const READ_AHEAD = 16
+import { ExpansionLimit } from './expansion-limit.ts'
 
 /** A part whose content begins at `start` in its file. */
 export interface PlacedPart extends FilePart {
@@ -47,26 +46,24 @@ export function isContentOf({ cid }: FilePart, content: Uint8Array): boolean {
  * Reads a file in order, a few blocks ahead of the consumer. `ipfs-unixfs-exporter` has no such limit.
  *
  * @param range - in bytes; `end` is exclusive.
+ * @param limit - has counted the first block already.
+ * @throws {DagLimitError} when the file needs too much memory or work.
  */
 export async function* readFile(
   getBlock: GetBlock,
   file: FileNode,
   range: { readonly start: number; readonly end: number } = { start: 0, end: file.bytes },
+  limit = ExpansionLimit.after(file),
 ): AsyncGenerator<Uint8Array> {
-  /** The last element is the next part. */
-  const stack: { readonly part: PlacedPart; block?: Promise<Uint8Array> }[] = []
+  const walk = new DagWalk<PlacedPart>(getBlock)
   for (let node = file, start = 0; ;) {
     const wanted = node.data.subarray(Math.max(0, range.start - start), Math.max(0, range.end - start))
     if (wanted.byteLength > 0) yield wanted
-    for (const part of partsOf(node, start).toReversed())
-      if (part.start < range.end && part.start + part.bytes > range.start) stack.push({ part })
-    // Read in bursts, because blocks that are read together need one request.
-    if (stack.slice(-READ_AHEAD / 2).some(({ block }) => block === undefined))
-      for (const ahead of stack.slice(-READ_AHEAD).toReversed())
-        (ahead.block ??= getBlock(ahead.part.cid)).catch(() => {}) // thrown below
-    const next = stack.pop()
-    if (next?.block === undefined) return
-    node = decodePart(next.part, await next.block)
-    start = next.part.start
+    walk.add(partsOf(node, start).filter((part) => part.start < range.end && part.start + part.bytes > range.start))
+    const next = await walk.next()
+    if (next === undefined) return
+    node = decodePart(next.step, next.block)
+    limit.check(next.step.cid, node)
+    start = next.step.start
   }
 }

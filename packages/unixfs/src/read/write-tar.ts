@@ -1,10 +1,11 @@
 /** Writes a file or directory as a tar archive. */
-import type { GetBlock } from '@pinset/dag'
+import { DagWalk, type GetBlock } from '@pinset/dag'
 import { pack, type TarEntryHeader, type TarImportCandidate } from 'it-tar'
 import type { CID } from 'multiformats/cid'
 
-import { UnixfsError, type UnixfsNode } from './decode-node.ts'
-import { dangerOf, ExpansionLimit, readEntries, readNode } from './read-directory.ts'
+import { decodeNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
+import { ExpansionLimit } from './expansion-limit.ts'
+import { dangerOf, decodeShard } from './read-directory.ts'
 import { readFile } from './read-file.ts'
 
 const MAX_LINK_BYTES = 100
@@ -15,46 +16,60 @@ const MAX_HEADER_SECONDS = 2 ** 31 - 1
 /** No operating system accepts a longer path. A hostile folder can have any depth. */
 const MAX_PATH = 4096
 
-interface Entry {
-  readonly path: string
+/** An entry of a directory, or a shard with more entries of the directory at `path`. */
+interface Step {
   readonly cid: CID
-  readonly node: UnixfsNode
+  readonly path: string
+  readonly isShard?: boolean
+  /** Why the name is not safe. */
+  readonly danger?: string | undefined
 }
 
-/** @param name - of the first entry. @throws {UnixfsError} for unsafe names, and at the `ExpansionLimit`. */
-export async function* writeTar(getBlock: GetBlock, cid: CID, name: string): AsyncGenerator<Uint8Array> {
-  yield* pack()(entriesOf(getBlock, { path: name, cid, node: await readNode(getBlock, cid) }, new ExpansionLimit()))
-}
-
-async function* entriesOf(
+/** @param name - of the first entry. @throws {UnixfsError} for unsafe names. @throws {DagLimitError} */
+export async function* writeTar(
   getBlock: GetBlock,
-  { path, cid, node }: Entry,
-  limit: ExpansionLimit,
-): AsyncGenerator<TarImportCandidate> {
-  if (path.length > MAX_PATH)
-    throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters, which cannot be unpacked`)
+  cid: CID,
+  name: string,
+  limit = new ExpansionLimit(),
+): AsyncGenerator<Uint8Array> {
+  yield* pack()(entriesOf(getBlock, { cid, path: name }, limit))
+}
+
+async function* entriesOf(getBlock: GetBlock, root: Step, limit: ExpansionLimit): AsyncGenerator<TarImportCandidate> {
+  const walk = new DagWalk<Step>(getBlock)
+  walk.add([root])
+  for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
+    const { cid, path, isShard = false, danger } = next.step
+    if (danger !== undefined) throw new UnixfsError(danger)
+    if (path.length > MAX_PATH)
+      throw new UnixfsError(`the folder has a path of more than ${MAX_PATH} characters, which cannot be unpacked`)
+    const node = (isShard ? decodeShard : decodeNode)(cid, next.block)
+    limit.check(cid, node)
+    if (node.kind === 'directory') {
+      const shards = node.shards.map((shard) => ({ cid: shard.cid, path, isShard: true }))
+      walk.add([...node.entries.map((entry) => stepOf(path, entry)), ...shards])
+    }
+    if (node.kind === 'file') yield { header: headerOf(path, node), body: readFile(getBlock, node, undefined, limit) }
+    else if (!isShard) yield { header: headerOf(path, node) }
+  }
+}
+
+function stepOf(directory: string, { name, cid }: Link): Step {
+  const reason = dangerOf(name)
+  const danger = reason && `the entry ${JSON.stringify(name.toString())} cannot be unpacked: ${reason}`
+  return { cid, path: `${directory}/${name.toString()}`, danger }
+}
+
+function headerOf(name: string, node: UnixfsNode): TarImportCandidate['header'] {
+  if (node.kind === 'symlink') return { name, type: 'symlink', ...linkHeader(node.target.toString()) }
   const header = {
-    name: path,
+    name,
     ...dateHeader(node.mtimeSeconds),
     ...(node.mode === undefined ? {} : { mode: node.mode & 0o7777 }),
   }
-  if (node.kind === 'symlink') yield { header: { name: path, type: 'symlink', ...linkHeader(node.target.toString()) } }
-  else if (node.kind === 'file') {
-    const pax = node.bytes > MAX_HEADER_BYTES ? { pax: { ...header.pax, size: String(node.bytes) } } : {}
-    yield { header: { ...header, type: 'file', size: node.bytes, ...pax }, body: readFile(getBlock, node) }
-  } else {
-    yield { header: { ...header, type: 'directory' } }
-    for await (const links of readEntries(getBlock, { cid, node }, limit)) {
-      const entries = links.map(async ({ name, cid: child }) => {
-        const danger = dangerOf(name)
-        if (danger !== undefined)
-          throw new UnixfsError(`the entry ${JSON.stringify(name.toString())} cannot be unpacked: ${danger}`)
-        return { path: `${path}/${name.toString()}`, cid: child, node: await readNode(getBlock, child) }
-      })
-      for (const entry of entries) entry.catch(() => {}) // thrown below
-      for (const entry of entries) yield* entriesOf(getBlock, await entry, limit)
-    }
-  }
+  if (node.kind === 'directory') return { ...header, type: 'directory' }
+  const pax = node.bytes > MAX_HEADER_BYTES ? { pax: { ...header.pax, size: String(node.bytes) } } : {}
+  return { ...header, type: 'file', size: node.bytes, ...pax }
 }
 
 /** it-tar writes a damaged archive if `linkname` is too long for the classic header. */

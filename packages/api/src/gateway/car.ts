@@ -1,0 +1,108 @@
+/** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
+import { type DagReader, InvalidRequestError } from '@pinset/interface'
+import { type CarSelection, resolvePath, writeCar } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { hash } from 'node:crypto'
+
+const CAR_TYPE = 'application/vnd.ipld.car'
+/** The parameters of the media type, and their values. Depth first is also a valid unknown order. */
+const VARIANTS = { version: ['1'], order: ['dfs', 'unk'], dups: ['n', 'y'] } as const
+const SCOPES = ['block', 'entity', 'all'] as const
+
+export interface CarRequest {
+  readonly root: CID
+  /** The decoded segments of the path. */
+  readonly names: readonly string[]
+  readonly search: URLSearchParams
+  /** The header `Accept`. */
+  readonly accept: string
+}
+
+export interface CarResponse {
+  readonly headers: { readonly 'content-type': string; readonly 'accept-ranges': string; readonly etag: string }
+  /** Throws if the archive cannot be completed. Then the caller must close the connection. */
+  readonly chunks: AsyncIterable<Uint8Array>
+}
+
+/**
+ * Resolves the path. Reads the other blocks only as fast as the caller takes the chunks. For a path that does not exist, the archive has the blocks that
+ * prove this.
+ *
+ * @throws {InvalidRequestError} for a parameter with an unknown value.
+ */
+export async function carResponse(request: CarRequest, getBlock: DagReader['getBlock']): Promise<CarResponse> {
+  const { root, names, search } = request
+  const range = rangeOf(search.get('entity-bytes'))
+  const scope = choice('dag-scope', search.get('dag-scope') ?? (range === undefined ? 'all' : 'entity'), SCOPES)
+  const { order, dups } = variantOf(request)
+  const selection = { ...(await provePath(getBlock, root, names)), scope, range, hasDuplicates: dups === 'y' }
+  const variant = hash('sha256', JSON.stringify([names, scope, range, order, dups])).slice(0, 16)
+  return {
+    headers: {
+      'content-type': `${CAR_TYPE}; version=1; order=${order}; dups=${dups}`,
+      'accept-ranges': 'none',
+      // Weak, because the specification does not fix the bytes of an archive.
+      etag: `W/"${root.toString()}.car.${variant}"`,
+    },
+    chunks: writeCar(getBlock, selection),
+  }
+}
+
+async function provePath(
+  getBlock: DagReader['getBlock'],
+  root: CID,
+  names: readonly string[],
+): Promise<Pick<CarSelection, 'path' | 'target'>> {
+  const path: CID[] = []
+  const record = (cid: CID): Promise<Uint8Array> => {
+    if (path.at(-1)?.equals(cid) !== true) path.push(cid)
+    return getBlock(cid)
+  }
+  const missing = new Error('the path does not exist')
+  try {
+    return { path, target: await resolvePath(record, root, names, () => missing) }
+  } catch (err) {
+    if (err !== missing) throw err
+    return { path, target: undefined }
+  }
+}
+
+/** The query wins over the header. Of several CAR types in the header, the supported type with the highest quality wins. */
+function variantOf({ search, accept }: CarRequest): { readonly order: string; readonly dups: string } {
+  const offers = accept
+    .toLowerCase()
+    .split(',')
+    .map((offer) => offer.split(';').map((each) => each.replaceAll(/[\s"]/gu, '')))
+    .filter(([type]) => type === CAR_TYPE)
+    .map((parameters) => new URLSearchParams(parameters.join('&')))
+    .toSorted((a, b) => Number(b.get('q') ?? 1) - Number(a.get('q') ?? 1))
+  const read = (offer: URLSearchParams | undefined, name: keyof typeof VARIANTS): string =>
+    choice(name, search.get(`car-${name}`) || offer?.get(name) || VARIANTS[name][0], VARIANTS[name])
+  for (let at = 0; ; at += 1) {
+    try {
+      read(offers[at], 'version')
+      return { order: read(offers[at], 'order'), dups: read(offers[at], 'dups') }
+    } catch (err) {
+      if (at + 1 >= offers.length) throw err
+    }
+  }
+}
+
+function choice<Value extends string>(name: string, text: string, values: readonly Value[]): Value {
+  const value = values.find((each) => each === text)
+  if (value !== undefined) return value
+  throw new InvalidRequestError(
+    `unsupported ${name} of a CAR file: ${JSON.stringify(text)}; use ${values.join(' or ')}`,
+  )
+}
+
+function rangeOf(text: string | null): CarSelection['range'] {
+  if (text === null) return undefined
+  const [, first, last] = /^(-?\d+):(-?\d+|\*)$/u.exec(text) ?? []
+  const [from, to] = [Number(first), last === '*' ? -1 : Number(last)]
+  // With different signs, the order depends on the size of the file.
+  if (first !== undefined && (from <= to || from < 0 !== to < 0)) return { from, to }
+  throw new InvalidRequestError(
+    `invalid entity-bytes: ${JSON.stringify(text)}; give the first and the last byte, such as 0:1023, 1024:* or -1024:*`,
+  )
+}
