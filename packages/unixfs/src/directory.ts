@@ -1,5 +1,5 @@
-import { murmur364 } from '@multiformats/murmur3'
 /** Builds a directory: one block, or a hash array mapped trie (HAMT) if it is large. @see https://specs.ipfs.tech/unixfs/#dag-pb-hamtdirectory */
+import { murmur364 } from '@multiformats/murmur3'
 import { pause } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 
