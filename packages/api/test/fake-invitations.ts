@@ -24,7 +24,7 @@ export class FakeInvitations implements Invitations {
     const id = String(this.#open.length + 1).padStart(8, '0')
     const invitation = { id, name, expireAtMs, mayBeAway, createdMs: 1_700_000_000_000 }
     this.#open = [...this.#open, invitation]
-    return { invitation, ticket: 'ab'.repeat(16), revision: 1 }
+    return { invitation, token: 'pinset1abc', revision: 1 }
   }
 
   async remove(invited: string): Promise<{ readonly revision: number }> {

@@ -61,7 +61,6 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
     loadPeer: async () => ({
       initPeer: unexpected,
       startPeer: unexpected,
-      createInvitation: unexpected,
       recoverCluster: unexpected,
       storedPins: unexpected as never,
       salvageBlocks: unexpected,

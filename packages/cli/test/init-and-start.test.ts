@@ -1,5 +1,4 @@
 import { InvalidRequestError, LockedError, PeerUnreachableError } from '@pinset/interface'
-import { createInvitation } from '@pinset/peer'
 import { mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -201,32 +200,24 @@ describe('commands/init.ts and commands/start.ts', () => {
     expect(seen).toEqual([])
   })
 
-  it('invite prints only the invitation, with the secret from the data directory, not from the API', async () => {
+  it('invite prints only the invitation, also for an administrator on another machine', async () => {
     await using fixture = await startApi({ host: '0.0.0.0' })
     const { token } = await fixture.cluster.users.add({ name: 'local', scope: 'admin', expireAtMs: null })
     await writeFile(join(directory, 'local.token'), `${token}\n`)
     const run = { pid: process.pid, peerId: PEERS[0], api: fixture.url, addresses: [] }
     await writeFile(join(directory, 'run.json'), JSON.stringify(run))
-    const withoutSecret = await runCommand(['invite', '--data', directory], { peer: { createInvitation } })
-    await writeFile(join(directory, 'cluster.key'), `/key/swarm/psk/1.0.0/\n/base16/\n${'0a'.repeat(32)}\n`)
-    const ran = await runCommand(['invite', '--data', directory], { peer: { createInvitation } })
+    const ran = await runCommand(['invite', '--data', directory])
     const screen = await new TestWindow({}).run(`pinset invite --data ${directory}`)
     await using file = await open(join(directory, 'invitation'), 'w', 0o644)
-    await runCommand(['invite', '--data', directory], { peer: { createInvitation }, stdoutFd: file.fd })
+    await runCommand(['invite', '--data', directory], { stdoutFd: file.fd })
     const remote = await runCommand(['invite', '--api', fixture.url], {
-      peer: { createInvitation },
       env: { PINSET_TOKEN: token },
     })
 
-    expect(withoutSecret).toMatchObject({
-      code: 1,
-      stdout: '',
-      stderr: expect.stringMatching(/cluster\.key is missing/),
-    })
     expect(ran).toEqual({ code: 0, stdout: expect.stringMatching(/^pinset1[\w-]+\n$/), stderr: '' })
     expect(screen, 'a person sees what to do next').toContain('`pinset init --join INVITATION`')
     expect((await file.stat()).mode & 0o777, 'only this user can read the file').toBe(0o600)
-    expect(remote).toMatchObject({ code: 1, stdout: '', stderr: expect.stringMatching(/on the machine of a peer/) })
+    expect(remote).toEqual(ran)
   })
 
   it('start prints one line when it is ready, and ends with 0 after an interrupt', async () => {

@@ -34,8 +34,7 @@ describe('pinset invite', () => {
     const data = await mkdtemp(join(tmpdir(), 'pinset-cli-'))
     onTestFinished(() => rm(data, { recursive: true }))
     await writeFile(join(data, 'run.json'), JSON.stringify({ pid: process.pid, api: fixture.url }))
-    const peer = { createInvitation: async () => 'pinset1abc' }
-    const { stdout, stderr } = await runCommand(['invite', '--data', data], { peer, terminal: true })
+    const { stdout, stderr } = await runCommand(['invite', '--data', data], { terminal: true })
     expect(stderr).toContain('This invitation works only in the local network')
     expect(stdout).toBe('pinset1abc\n')
   })

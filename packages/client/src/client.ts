@@ -135,8 +135,8 @@ export interface ClusterCalls {
   /** Lists the invitations that still work, the oldest first. Needs the scope `admin`. */
   invitations(options?: AbortOptions): AsyncIterable<OpenInvitation>
   /**
-   * Creates the ticket of an invitation. To join, a peer also needs the secret of the cluster, which no API returns;
-   * `pinset invite` prints both as one token. A write; needs the scope `admin`.
+   * Creates an invitation. A new peer joins with its `token`, which contains the secret of the cluster. A write; needs the
+   * scope `admin`.
    */
   invite(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
   /**

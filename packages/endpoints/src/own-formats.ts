@@ -53,11 +53,11 @@ export const NEW_INVITATION = format<Omit<Invitation, 'createdMs'>>(
   ),
   'NewInvitation',
 )
-/** An invitation with its ticket. */
+/** A new invitation, with the line for `pinset init --join`. */
 export const CREATED_INVITATION = format<CreatedInvitation>(
   convert(
-    renamed({ ...INVITATION_FIELDS, ticket: text, revision: integer }, INVITATION_NAMES),
-    ({ ticket, revision, ...invitation }) => ({ invitation, ticket, revision }),
+    renamed({ ...INVITATION_FIELDS, token: text, revision: integer }, INVITATION_NAMES),
+    ({ token, revision, ...invitation }) => ({ invitation, token, revision }),
     ({ invitation, ...rest }) => ({ ...invitation, ...rest }),
   ),
   'CreatedInvitation',

@@ -26,11 +26,14 @@ export interface OpenInvitation extends Invitation {
   readonly id: string
 }
 
-/** A new invitation with its ticket. */
+/** A new invitation with its text. */
 export interface CreatedInvitation {
   readonly invitation: OpenInvitation
-  /** In hex. The cluster does not store the ticket, so nobody can read it again. */
-  readonly ticket: string
+  /**
+   * The line for `pinset init --join`. It contains the secret of the cluster and a ticket, so keep it secret. The cluster does not store the ticket, so
+   * nobody can read the line again.
+   */
+  readonly token: string
   readonly revision: number
 }
 

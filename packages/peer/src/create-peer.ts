@@ -281,7 +281,7 @@ async function startAboveConsensus(
       consensus,
       backups,
       users,
-      invitations: new ClusterInvitations(consensus, clusterSecret),
+      invitations: new ClusterInvitations(consensus, () => transport.listenAddresses()),
       secret: clusterSecret,
       allocator,
       tracker,

@@ -1,12 +1,11 @@
 /**
- * A peer: create its data directory (`initPeer`), run it (`startPeer`), invite other peers (`createInvitation`).
+ * A peer: create its data directory (`initPeer`), and run it (`startPeer`).
  *
  * @module @pinset/peer
  */
 export { storedPins } from './backups/stored-pins.ts'
 export type { BootstrapOptions } from './bootstrap/bootstrap.ts'
 export { type InitializedPeer, type InitMode, initPeer, type InitPeerOptions } from './offline/init-peer.ts'
-export { createInvitation } from './auth/invitation-text.ts'
 export { recoverCluster, type RecoverClusterOptions, type RecoveryPlan } from './offline/recover-cluster.ts'
 export { salvageBlocks, salvagePins } from './offline/salvage.ts'
 export { type RunFile, type RunningPeer, startPeer, type StartPeerOptions } from './start-peer.ts'

@@ -76,7 +76,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
       {
         consensus,
         users,
-        invitations: new ClusterInvitations(consensus, secret),
+        invitations: new ClusterInvitations(consensus, () => []),
         secret,
         allocator,
         freeLogBytes: async () => 1e12,

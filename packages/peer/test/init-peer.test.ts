@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
-import { createInvitation } from '../src/auth/invitation-text.ts'
 import { initPeer } from '../src/offline/init-peer.ts'
 import { ipfsHint } from '../src/offline/ipfs-hint.ts'
 import { dataDirectory } from '../src/repo/data-directory.ts'
@@ -90,11 +89,7 @@ describe('init-peer.ts', () => {
     await found(a)
     const peer = await startPeer({ directory: a, logger: silentLogger })
     const invitation = { name: '', expireAtMs: Date.now() + 60_000, mayBeAway: false } as const
-    const token = await createInvitation(
-      a,
-      peer.cluster.clusterStatus(),
-      async () => (await peer.cluster.invitations.create(invitation)).ticket,
-    )
+    const { token } = await peer.cluster.invitations.create(invitation)
     await peer.stop()
     const rejoin = (directory: string) => initPeer({ directory, force: true, mode: { kind: 'join', token } })
     expect(await rejoin(a)).toMatchObject({ keepsContent: true, isSecond: true })

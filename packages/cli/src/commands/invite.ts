@@ -4,7 +4,6 @@ import { isPrivateAddress } from '@pinset/model'
 import { Command, Option } from 'commander'
 import { fchmodSync, fstatSync } from 'node:fs'
 
-import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, lifetime } from '../options/arguments.ts'
 import { dateText, visible } from '../output/format.ts'
@@ -40,21 +39,14 @@ export function inviteCommand(context: Context): Command {
 }
 
 async function invite(context: Context, name: string, { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
-  const { directory, io, options, signal } = context
-  if (options.api !== undefined) {
-    throw new CommandError(
-      'an invitation contains the secret of the cluster, which the API does not give out. Run `pinset invite` on the machine of a peer, and name its data directory with --data DIR',
-    )
-  }
-  const client = await context.client({ data: directory })
-  const { createInvitation } = await io.loadPeer()
+  const { io, signal } = context
+  const client = await context.client()
   // In `pinset invite > invitation`, make the file readable only by this user.
   const { fd } = io.stdout
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
   const asked = { name, expireAtMs: Date.now() + validMs, mayBeAway }
-  const createTicket = async (): Promise<string> => (await client.invite(asked, { signal })).ticket
   const status = await client.cluster({ signal })
-  const invitation = await createInvitation(directory, status, createTicket)
+  const { token: invitation } = await client.invite(asked, { signal })
   await context.print(
     invitation,
     (token) => ({ token }),

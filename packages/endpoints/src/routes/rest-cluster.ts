@@ -52,7 +52,7 @@ export const PEERS = {
   }),
   invite: post({
     path: '/invitations',
-    summary: 'Create the ticket of an invitation. `pinset invite` adds the secret, which no API returns',
+    summary: 'Create an invitation. Its `token` contains the secret of the cluster',
     scope: 'admin',
     body: NEW_INVITATION,
     response: json(CREATED_INVITATION),

@@ -19,8 +19,7 @@ import { createHash } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import * as z from 'zod'
 
-import { dataDirectory, type DataDirectory, tryReadFile } from '../repo/data-directory.ts'
-import { readClusterKey } from '../repo/keys.ts'
+import { type DataDirectory, tryReadFile } from '../repo/data-directory.ts'
 
 const PREFIX = 'pinset1'
 const CHECK_BYTES = 4
@@ -53,41 +52,18 @@ export interface InvitationText {
 }
 
 /**
- * Creates an invitation to the cluster of the peer in this directory. The secret comes from the directory, which only its owner can read. The API
- * never returns the secret.
+ * The addresses for an invitation. This peer comes first, because it is certainly running.
  *
- * @param status - of the running peer.
- * @param createTicket - asks the running peer for a ticket, in hex.
- * @throws {InvalidRequestError} when the peer is not a member of a cluster, or its secret cannot be read.
+ * @param listening - the addresses of this peer. A new cluster learns them only shortly after the start.
  */
-export async function createInvitation(
-  path: string,
-  status: ClusterStatus,
-  createTicket: () => Promise<string>,
-): Promise<string> {
-  const directory = dataDirectory(path)
-  const { clusterId, members, peerId, relation } = status
-  if (clusterId === null || relation !== 'member') {
-    throw new InvalidRequestError('this peer is not a member of a cluster yet; run `pinset invite` on a peer that is')
-  }
-  // Put this peer first, because it is certainly running.
+export function addressesToJoin(
+  { members, peerId }: Pick<ClusterStatus, 'members' | 'peerId'>,
+  listening: readonly MultiaddrText[],
+): readonly MultiaddrText[] {
   const own = members.filter((member) => member.peerId === peerId)
   const others = members.filter((member) => member.peerId !== peerId)
-  const addresses = [...own, ...others].flatMap((member) => member.addresses).slice(0, MAX_ADDRESSES)
-  const ticket = Uint8Array.from(Buffer.from(await createTicket(), 'hex'))
-  return invitationToToken({
-    secret: await readClusterKey(directory),
-    clusterId,
-    addresses: addresses.length > 0 ? addresses : await listenAddresses(directory),
-    ticket,
-    mayBeAway: false,
-  })
-}
-
-/** A new cluster learns the addresses of its first peer shortly after the start. Until then, they come from the files. */
-async function listenAddresses(directory: DataDirectory): Promise<readonly MultiaddrText[]> {
-  const run = JSON.parse((await tryReadFile(directory.run)) ?? '{}') as { readonly addresses?: readonly string[] }
-  return run.addresses ?? []
+  const known = [...own, ...others].flatMap((member) => member.addresses)
+  return (known.length > 0 ? known : listening).slice(0, MAX_ADDRESSES)
 }
 
 export function invitationToToken({ clusterId, ...invitation }: InvitationText): string {

@@ -8,6 +8,7 @@ import {
   INVITATION_LIMITS,
   type Invitations,
   InvalidRequestError,
+  type MultiaddrText,
   type OpenInvitation,
   PREPARED_INVITATION,
   type StoredInvitation,
@@ -16,15 +17,17 @@ import {
 import { invitationId } from '@pinset/model'
 import { hash, randomBytes } from 'node:crypto'
 
-import type { ClusterSecret } from '../repo/cluster-secret.ts'
+import { addressesToJoin, invitationToToken } from './invitation-text.ts'
+
+type Parts = Pick<Consensus, 'changeSettings' | 'settings' | 'status'>
 
 export class ClusterInvitations implements Invitations {
-  readonly #consensus: Pick<Consensus, 'changeSettings' | 'settings'>
-  readonly #secret: Pick<ClusterSecret, 'save'>
+  readonly #consensus: Parts
+  readonly #listenAddresses: () => readonly MultiaddrText[]
 
-  constructor(consensus: Pick<Consensus, 'changeSettings' | 'settings'>, secret: Pick<ClusterSecret, 'save'>) {
+  constructor(consensus: Parts, listenAddresses: () => readonly MultiaddrText[]) {
     this.#consensus = consensus
-    this.#secret = secret
+    this.#listenAddresses = listenAddresses
   }
 
   list(): readonly OpenInvitation[] {
@@ -38,13 +41,19 @@ export class ClusterInvitations implements Invitations {
     checkName(name)
     if (name === PREPARED_INVITATION) throw new InvalidRequestError(`the name ${name} is reserved; choose another one`)
     checkExpiry('the invitation', expireAtMs, createdMs)
-    const ticket = randomBytes(TICKET_BYTES)
+    const { clusterId, relation } = this.#consensus.status()
+    if (clusterId === null || relation !== 'member')
+      throw new InvalidRequestError('this peer is not a member of a cluster yet; run `pinset invite` on a peer that is')
+    const ticket = new Uint8Array(randomBytes(TICKET_BYTES))
     const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
     const invitation = { name, createdMs, expireAtMs, mayBeAway, ticketHash, used: null }
     const { revision } = await this.#consensus.changeSettings({ kind: 'add-invitation', invitation }, options)
-    // The text of the invitation gets the secret from the file.
-    await this.#secret.save()
-    return { invitation: toOpen(invitation), ticket: ticket.toString('hex'), revision }
+    const [secret] = this.#consensus.settings().secrets
+    if (secret === undefined) throw new Error('a member always knows the secret of its cluster')
+    const addresses = addressesToJoin(this.#consensus.status(), this.#listenAddresses())
+    // The cluster stores the setting `mayBeAway` with the hash of the ticket.
+    const token = invitationToToken({ secret, clusterId, addresses, ticket, mayBeAway: false })
+    return { invitation: toOpen(invitation), token, revision }
   }
 
   async remove(invited: string, options?: AbortOptions): Promise<{ readonly revision: number }> {

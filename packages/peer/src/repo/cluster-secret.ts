@@ -1,5 +1,5 @@
 /**
- * The secret of the cluster is in the membership. `cluster.key` is a copy for new peers, and for this peer if it loses its database.
+ * The secret of the cluster is in the membership. `cluster.key` is a copy for `pinset init --wait`, and for this peer if it loses its database.
  *
  * A new peer has no membership yet, so its copy comes from `pinset init` or from the prepared secret. Later, only this module writes the file.
  */
@@ -94,7 +94,7 @@ export class ClusterSecret implements Startable {
       await writeClusterKey(directory, secret)
       logger.info('The cluster has a new secret. Old invitations do not work any more')
     } catch (error) {
-      logger.error('Cannot save the new secret of the cluster, so invitations of this peer will not work', {
+      logger.error('Cannot save the new secret of the cluster. This peer needs the file if it loses its database', {
         file: directory.clusterKey,
         reason: messageOf(error),
       })
