@@ -3,7 +3,7 @@ import { CLUSTER, CONTENT, DOMAINS, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS,
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
-import { rewriteSiteUrl } from './gateway/site-address.ts'
+import { rewriteSiteUrl } from './gateway/addresses.ts'
 import { CLUSTER_HANDLERS } from './rest/cluster.ts'
 import { CONTENT_HANDLERS } from './rest/content.ts'
 import { DOMAIN_HANDLERS } from './rest/domains.ts'

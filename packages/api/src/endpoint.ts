@@ -40,6 +40,8 @@ export type ApiResponse<Item = unknown> =
       /** Called after the last chunk. */
       readonly trailers?: () => ResponseHeaders
     }
+  /** A body that is in memory already. */
+  | { readonly kind: 'buffer'; readonly status: number; readonly headers: ResponseHeaders; readonly bytes: Uint8Array }
   /** A file on disk. `path` is relative to the directory `root`. */
   | { readonly kind: 'file'; readonly headers?: ResponseHeaders; readonly root: string; readonly path: string }
   /** JSON, unless the headers name another type. */

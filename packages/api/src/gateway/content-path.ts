@@ -8,15 +8,22 @@ export interface ContentPath {
   readonly cid: CID
   /** The path below the CID. Empty for the CID itself. */
   readonly path: string
+  /** The decoded segments of `path`. */
+  readonly names: readonly string[]
 }
 
 /** Reads `/ENDPOINT/CID/path` from the URL of a request. @throws {InvalidRequestError} */
 export function contentPathFrom(requestUrl: string): ContentPath {
   const [url = ''] = requestUrl.split('?', 1)
   const [, , root = '', ...segments] = url.split('/')
-  const names = segments.filter((segment) => segment !== '').map(decodeSegment)
+  const names = namesFrom(segments)
   if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name))) throw malformed(url)
-  return { url, cid: cidFromText(root), path: names.join('/') }
+  return { url, cid: cidFromText(root), path: names.join('/'), names }
+}
+
+/** Decodes the segments of the path of a URL, and leaves out empty ones. @throws {InvalidRequestError} */
+export function namesFrom(segments: readonly string[]): string[] {
+  return segments.filter((segment) => segment !== '').map(decodeSegment)
 }
 
 function decodeSegment(text: string): string {

@@ -18,7 +18,17 @@ export async function typeOfContent(bytes: Uint8Array): Promise<string> {
   if (binary !== undefined) return binary.mime
   const text = tryDecode(bytes)
   if (text === undefined || text.includes('\0')) return 'application/octet-stream'
-  return /^\s*<(?:!doctype html|html)\b/iu.test(text) ? 'text/html; charset=utf-8' : 'text/plain; charset=utf-8'
+  if (/^\s*<(?:!doctype html|html)\b/iu.test(text)) return 'text/html; charset=utf-8'
+  return isJson(text, bytes.length < SAMPLE_BYTES) ? 'application/json' : 'text/plain; charset=utf-8'
+}
+
+function isJson(text: string, isWhole: boolean): boolean {
+  if (!isWhole) return /^[\s[]*\{\s*"[^"\n]*"\s*:/u.test(text)
+  try {
+    return /^\s*[[{]/u.test(text) && JSON.parse(text) !== undefined
+  } catch {
+    return false
+  }
 }
 
 function tryDecode(bytes: Uint8Array): string | undefined {

@@ -3,7 +3,7 @@ import fastifyCors from '@fastify/cors'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
-import { isSite } from '../gateway/site-address.ts'
+import { isSite } from '../gateway/addresses.ts'
 
 /** Responds to preflight requests of `corsOrigins`, and allows their pages to read responses. */
 export const cors = fastifyPlugin<ApiSettings>(async (app, { corsOrigins }) => {

@@ -54,6 +54,9 @@ export async function sendResponse(reply: FastifyReply, response: ApiResponse, i
       return json(200, await collect(reply, response.items, init))
     case 'empty':
       return head(response.status ?? 204).send()
+    case 'buffer':
+      head(response.status)
+      return response.bytes
     case 'file':
       return head(200).sendFile(response.path, response.root)
     case 'lines':

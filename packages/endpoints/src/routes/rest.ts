@@ -241,13 +241,16 @@ export const STATUS = {
   }),
 }
 
+/** Any text is allowed, because a pinned web page may use the same names for its own options. */
 const FILE_QUERY = {
   format: about(
-    'An archive of files (`tar`) or blocks (`car`), or the first block (`raw`)',
-    word(['raw', 'car', 'tar']),
+    'An archive of files (`tar`) or blocks (`car`), the first block (`raw`), or a block of the codec `json`, `cbor`, `dag-json` or `dag-cbor`',
+    TEXT,
   ),
+  'dag-scope': about('For `car`: the blocks at the end of the path: `block`, `entity` or `all`', TEXT),
+  'entity-bytes': about('For `car`: only the blocks with these bytes of a file, such as `0:1023` or `1024:*`', TEXT),
   filename: about('The name for a download', TEXT),
-  download: about('Let the browser save the file', FLAG),
+  download: about('`true` lets the browser save the file', TEXT),
 }
 
 /** The endpoints that add, read, verify and delete content. */

@@ -60,6 +60,8 @@ export type UnixfsNode = FileNode | DirectoryNode | (Common & { readonly kind: '
 type Fields = ((Buffer | number)[] | undefined)[]
 
 const TYPE = { raw: 0, directory: 1, file: 2, symlink: 4, shard: 5 }
+/** The first bytes of the protobuf fields of a link. */
+const KEY = { link: 0x12, hash: 0x0a, name: 0x12 }
 const MAX_FANOUT = 1024
 const MAX_FIELD = 8
 const EMPTY = Buffer.alloc(0)
@@ -85,6 +87,37 @@ export function decodeNode(cid: CID, block: Uint8Array): UnixfsNode {
     const reason = (cause as Error).message
     throw new UnixfsError(`block ${cid.toString()} is not part of a file or directory: ${reason}`, { cause })
   }
+}
+
+/**
+ * Removes the links with other names from a dag-pb block, without decoding them. To find one entry of a large directory, this is much faster than
+ * to decode the whole block. Returns a block that is not in the usual form unchanged.
+ *
+ * @param isWanted - gets the position of the name of each link in `block`.
+ */
+export function withLinksNamed(block: Buffer, isWanted: (start: number, end: number) => boolean): Buffer {
+  const kept: Buffer[] = []
+  const cursor = { at: 0 }
+  /** Moves to the value of the next field, and returns the end of this value. */
+  const enter = (key: number): number => {
+    if (block[cursor.at++] !== key) throw new RangeError('another field')
+    const length = varint(block, cursor)
+    if (length < 0 || cursor.at + length > block.length) throw new RangeError('a wrong length')
+    return cursor.at + length
+  }
+  try {
+    while (block[cursor.at] === KEY.link) {
+      const start = cursor.at
+      const end = enter(KEY.link)
+      cursor.at = enter(KEY.hash)
+      const nameEnd = enter(KEY.name)
+      if (isWanted(cursor.at, nameEnd)) kept.push(block.subarray(start, end))
+      cursor.at = end
+    }
+  } catch {
+    return block
+  }
+  return cursor.at === 0 ? block : Buffer.concat([...kept, block.subarray(cursor.at)])
 }
 
 function decodeDagPb(block: Buffer): UnixfsNode {

@@ -1,14 +1,12 @@
-/** Reads directories and paths. */
-import { murmur364 } from '@multiformats/murmur3'
-import { CODECS, DAG_PB, DagWalk, type GetBlock, RAW } from '@pinset/dag'
+/** Reads directories. */
+import { DagWalk, type GetBlock, RAW } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
+import type { CID } from 'multiformats/cid'
 
 import { decodeNode, type DirectoryNode, type Link, UnixfsError, type UnixfsNode } from './decode-node.ts'
 import { ExpansionLimit } from './expansion-limit.ts'
 
 const GROUP_ENTRIES = 32
-const HASH_BITS = 64
 
 /** Reads and decodes a block. */
 export async function readNode(getBlock: GetBlock, cid: CID): Promise<UnixfsNode> {
@@ -57,50 +55,6 @@ export async function describeLink(getBlock: GetBlock, { name: bytes, cid, dagBy
     if (err instanceof UnixfsError) return { name, cid, kind: 'unknown', contentBytes: 0 }
     throw err
   }
-}
-
-/**
- * The CID at the end of a path. The path may also follow the fields of blocks such as dag-cbor.
- *
- * @param missing - makes the error for a name that does not exist below a CID.
- */
-export async function resolvePath(
-  getBlock: GetBlock,
-  root: CID,
-  names: readonly string[],
-  missing: (name: string, parent: CID) => Error,
-): Promise<CID> {
-  let cid = root
-  /** Defined while the path is inside a block. */
-  let value: unknown
-  for (const name of names) {
-    if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, Buffer.from(name))
-    else {
-      value ??= CODECS.get(cid.code)?.decode(await getBlock(cid))
-      const isFound = typeof value === 'object' && value !== null && Object.hasOwn(value, name)
-      value = isFound ? (value as Record<string, unknown>)[name] : undefined
-    }
-    if (value === undefined || value === null) throw missing(name, cid)
-    if (value instanceof CID) [cid, value] = [value as CID, undefined]
-  }
-  if (value !== undefined) throw missing(names.at(-1) ?? '', cid)
-  return cid
-}
-
-async function findEntry(getBlock: GetBlock, cid: CID, name: Buffer): Promise<CID | undefined> {
-  let node = await readNode(getBlock, cid)
-  for (let bits = HASH_BITS; node.kind === 'directory';) {
-    const entry = node.entries.find((each) => each.name.equals(name))
-    bits -= Math.log2(node.fanout || 1)
-    if (entry !== undefined || node.fanout === 0 || bits < 0) return entry?.cid
-    const position = Number(
-      (Buffer.from(murmur364.encode(name) as Uint8Array).readBigUint64BE() >> BigInt(bits)) % BigInt(node.fanout),
-    )
-    const shard = node.shards.find((each) => Number.parseInt(each.name.toString(), 16) === position)
-    if (shard === undefined) break
-    node = decodeShard(shard.cid, await getBlock(shard.cid))
-  }
-  return undefined
 }
 
 /** Why a file with this name would not stay in its directory. Undefined if the name is safe. */

@@ -1,0 +1,123 @@
+/**
+ * Finds the content that the address of a request names: `HOST/ipfs/CID/path`, `CID.ipfs.HOST/path`, or a path of a published domain.
+ *
+ * Browsers keep the data of each host name apart, so only the last two can run a web site without a sandbox.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/subdomain-gateway/
+ */
+import { cidFromText } from '@pinset/endpoints'
+import { InvalidRequestError, messageOf, NotFoundError } from '@pinset/interface'
+import { base36 } from 'multiformats/bases/base36'
+import type { CID } from 'multiformats/cid'
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
+
+import type { ApiResponse } from '../endpoint.ts'
+import { type ContentPath, contentPathFrom, namesFrom } from './content-path.ts'
+import { formatOf } from './formats.ts'
+import { redirect, refusal } from './responses.ts'
+
+/** What a request asks for, and at which kind of address. */
+export interface Target extends Pick<ContentPath, 'cid' | 'names'> {
+  /** `/ipfs/CID/path`, with the path as it is written in the URL. */
+  readonly url: string
+  /** `site`: a published domain, whose CID changes. `signed`: a link that opens only this path, and not the folders above it. */
+  readonly origin: 'path' | 'subdomain' | 'site' | 'signed'
+}
+
+type RequestHead = Pick<IncomingMessage, 'url' | 'headers'>
+
+/** Browsers know that these names mean their own machine. */
+const LOCAL_SITE = /^(b[a-z2-7]+)\.ipfs\.localhost(?::\d+)?$/u
+/** DNS limits each part of a host name. */
+const MAX_LABEL_CHARACTERS = 63
+const TOO_LONG = `CID incompatible with DNS label length limit of ${MAX_LABEL_CHARACTERS}; use a gateway without subdomains`
+
+/** The target of a request to a published domain whose current version is `cid`. @throws {InvalidRequestError} for a malformed path. */
+export function siteTarget(cid: CID, requestUrl = '/'): Target {
+  const [path = ''] = requestUrl.split('?', 1)
+  return { cid, names: namesFrom(path.split('/')), url: `/ipfs/${cid.toString()}${path}`, origin: 'site' }
+}
+
+/**
+ * The target of a request to the public gateway, or a redirect or an error that needs no content.
+ *
+ * `X-Forwarded-Host` changes only redirects. If it chose the content, a client could put any page into a shared cache.
+ *
+ * @param subdomainHosts - the names that have a subdomain for each CID, in lower case and without a port.
+ * @throws {NotFoundError} when the address names no content.
+ */
+export function locate(
+  { url = '/', headers }: RequestHead,
+  subdomainHosts: readonly string[],
+): Target | ApiResponse<never> {
+  const hasSubdomains = (host: string): boolean => subdomainHosts.includes(host.replace(/:\d+$/u, ''))
+  const [, label, parent = ''] = /^([^.]+)\.ipfs\.(.+)$/u.exec(headers.host?.toLowerCase() ?? '') ?? []
+  if (label !== undefined && hasSubdomains(parent))
+    return label.length > MAX_LABEL_CHARACTERS
+      ? refusal(400, TOO_LONG)
+      : { ...siteTarget(cidFromText(label), url), origin: 'subdomain' }
+  if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
+
+  const query = new URLSearchParams(searchOf(url))
+  const uri = url.startsWith('/ipfs/?') ? query.get('uri') : null
+  if (uri !== null) return redirect(301, pathOfUri(uri))
+  let path: ContentPath
+  try {
+    path = contentPathFrom(url)
+  } catch (error) {
+    return refusal(400, `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`)
+  }
+  const host = (firstOf(headers['x-forwarded-host']) || (headers.host ?? '')).toLowerCase()
+  // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.
+  const isDownload = ['raw', 'car', 'tar'].includes(formatOf(query, headers.accept) ?? '')
+  if (isDownload || !hasSubdomains(host)) return { ...path, origin: 'path' }
+  const labels = [path.cid.toV1().toString(), path.cid.toV1().toString(base36)]
+  const short = labels.find(({ length }) => length <= MAX_LABEL_CHARACTERS)
+  if (short === undefined) return refusal(400, TOO_LONG)
+  const scheme = firstOf(headers['x-forwarded-proto']) === 'https' ? 'https' : 'http'
+  return redirect(301, `${scheme}://${short}.ipfs.${host}/${belowRoot(path)}${searchOf(url)}`)
+}
+
+/** Whether this is an address such as `CID.ipfs.localhost:9094`. */
+export function isSite(host: string | undefined): boolean {
+  return LOCAL_SITE.test(host ?? '')
+}
+
+/** At the address of a site, every path belongs to the site. The API is not reachable there. */
+export function rewriteSiteUrl({ url = '/', headers }: IncomingMessage): string {
+  const cid = LOCAL_SITE.exec(headers.host ?? '')?.[1]
+  return cid === undefined ? url : `/ipfs/${cid}${url}`
+}
+
+/** The address of this content as a site of the API listener, if a browser has used the name `localhost`. Undefined for other clients. */
+export function siteAddressOf({ host = '', accept = '' }: IncomingHttpHeaders, path: ContentPath): string | undefined {
+  if (!/^localhost(?::\d+)?$/u.test(host) || !accept.includes('text/html')) return undefined
+  const label = path.cid.toV1().toString()
+  return label.length > MAX_LABEL_CHARACTERS ? undefined : `//${label}.ipfs.${host}/${belowRoot(path)}`
+}
+
+/** The query of a URL with its question mark, or the empty text. */
+export function searchOf(url = ''): string {
+  const at = url.indexOf('?')
+  return at === -1 ? '' : url.slice(at)
+}
+
+/** The path below the CID as it is written in the URL, without a slash at its beginning. */
+export function belowRoot({ url }: { readonly url: string }): string {
+  return url.split('/').slice(3).join('/')
+}
+
+/** Browsers send `ipfs://` addresses to their protocol handler in the option `uri`. */
+function pathOfUri(uri: string): string {
+  const { protocol, host = '', pathname = '', search = '' } = URL.parse(uri) ?? {}
+  if (protocol !== 'ipfs:') throw new InvalidRequestError('the option uri must begin with ipfs://')
+  return `/ipfs/${cidFromText(host).toString()}${pathname}${search}`
+}
+
+function firstOf(header: string | string[] | undefined): string {
+  return (
+    String(header ?? '')
+      .split(',', 1)[0]
+      ?.trim() ?? ''
+  )
+}

@@ -1,0 +1,124 @@
+/** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
+import { CODECS, type GetBlock } from '@pinset/dag'
+import { bytesText, countText, numberText } from '@pinset/model'
+import { describeLink, type DirectoryNode, type Link, readEntries } from '@pinset/unixfs'
+import { CID } from 'multiformats/cid'
+
+import type { Target } from './addresses.ts'
+
+/** Increase this number when a page changes. Browsers keep pages with the same version. */
+export const PAGE_VERSION = 3
+export const PAGE_HEADERS = {
+  'content-type': 'text/html; charset=utf-8',
+  'content-security-policy': "default-src 'none'; style-src 'unsafe-inline'",
+}
+
+/** Each row of a listing needs a block. A larger directory has several pages. */
+const MAX_ROWS = 1000
+const MAX_FIELD_DEPTH = 8
+const MAX_FIELD_CHARACTERS = 256
+const STYLE = `body{font:1rem/1.5 system-ui,sans-serif;max-width:56rem;margin:2rem auto;padding:0 1rem;overflow-wrap:anywhere}
+h1{font-size:1.5rem;margin:0}a{color:light-dark(#0b57d0,#8ab4f8);text-decoration:none}a:hover{text-decoration:underline}
+nav,th,td+td{color:light-dark(#555,#aaa)}nav{font-size:.875rem}p a+a{margin-left:1.5rem}
+table{width:100%;border-collapse:collapse}th,td{padding:.4rem .5rem;text-align:left;border-bottom:1px solid #8884}tr:hover td{background:#8881}
+.files :is(th,td):last-child{text-align:right;white-space:nowrap;font-variant-numeric:tabular-nums}`
+
+/**
+ * One page of the entries of a directory.
+ *
+ * @param query - `page` counts from 1. `filename` names a folder whose path has no name.
+ */
+export async function* directoryPage(
+  getBlock: GetBlock,
+  directory: { readonly cid: CID; readonly node: DirectoryNode },
+  target: Target,
+  query: URLSearchParams,
+): AsyncGenerator<Uint8Array> {
+  const name = target.names.at(-1) ?? query.get('filename') ?? ''
+  const page = Math.max(1, Number.parseInt(query.get('page') ?? '', 10) || 1)
+  const [first, end] = [(page - 1) * MAX_ROWS, page * MAX_ROWS]
+  const named = name === '' ? {} : { filename: name }
+  const archive = name === '' ? {} : { filename: `${name}.tar` }
+  const download = target.origin === 'site' ? '' : queryLink('Download everything', { format: 'tar', ...archive })
+  // The beginning is sent with the first rows, so that an early error has its status.
+  let html =
+    `${heading(`Index of ${name || '/'}`, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
+    (target.names.length > 0 ? '<tr><td><a href="../">../</a><td>\n' : '')
+  let seen = 0
+  for await (const links of readEntries(getBlock, directory)) {
+    const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
+    seen += links.length
+    if (seen > first) {
+      yield Buffer.from(html + (await Promise.all(shown.map((link) => entryRow(getBlock, link)))).join(''))
+      html = ''
+    }
+    if (seen > end) break
+  }
+  const count = page === 1 && seen <= end ? countText(seen, 'entry', 'entries') : `Page ${numberText(page)}`
+  const previous = page > 1 ? queryLink('Previous page', { ...named, page: String(page - 1) }) : ''
+  const next = seen > end ? queryLink('Next page', { ...named, page: String(page + 1) }) : ''
+  yield Buffer.from(`${html}</table><p>${count}</p><p>${previous}${next}</p></html>\n`)
+}
+
+/** The fields of a DAG-JSON or DAG-CBOR block, with links to other blocks. */
+export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Array {
+  const codec = CODECS.get(cid.code)
+  const rows: string[] = []
+  try {
+    for (const row of fieldRows(codec?.decode(block), [])) if (rows.push(row) > MAX_ROWS) break
+  } catch {
+    rows.push('<tr><td colspan="2">The block does not match its codec.\n')
+  }
+  const rest = rows.length > MAX_ROWS ? '<p>Download the block to see its other fields.</p>' : ''
+  return Buffer.from(
+    `${heading(`${codec?.name.toUpperCase()} block, ${bytesText(block.length)}`, target)}` +
+      `<p>${queryLink('Download this block', { download: 'true' })}${queryLink('Download with all linked blocks', { format: 'car' })}</p>` +
+      `<table><tr><th>Field<th>Value\n${rows.slice(0, MAX_ROWS).join('')}</table>${rest}</html>\n`,
+  )
+}
+
+function heading(title: string, { cid, names, origin }: Target): string {
+  // The root of a site changes, and the ETag of this page does not. A signed link may not open the folders above it.
+  const steps = [origin === 'site' ? 'Home' : cid.toString(), ...names].map((name, depth) =>
+    origin === 'signed' || depth === names.length || names.length - depth > MAX_FIELD_DEPTH
+      ? escaped(name)
+      : `<a href="${'../'.repeat(names.length - depth)}">${escaped(name)}</a>`,
+  )
+  return (
+    `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
+    `<meta name="viewport" content="width=device-width"><title>${escaped(title)}</title><style>${STYLE}</style>` +
+    `<h1>${escaped(title)}</h1><nav>${steps.join(' / ')}</nav>`
+  )
+}
+
+async function entryRow(getBlock: GetBlock, link: Link): Promise<string> {
+  const { name, kind, contentBytes } = await describeLink(getBlock, link)
+  const slash = kind === 'directory' ? '/' : ''
+  const size = { file: bytesText(contentBytes), directory: bytesText(link.dagBytes), symlink: 'link', unknown: '' }[
+    kind
+  ]
+  return `<tr><td><a href="./${encodeURIComponent(name)}${slash}">${escaped(name)}${slash}</a><td>${size}\n`
+}
+
+function* fieldRows(value: unknown, names: readonly string[]): Generator<string> {
+  const row = (html: string): string => `<tr><td>${escaped(names.join('/'))}<td>${html}\n`
+  if (value instanceof CID) {
+    const path = names.map((name) => `${encodeURIComponent(name.toWellFormed())}/`).join('')
+    yield row(`<a href="./${path}">${shortened(value.toString())}</a>`)
+  } else if (value instanceof Uint8Array) yield row(bytesText(value.length))
+  else if (typeof value !== 'object' || value === null) yield row(escaped(shortened(String(value))))
+  else if (names.length >= MAX_FIELD_DEPTH) yield row('…')
+  else for (const [name, field] of Object.entries(value)) yield* fieldRows(field, [...names, shortened(name)])
+}
+
+function queryLink(text: string, options: Readonly<Record<string, string>>): string {
+  return `<a href="?${escaped(new URLSearchParams(options).toString())}">${text}</a>`
+}
+
+function shortened(text: string): string {
+  return text.length > MAX_FIELD_CHARACTERS ? `${text.slice(0, MAX_FIELD_CHARACTERS)}…` : text
+}
+
+function escaped(text: string): string {
+  return text.replaceAll(/[&<>"']/gu, (character) => `&#${character.charCodeAt(0)};`)
+}

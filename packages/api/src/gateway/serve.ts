@@ -1,0 +1,358 @@
+/**
+ * The gateway: turns a request for a CID and a path into a response. It reads only blocks that the CID links to.
+ *
+ * - A pinned web page may be hostile. Unless it has a host name of its own, it runs in a sandbox, in which some pages lack functions.
+ * - Browsers must not guess types, so a picture or a text never runs as a page.
+ *
+ * @see https://specs.ipfs.tech/http-gateways/path-gateway/
+ */
+import { DAG_PB, type GetBlock, RAW } from '@pinset/dag'
+import { type DagReader, InvalidRequestError, type IpfsContent, IpfsError, NotFoundError } from '@pinset/interface'
+import {
+  type DirectoryNode,
+  type FileNode,
+  readFile,
+  readNode,
+  UnixfsError,
+  type UnixfsNode,
+  type WalkedPath,
+  walkPath,
+  writeTar,
+} from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import type { IncomingMessage } from 'node:http'
+
+import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
+import { belowRoot, searchOf, type Target } from './addresses.ts'
+import { carResponse } from './car.ts'
+import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
+import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
+import { blockPage, directoryPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
+import { applyRedirects } from './redirects-file.ts'
+import { bytesResponse, disposition, notModified, redirect, refusal, type TaggedHeaders } from './responses.ts'
+
+const SANDBOX = 'sandbox allow-scripts allow-popups allow-popups-to-escape-sandbox allow-downloads'
+/** The header `Cache-Control` for content, and for pages that the gateway writes. */
+const CACHING = {
+  public: {
+    content: 'public, max-age=29030400, immutable',
+    page: 'public, max-age=604800, stale-while-revalidate=2678400',
+  },
+  // A shared cache would give the content to clients without a token (RFC 9111, section 3.5).
+  private: { content: 'private, max-age=29030400, immutable', page: 'private, no-cache' },
+  // Clients ask again each time, so they see a new version or a rollback at once.
+  site: { content: 'no-cache', page: 'no-cache' },
+}
+/** An error in this first part of a tar archive has an HTTP status. A later one closes the connection. */
+const TAR_START_BYTES = 65_536
+const MAX_ROOTS = 32
+
+export interface Policy {
+  /** Anybody may read the content, so shared caches may keep it. */
+  readonly isPublic: boolean
+}
+
+/** One request, with everything that its response depends on. */
+interface Exchange extends Policy {
+  readonly raw: IncomingMessage
+  readonly target: Target
+  readonly getBlock: GetBlock
+  /** Empty for a site, because all options belong to its pages. */
+  readonly query: URLSearchParams
+  readonly format: Format | undefined
+}
+
+/** The end of a path. `status` is not 200 for an error page of a site. */
+interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
+  readonly name: string
+  readonly status: number
+}
+
+/**
+ * Responds to a GET or HEAD request. If the response is a stream, the caller must begin to read it, because its end closes the reader.
+ *
+ * @throws {NotFoundError} when `content` refuses the CID, or the path does not exist.
+ * @throws {IpfsError} when the content is damaged, or does not arrive.
+ */
+export async function serve(
+  { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
+  target: Target,
+  content: Pick<IpfsContent, 'open'>,
+  { isPublic }: Policy,
+): Promise<ApiResponse<never>> {
+  const isSite = target.origin === 'site'
+  const offline = !isSite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
+  const query = new URLSearchParams(isSite ? '' : searchOf(raw.url))
+  const format = isSite ? undefined : formatOf(query, raw.headers.accept)
+  // The scope of such a service worker would be the content of all CIDs.
+  if (raw.headers['service-worker'] === 'script' && !hasOwnOrigin(target) && target.names.length === 0)
+    throw new InvalidRequestError('a service worker must be in a folder; add the folder that contains it')
+  let reader: DagReader | undefined
+  try {
+    reader = await content.open(target.cid, { offline, signal })
+    const response = await respond({ raw, target, getBlock: reader.getBlock, query, format, isPublic })
+    if (response.kind !== 'bytes') return response
+    const chunks = closing(reader, response.chunks)
+    reader = undefined
+    return { ...response, chunks }
+  } catch (error) {
+    if (offline && (error as { readonly code?: unknown }).code === 'ERR_NOT_FOUND')
+      return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
+    throw withStatus(error)
+  } finally {
+    reader?.[Symbol.dispose]()
+  }
+}
+
+async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
+  const { target, getBlock, format } = exchange
+  if (format === 'car' && target.origin !== 'signed') return await car(exchange, target)
+  const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
+  const found = { cid, cids, name: target.names.at(-1) ?? '', status: 200 }
+  if (kind === 'missing') return await missing(exchange, target.names[cids.length - 1] ?? '')
+  if (kind === 'field') return refusal(501, 'this path ends inside of a block; ask for the whole block')
+  // The blocks on the path would show the other entries of the folders above the link.
+  if (format === 'car') return await car(exchange, { cid, names: [] })
+  if (format === 'tar') return await tar(exchange, found)
+  return format === 'raw' ? await block(exchange, found, format) : await entry(exchange, found)
+}
+
+/** The response for a path that does not exist. Only a site with a host name of its own can change it. */
+async function missing(exchange: Exchange, name: string): Promise<ApiResponse<never>> {
+  const { raw, target, getBlock, format } = exchange
+  const isForPage = hasOwnOrigin(target) && (format === undefined || format === 'json')
+  const request = { names: target.names, search: searchOf(raw.url) }
+  const outcome = isForPage ? await applyRedirects(getBlock, target.cid, request) : undefined
+  if (outcome?.kind === 'invalid') return refusal(500, `could not parse _redirects: ${outcome.reason}`)
+  if (outcome?.kind === 'redirect') return redirect(outcome.status, outcome.location)
+  if (outcome?.kind === 'page') {
+    const { names, status } = outcome
+    const { kind, cid, cids } = await walkPath(getBlock, target.cid, names)
+    const found = { cid, cids, name: names.at(-1) ?? '', status }
+    const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
+    if (node?.kind === 'file') return await file(exchange, found, node)
+    const index = node?.kind === 'directory' ? await indexOf(getBlock, cid) : undefined
+    if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
+  }
+  throw new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
+}
+
+/** A file, a directory, or a block of JSON or CBOR. */
+async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
+  const { raw, target, getBlock, query, format } = exchange
+  const { code } = found.cid
+  const formats = CODEC_FORMATS.get(code)
+  // Many clients of files accept JSON, although they take any type.
+  const isFile = (code === RAW || code === DAG_PB) && format !== 'dag-json' && format !== 'dag-cbor'
+  if (isFile) {
+    const node = await readNode(getBlock, found.cid)
+    return node.kind === 'directory' ? await directory(exchange, found, node) : await file(exchange, found, node)
+  }
+  if (formats === undefined || !formats.includes(format ?? formats[0]))
+    return refusal(
+      format === undefined ? 501 : 406,
+      `the gateway does not convert blocks of the codec 0x${code.toString(16)}; get the block with ?format=raw`,
+    )
+  const isBrowser = format === undefined && raw.headers.accept?.includes('text/html') === true
+  if (!isBrowser || formats.length === 1 || target.origin === 'site' || isDownload(query))
+    return await block(exchange, found, format ?? formats[0])
+  if (!target.url.endsWith('/')) return addSlash(exchange)
+  const headers = pageHeaders(exchange, found, 'DagIndex')
+  const bytes = blockPage(found.cid, await getBlock(found.cid), target)
+  return notModified(raw.headers, headers) ?? { kind: 'buffer', status: 200, headers, bytes }
+}
+
+async function directory(exchange: Exchange, found: Found, node: DirectoryNode): Promise<ApiResponse<never>> {
+  const { raw, target, getBlock } = exchange
+  if (!target.url.endsWith('/')) return addSlash(exchange)
+  const index = await indexOf(getBlock, found.cid)
+  // The option `filename` names the folder, and not its page.
+  if (index !== undefined)
+    return await file({ ...exchange, query: new URLSearchParams() }, { ...found, name: 'index.html' }, index)
+  const headers = pageHeaders(exchange, found, 'DirIndex')
+  const chunks = directoryPage(getBlock, { cid: found.cid, node }, target, new URLSearchParams(searchOf(raw.url)))
+  return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
+}
+
+async function indexOf(getBlock: GetBlock, directoryCid: CID): Promise<FileNode | undefined> {
+  const { kind, cid } = await walkPath(getBlock, directoryCid, ['index.html'])
+  const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
+  return node?.kind === 'file' ? node : undefined
+}
+
+/** The content of a symbolic link is its target. The gateway does not follow it. */
+async function file(
+  exchange: Exchange,
+  found: Found,
+  node: Exclude<UnixfsNode, DirectoryNode>,
+): Promise<ApiResponse<never>> {
+  const { raw, target, getBlock, query } = exchange
+  const name = query.get('filename') || found.name
+  const headers = headersOf(exchange, found, `"${found.cid.toString()}"`)
+  headers['content-type'] =
+    node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await sniffed(getBlock, node)))
+  // For all types, because PDF files can send forms too.
+  if (!hasOwnOrigin(target)) headers['content-security-policy'] = SANDBOX
+  if (isDownload(query) || query.has('filename'))
+    Object.assign(headers, disposition(isDownload(query) ? 'attachment' : 'inline', name))
+  // A rollback of a site makes the date older, so caches must not compare dates.
+  const date =
+    node.mtimeSeconds === undefined || target.origin === 'site' ? undefined : new Date(node.mtimeSeconds * 1000)
+  if (date !== undefined && date.getTime() > 0) headers['last-modified'] = date.toUTCString()
+  const body = node.kind === 'symlink' ? fileOf(node.target) : node
+  return bytesResponse(raw, { getBlock, file: body }, headers, found.status)
+}
+
+/** One block, unchanged. */
+async function block(exchange: Exchange, found: Found, format: Format): Promise<ApiResponse<never>> {
+  const { raw, getBlock, query } = exchange
+  const cid = found.cid.toString()
+  const extension = format === 'raw' ? 'bin' : format.replace('dag-', '')
+  const type = extension === 'json' && !isDownload(query) ? 'inline' : 'attachment'
+  const headers = {
+    ...headersOf(exchange, found, `"${cid}.${format}"`),
+    ...locationOf(exchange),
+    ...disposition(type, query.get('filename') || `${cid}.${extension}`),
+    'content-type': FORMAT_TYPES[format],
+  }
+  return bytesResponse(raw, { getBlock, file: fileOf(await getBlock(found.cid)) }, headers)
+}
+
+async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
+  const { raw, getBlock, query } = exchange
+  const name = found.name || found.cid.toString()
+  const headers = {
+    ...headersOf(exchange, found, `W/"${found.cid.toString()}.x-tar"`),
+    ...locationOf(exchange),
+    ...disposition('attachment', query.get('filename') || `${name}.tar`),
+    'content-type': FORMAT_TYPES.tar,
+    'x-pinset-dag-size': String((await readNode(getBlock, found.cid)).dagBytes),
+  }
+  // The name is a part of each path in the archive, and comes from the client.
+  const top = /^\.\.?$|[/\0]/u.test(name) ? found.cid.toString() : name
+  const chunks = withStart(writeTar(getBlock, found.cid, top))
+  return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
+}
+
+async function car(exchange: Exchange, { cid, names }: Pick<Target, 'cid' | 'names'>): Promise<ApiResponse<never>> {
+  const { raw, target, getBlock, query } = exchange
+  const archive = await carResponse({ root: cid, names, search: query, accept: raw.headers.accept ?? '' }, getBlock)
+  const headers = {
+    ...headersOf(exchange, { cids: [cid] }, ''),
+    ...archive.headers,
+    ...locationOf(exchange),
+    ...disposition('attachment', query.get('filename') || `${target.names.at(-1) ?? cid.toString()}.car`),
+  }
+  return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks: archive.chunks }
+}
+
+function headersOf(
+  { target, isPublic }: Exchange,
+  { cids }: Pick<Found, 'cids'>,
+  etag: string,
+  kind: 'content' | 'page' = 'content',
+): Record<string, string> & { etag: string } {
+  const { origin, url } = target
+  const caching = CACHING[origin === 'site' ? 'site' : isPublic ? 'public' : 'private']
+  const headers: Record<string, string> & { etag: string } = {
+    etag,
+    'cache-control': caching[kind],
+    'x-content-type-options': 'nosniff',
+    'x-ipfs-path': url,
+  }
+  if (origin !== 'site') headers['vary'] = 'accept'
+  // Proxies refuse long headers. A signed link must not tell the CIDs of the folders above it.
+  if (origin !== 'signed' && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
+  return headers
+}
+
+function pageHeaders(exchange: Exchange, found: Found, kind: 'DirIndex' | 'DagIndex'): TaggedHeaders {
+  const etag = `"${kind}-${PAGE_VERSION}_CID-${found.cid.toString()}"`
+  return { ...headersOf(exchange, found, etag, 'page'), ...PAGE_HEADERS }
+}
+
+/** If the header `Accept` has chosen the format, caches learn the address that always has this format. */
+function locationOf(exchange: Exchange): ResponseHeaders {
+  const { query, format, raw } = exchange
+  if (format === undefined || query.get('format') === format) return {}
+  const explicit = new URLSearchParams(query)
+  explicit.set('format', format)
+  const accepted = format === 'car' ? (raw.headers.accept ?? '') : ''
+  for (const [, name, value = ''] of accepted.matchAll(/;\s*(version|order|dups)=(\w+)/gu))
+    if (!explicit.has(`car-${name}`)) explicit.set(`car-${name}`, value)
+  return { 'content-location': `${ownPath(exchange)}?${explicit.toString()}` }
+}
+
+/** Relative links in a page need an address that ends with a slash. Browsers follow the redirect; the message is for other clients. */
+function addSlash(exchange: Exchange): ApiResponse<never> {
+  const location = `${ownPath(exchange)}/${searchOf(exchange.raw.url)}`
+  const headers = { location, 'cache-control': 'no-store', 'x-pinset-error': 'ERR_INVALID_REQUEST' }
+  const text = JSON.stringify({ code: 301, message: 'this is a directory; give the path of a file in it' })
+  return { kind: 'text', status: 301, headers, text }
+}
+
+/** The path of the request, for a header. At the API it is relative, because a signature or the sub-path of a proxy may come before it. */
+function ownPath({ target, isPublic }: Exchange): string {
+  // A browser would take a path that begins with two slashes or a backslash for another host.
+  if (hasOwnOrigin(target)) return `/${belowRoot(target).replaceAll('\\', '%5C')}`.replace(/^\/+/u, '/')
+  return isPublic ? target.url : `./${target.url.split('/').at(-1)}`
+}
+
+function hasOwnOrigin({ origin }: Target): boolean {
+  return origin === 'subdomain' || origin === 'site'
+}
+
+function isDownload(query: URLSearchParams): boolean {
+  return query.get('download') === 'true'
+}
+
+function fileOf(data: Uint8Array): FileNode {
+  const bytes = data.length
+  return {
+    kind: 'file',
+    data,
+    parts: [],
+    bytes,
+    blockBytes: bytes,
+    dagBytes: bytes,
+    mode: undefined,
+    mtimeSeconds: undefined,
+  }
+}
+
+/** Looks only at the first block, so that a range of the file needs no other blocks. */
+async function sniffed(getBlock: GetBlock, node: FileNode): Promise<string> {
+  for await (const chunk of readFile(getBlock, node, { start: 0, end: SAMPLE_BYTES })) return await typeOfContent(chunk)
+  return await typeOfContent(new Uint8Array())
+}
+
+/** Joins the first chunks, up to `TAR_START_BYTES`. */
+async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const start: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of chunks) {
+    if (bytes >= TAR_START_BYTES) yield chunk
+    else {
+      start.push(chunk)
+      bytes += chunk.length
+      if (bytes >= TAR_START_BYTES) yield Buffer.concat(start.splice(0))
+    }
+  }
+  if (start.length > 0) yield Buffer.concat(start)
+}
+
+async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    yield* chunks
+  } catch (error) {
+    throw withStatus(error)
+  } finally {
+    reader[Symbol.dispose]()
+  }
+}
+
+function withStatus(error: unknown): unknown {
+  return error instanceof UnixfsError
+    ? new IpfsError(`The content cannot be read: ${error.message}`, { cause: error })
+    : error
+}
