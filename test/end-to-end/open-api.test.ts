@@ -52,6 +52,9 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('verifyContent', `?cids=${cid}`)
   await ask('pin', `${cidOf('d')}?name=a&new-version=true`)
   const { id } = JSON.parse(await ask('rollback', '?name=a')) as { id: string }
+  await ask('publish', 'www.example.org?name=a')
+  await ask('domains')
+  await ask('unpublish', 'www.example.org')
   await ask('changeRequest', `${id}?meta-colour=red`)
   await ask('prune', '?name=a&keep=2')
   await ask('rmRequest', id)

@@ -21,6 +21,7 @@ const ALWAYS = new Set([
   '/openapi.json',
   '/metrics',
   '/users',
+  '/domains',
   '/invitations',
   '/users/me',
   '/token',

@@ -9,6 +9,8 @@ import { cidOf, cidText, type FakeCluster, PEERS } from './fake-cluster.ts'
 /** The content of the only file. */
 const CONTENT = 'A'
 
+const DOMAIN = 'www.example.org'
+
 /** The newer of two versions. */
 const SAMPLE = { ...DEFAULT_PIN_OPTIONS, owner: '', name: 'site', createdMs: Date.UTC(2025, 0) }
 
@@ -26,6 +28,7 @@ export async function prepareForSamples(cluster: FakeCluster): Promise<void> {
   }
   await cluster.users.add({ name: 'alice', scope: 'read', expireAtMs: null })
   await cluster.invitations.create({ name: 'alice', expireAtMs: Date.now() + 60_000, mayBeAway: false })
+  await cluster.domains.publish({ domain: DOMAIN, owner: '', name: SAMPLE.name })
   cluster.calls.length = 0
 }
 
@@ -35,7 +38,15 @@ export async function sampleRequest(endpoint: RouteDefinition, isFull = false): 
   const name = NAMES[endpoint.path] ?? 'alice'
   const [, , signature = ''] = signedPath('token-of-alice', await cidOf(CONTENT), Date.now() + 60_000).split('/')
   const id = requestIdOf({ ...SAMPLE, cid: await cidOf(CONTENT) })
-  const values: Readonly<Record<string, string>> = { cid, peer: PEERS[1], name, id, signature, '*': cid }
+  const values: Readonly<Record<string, string>> = {
+    cid,
+    domain: DOMAIN,
+    peer: PEERS[1],
+    name,
+    id,
+    signature,
+    '*': cid,
+  }
   const path = endpoint.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams()
   for (const [name, option] of Object.entries(endpoint.query))

@@ -16,6 +16,7 @@ import { leaveCommand } from './commands/leave.ts'
 import { linkCommand } from './commands/link.ts'
 import { idCommand, peersCommand } from './commands/peers.ts'
 import { pinCommand } from './commands/pin.ts'
+import { publishCommand, unpublishCommand } from './commands/publish.ts'
 import { catCommand, getCommand, lsCommand } from './commands/read.ts'
 import { rebalanceCommand } from './commands/rebalance.ts'
 import { removeCommand } from './commands/remove.ts'
@@ -78,6 +79,8 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       lsCommand(context),
       catCommand(context),
       linkCommand(context),
+      publishCommand(context),
+      unpublishCommand(context),
       duCommand(context),
       example(removeCommand(context), 'pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3').alias(
         'remove',

@@ -21,7 +21,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   api: {
     hides: `
       unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility pins countPins getPin statusAll status recover recoverAll
-      usage exportRequests requests names changeRequest rmRequest prune rollback file signedFile list blocks
+      usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
     refuses: 'metrics',
@@ -58,6 +58,7 @@ const { '': folder = '', 'hush.txt': file = '' } = await peer.add('bob', 'name=h
   'hush.txt': 'hush',
 })
 await ask('bob', `POST /pins/${file}?name=hush-file&meta-hush=hush&visibility=public`)
+await cluster.domains.publish({ domain: 'hush.example.org', owner: 'bob', name: 'hush-file' })
 const unknown = await cidText('nobody pins this')
 const requestsOfBob = async () =>
   (await cluster.find([CID.parse(file), CID.parse(folder)])).records.map((record) =>

@@ -32,7 +32,7 @@ import {
 import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { addedText, commandText, requestText, versionText, visibleJson } from '../output/format.ts'
-import { noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
+import { noteDomains, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
 import { pinnedOn } from '../output/status-list.ts'
 import { wrapped } from '../output/table.ts'
 import { SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
@@ -162,6 +162,14 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
     const which = added.length === 1 ? [first.name || first.root.cid.toString()] : []
     const status = commandText('status', context.options.owner, ...which)
     context.note(flags.pin ? `${text}; ${status} shows which peers have it` : `${text}; not pinned`)
+  }
+  if (flags.pin && isForPerson(context, flags)) {
+    const owner = await names.owner()
+    await noteDomains(
+      context,
+      client,
+      added.map(({ name }) => ({ owner, name })),
+    )
   }
   failIfIncomplete(total)
 }

@@ -167,7 +167,7 @@ async function valuesOf(
   if (placeholder.endsWith('<setting>'))
     return ALL_SETTINGS.map(({ name, about }) => ({ value: name, description: about }))
   const isPeer = /<peers?>$/u.test(placeholder)
-  if (!isPeer && !/<(?:pins?|old|owner)\b[^>]*>$/u.test(placeholder)) return []
+  if (!isPeer && !/<(?:pins?|old|owner|domain)\b[^>]*>$/u.test(placeholder)) return []
   const found = new Map<string, string>()
   try {
     const signal = AbortSignal.timeout(MAX_WAIT_MS)
@@ -175,6 +175,12 @@ async function valuesOf(
     if (isPeer) {
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))
+    }
+    if (placeholder.endsWith('<domain>')) {
+      const domains: Suggestion[] = []
+      for await (const { domain, name } of client.domains({ signal }))
+        domains.push({ value: domain, description: name })
+      return domains
     }
     const name = /^(.+)@\d*$/su.exec(current)?.[1]
     if (name !== undefined)

@@ -11,7 +11,7 @@ import type { PinFlags } from '../options/arguments.ts'
 import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags } from '../options/arguments.ts'
 import { type FoundPin, PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
-import { noteNewExpiry, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
+import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
 
 interface SetFlags extends PinFlags {
   readonly mode?: Pin['mode']
@@ -59,6 +59,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     const others = (await names.requests({ cid: request.cid })).filter(({ id }) => !before.some((own) => own.id === id))
     noteStronger(context, flags, request, others)
   }
+  await noteDomains(context, client, changed)
   const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
   if (flags.private !== true || stillPublic[0] === undefined) return
   const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)

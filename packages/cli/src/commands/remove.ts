@@ -12,6 +12,7 @@ import { keepOption, ownerOption } from '../options/arguments.ts'
 import { parseContent, someOf, tryParse } from '../options/names.ts'
 import { type FoundName, PinNames } from '../options/pin-names.ts'
 import { commandText, quoted, requestText, versionText } from '../output/format.ts'
+import { noteDomains } from '../output/pin-notes.ts'
 import { requestToPin, waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
 
 /** How long the command waits for the verification of a successor, without `--wait`. */
@@ -87,6 +88,11 @@ class Remover {
     }
     const staying = keep === undefined && successor === undefined ? new Set() : await this.#waitForRelease(removed)
     for (const each of removed) if (!staying.has(each)) await this.#report(each)
+    await noteDomains(
+      this.#context,
+      this.#client,
+      removed.flatMap(({ requests }) => requests),
+    )
   }
 
   /** Finds all pins before one is removed, so that a wrong name changes nothing. Returns each request once. */

@@ -11,6 +11,7 @@ import { example, ifNewestOption, ownerOption } from '../options/arguments.ts'
 import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { dateText, untilText, versionText, visible } from '../output/format.ts'
+import { noteDomains } from '../output/pin-notes.ts'
 import type { Column } from '../output/table.ts'
 import { blockTimeoutOption } from './read.ts'
 
@@ -33,7 +34,8 @@ export function versionsCommand(context: Context): Command {
 }
 
 async function listVersions(context: Context, text: string): Promise<void> {
-  const names = new PinNames(context, await context.client())
+  const client = await context.client()
+  const names = new PinNames(context, client)
   const { request, versions } = await names.findVersions(text)
   const oldestFirst = versions.toReversed()
   if (context.json) {
@@ -55,6 +57,7 @@ async function listVersions(context: Context, text: string): Promise<void> {
     `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
   ]
   context.note(`${name} ${facts.filter(Boolean).join(', and ')}`)
+  await noteDomains(context, client, [request])
 }
 
 function remarksOn(version: ListedRequest, older: readonly ListedRequest[]): string {
@@ -120,6 +123,7 @@ async function rollback(
   await context.print(request, LISTED_REQUEST.write, () =>
     visible(visibilityOf(request) === 'public' ? `${result}; it is public` : result),
   )
+  await noteDomains(context, client, [request])
 }
 
 function versionNumber(text: string): number {

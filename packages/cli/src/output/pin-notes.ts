@@ -1,10 +1,11 @@
 /** Tells people when a pin is not what they may expect. */
-import type { ListedRequest } from '@pinset/client'
-import type { Pin } from '@pinset/interface'
+import type { DomainStatus, ListedRequest, PinsetClient } from '@pinset/client'
+import type { OwnedName, Pin } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
+import { someOf } from '../options/names.ts'
 import { commandText, dateText, replicationText, requestText, versionText } from './format.ts'
 
 /** A CID may have the requests of thousands of owners. */
@@ -102,4 +103,32 @@ function durationText(milliseconds: number): string {
   const units = { d: 86_400_000, h: 3_600_000, m: 60_000 }
   const [unit, length] = Object.entries(units).find(([, each]) => milliseconds % each === 0) ?? ['s', 1000]
   return `${milliseconds / length}${unit}`
+}
+
+/** Says what the visitors of these names get now. It never fails, because the command has done its work. */
+export async function noteDomains(context: Context, client: PinsetClient, names: readonly OwnedName[]): Promise<void> {
+  if (context.json) return
+  for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
+    const domains: DomainStatus[] = []
+    try {
+      if (name !== '')
+        for await (const each of client.domains({ owner, name, signal: context.signal })) domains.push(each)
+    } catch {
+      return
+    }
+    const [first, ...others] = domains
+    if (first !== undefined) context.note(domainsText(first, others))
+  }
+}
+
+/** For example `www.example.org serves site@3`. @param others - more domains of the same name. */
+export function domainsText(
+  { domain, name, served, problem }: DomainStatus,
+  others: readonly DomainStatus[] = [],
+): string {
+  const subject =
+    others.length === 0
+      ? `${domain} serves`
+      : `${someOf([domain, ...others.map((each) => each.domain)]).join(', ')} serve`
+  return `${subject} ${served === null ? 'nothing' : versionText({ name, ...served })}${problem && `, because ${problem}`}`
 }

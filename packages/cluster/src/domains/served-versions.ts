@@ -167,7 +167,7 @@ function msUntilExpiry(version: ListedRequest | undefined): number {
 
 /** @param usable - the newest version that could be served if it had copies. */
 function problemOf(...[newest, usable, chosen]: readonly (ListedRequest | undefined)[]): string {
-  if (newest === undefined) return 'the name has no version; add one, and publish it again'
+  if (newest === undefined) return 'the name has no version; add one and publish it again, or unpublish the domain'
   if (usable !== undefined && visibilityOf(usable) === 'private')
     return `version ${usable.version} is private; publish the name again to make it public`
   if (chosen !== usable) return `version ${usable?.version} does not have enough verified copies yet`

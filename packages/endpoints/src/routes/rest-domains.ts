@@ -8,7 +8,8 @@ import { format } from '../format.ts'
 import { VERSION_OPTIONS } from '../options/pin-options.ts'
 import { about, FLAG, TEXT } from '../parameter.ts'
 
-const DOMAIN = format<DomainStatus>(
+/** A domain, and what the asked peer serves there. */
+export const DOMAIN = format<DomainStatus>(
   z.object({
     domain: text,
     owner: text,

@@ -1,0 +1,164 @@
+/** `pinset publish` and `pinset unpublish`. */
+import type { DomainStatus, PeerInfo, PinsetClient } from '@pinset/client'
+import { DOMAIN } from '@pinset/endpoints'
+import { ownerToName, visibilityOf } from '@pinset/model'
+import { Command } from 'commander'
+import type { CID } from 'multiformats/cid'
+
+import { CommandError } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { collected, example, ownerOption } from '../options/arguments.ts'
+import { someOf } from '../options/names.ts'
+import { PinNames } from '../options/pin-names.ts'
+import { commandText, visible } from '../output/format.ts'
+import { domainsText } from '../output/pin-notes.ts'
+import type { Column } from '../output/table.ts'
+
+const COLUMNS: readonly Column[] = [
+  { title: 'DOMAIN', least: 30 },
+  { title: 'NAME', least: 12 },
+  { title: 'VERSION', least: 7 },
+  { title: 'OWNER', least: 5 },
+  { title: '', least: 40 },
+]
+/** A larger folder is not checked. */
+const MAX_CHECKED_ENTRIES = 2000
+const CHECK_WAIT_MS = 5000
+/** People do not see these files in their folders, and they often have secrets. */
+const SECRET_NAME = /^\.(?:git|env(?:\..+)?|ssh|npmrc|htpasswd)$/u
+const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/u
+
+interface PublishFlags {
+  readonly domain?: readonly string[]
+  readonly replace?: boolean
+}
+
+export function publishCommand(context: Context): Command {
+  const command = new Command('publish')
+    .description(
+      'Serve a name as a web site under a domain. The site follows the newest version, and everybody can read it. Without arguments, list the domains.',
+    )
+    .summary('Serve a name as a web site')
+    .argument('[pin]', 'the name')
+    .option('--domain <domain>', 'a host name, such as www.example.org or site.localhost; may be repeated', collected)
+    .option('--replace', 'also if the domain serves another name')
+    .addOption(ownerOption())
+    .action(async (name: string | undefined, flags: PublishFlags) => {
+      if (name !== undefined) return await publish(context, name, flags)
+      if (flags.domain !== undefined || flags.replace === true)
+        throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
+      await listDomains(context)
+    })
+  return example(command, 'pinset publish site --domain www.example.org --domain example.org', 'pinset publish')
+}
+
+export function unpublishCommand(context: Context): Command {
+  const command = new Command('unpublish')
+    .description('Stop serving a domain. The versions of its name stay pinned and public.')
+    .summary('Stop serving a domain')
+    .argument('<domain>', 'the host name')
+    .action((domain: string) => unpublish(context, domain))
+  return example(command, 'pinset unpublish www.example.org')
+}
+
+async function listDomains(context: Context): Promise<void> {
+  const all = (await context.client()).domains({ owner: context.options.owner, signal: context.signal })
+  if (context.json) return await context.printAll(all, DOMAIN.write, String)
+  const rows = []
+  for await (const { domain, name, served, owner, problem } of all)
+    rows.push([domain, name, `${served?.version ?? 'none'}`, ownerToName(owner), problem])
+  if (rows.length > 0) await context.printTable(COLUMNS, rows)
+  else context.note('nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site')
+}
+
+async function publish(context: Context, text: string, { domain: hosts = [], replace }: PublishFlags): Promise<void> {
+  const client = await context.client()
+  const { signal, options } = context
+  const { request, hasNumber } = await new PinNames(context, client).findVersions(text, { isChange: true })
+  const { name, owner } = request
+  if (hasNumber)
+    throw new CommandError(
+      `a domain follows the newest version, so leave out the number; to serve an old version, run ${commandText('rollback', options.owner, text)}`,
+    )
+  if (hosts.length === 0)
+    throw new CommandError('add a host name, such as --domain www.example.org, or --domain site.localhost to try it')
+  const published: DomainStatus[] = []
+  try {
+    for (const host of hosts) {
+      const { domain } = await client.publish(name, { domain: host, owner, replace, signal })
+      published.push(domain)
+      await context.print(domain, DOMAIN.write, () => visible(domainsText(domain)))
+    }
+  } finally {
+    if (published.length > 0 && !context.json)
+      context.note(`${name} is public: everybody can read all files of this version and of later versions`)
+  }
+  const cid = published[0]?.served?.cid
+  if (cid !== undefined) await warnAboutFiles(context, client, name, cid)
+  if (context.json) return
+  const peers = []
+  for await (const peer of client.peers({ signal })) peers.push(peer)
+  for (const line of nextSteps(published, peers)) context.note(line)
+}
+
+/** Finds the usual mistake: the folder of the project instead of the folder of its build. */
+async function warnAboutFiles(context: Context, client: PinsetClient, name: string, cid: CID): Promise<void> {
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(CHECK_WAIT_MS)])
+  const names: string[] = []
+  try {
+    for await (const entry of client.list(cid, { signal })) {
+      if (entry.cid.equals(cid)) return // a single file
+      if (names.push(entry.name) > MAX_CHECKED_ENTRIES) return
+    }
+  } catch {
+    return // The name is published, whatever it contains.
+  }
+  if (!names.includes('index.html'))
+    context.note(`warning: ${name} has no index.html at its top, so the site has no home page`)
+  const secrets = names.filter((each) => SECRET_NAME.test(each))
+  if (secrets.length > 0)
+    context.note(
+      `warning: ${name} contains ${secrets.join(' and ')}, which may have secrets; to take the site down, run ${commandText('pin set --private --all', context.options.owner, name)}`,
+    )
+}
+
+function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[]): readonly string[] {
+  const gateways = peers
+    .flatMap(({ id, name, gateway }) => (gateway === undefined ? [] : { name: name || id, url: new URL(gateway) }))
+    .sort((a, b) => a.name.localeCompare(b.name))
+  const [first] = gateways
+  if (first === undefined)
+    return ['No peer has a public gateway. Run `pinset config api.gateway 127.0.0.1:9098` on a peer, and restart it.']
+  const hosts = published.map(({ domain }) => domain)
+  const real = hosts.filter((host) => !host.endsWith('.localhost'))
+  if (real.length === 0)
+    return someOf(gateways.map(({ name, url }) => `On ${name}, open http://${hosts[0]}${url.port && `:${url.port}`}/`))
+  const isLocal = ({ url }: typeof first): boolean => LOOPBACK.test(url.hostname)
+  return [
+    'These peers serve it:',
+    ...someOf(gateways.map((each) => `  ${each.name}  ${each.url.origin}${isLocal(each) ? ' (only locally)' : ''}`)),
+    'Next:',
+    `  1. Point the DNS record of ${real.join(' and ')} at one or more of these machines.`,
+    `  2. Run a proxy for HTTPS there, such as \`caddy reverse-proxy --from ${real[0]} --to ${first.url.host}\``,
+    ...(gateways.every(isLocal)
+      ? ['     For a proxy on another machine, run `pinset config api.gateway 0.0.0.0:9098`, and restart the peer.']
+      : []),
+    `  3. Open https://${real[0]}/`,
+  ]
+}
+
+async function unpublish(context: Context, host: string): Promise<void> {
+  const client = await context.client()
+  const { signal } = context
+  const { domain } = await client.unpublish(host, { signal })
+  await context.print(domain, DOMAIN.write, () => `${domain.domain} is not published any more`)
+  if (context.json) return
+  const { name, owner } = domain
+  const others = []
+  for await (const other of client.domains({ name, owner, signal })) others.push(other.domain)
+  if (others.length > 0) return context.note(`${name} is still published under ${someOf(others).join(', ')}`)
+  const names = new PinNames(context, client)
+  if (!(await names.requests({ name, owner })).some((version) => visibilityOf(version) === 'public')) return
+  const hide = commandText('pin set --private --all', owner === (await names.owner()) ? undefined : owner, name)
+  context.note(`${name} and its next versions stay public for everybody who knows a CID; to change that: ${hide}`)
+}
