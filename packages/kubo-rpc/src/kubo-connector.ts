@@ -256,6 +256,11 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
 
   readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
 
+  /** Empties the block cache. Call this when content is removed from the pinset, or fewer people may read it. */
+  forgetBlocks(): void {
+    this.#content.cache.clear()
+  }
+
   async stat(cid: CID, options?: ContentOptions): Promise<IpfsStat> {
     return await this.#content.stat(cid, options)
   }
@@ -294,7 +299,9 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- clients of Kubo ----
 
   async call(request: IpfsCall): Promise<IpfsResponse> {
-    return await this.#rpc.forward(request)
+    const response = await this.#rpc.forward(request)
+    if (request.command.startsWith('block/rm')) this.forgetBlocks()
+    return response
   }
 
   async keep(cid: CID, options: AbortOptions = {}): Promise<void> {
@@ -339,6 +346,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     } catch (err) {
       // Kubo's last error only says that there were errors.
       if (failure === undefined) throw err
+    } finally {
+      this.forgetBlocks()
     }
     if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
     // Uploads during the collection make this number too small.

@@ -31,13 +31,10 @@ import { describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
+import { BlockCache } from './block-cache.ts'
 import { IS_MISSING } from './kubo-blocks.ts'
 import { NOT_FOUND } from './kubo-pins.ts'
 import type { RpcClient } from './rpc-client.ts'
-
-/** Memory for the blocks on recent paths. Each request for a web site needs the same directories. */
-const CACHE_BYTES = 4 << 20
-const CACHE_ENTRY_BYTES = 256
 
 export interface KuboContentInit {
   readonly isBuiltIn: (options: ContentOptions) => Promise<boolean>
@@ -48,12 +45,10 @@ export interface KuboContentInit {
 }
 
 export class KuboContent {
+  readonly cache = new BlockCache()
   readonly #rpc: RpcClient
   readonly #init: KuboContentInit
-  /** The oldest entry is first. */
-  readonly #cache = new Map<string, Uint8Array>()
   readonly #members = new DagMembers()
-  #cacheBytes = 0
 
   constructor(rpc: RpcClient, init: KuboContentInit) {
     this.#rpc = rpc
@@ -96,13 +91,27 @@ export class KuboContent {
     yield* writeBlockStream(cids, read, { waitMs, signal })
   }
 
-  open(root: CID, options: OpenOptions = {}): DagReader {
-    return this.#reader(root, options)
+  /** Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss. */
+  open(root: CID, options: OpenOptions & Pick<ContentOptions, 'pin'> = {}): DagReader {
+    options.signal?.throwIfAborted()
+    let node: DagReader | undefined
+    let isDisposed = false
+    const getBlock = this.cache.reader((cid) => (node ??= this.#readFromNode(root, options)).getBlock(cid))
+    return {
+      getBlock(cid) {
+        if (options.signal?.aborted === true) return Promise.reject(options.signal.reason as Error)
+        return isDisposed ? Promise.reject(new Error('the reader is closed')) : getBlock(cid)
+      },
+      [Symbol.dispose]() {
+        isDisposed = true
+        node?.[Symbol.dispose]()
+      },
+    }
   }
 
   async stat(root: CID, options: ContentOptions = {}): Promise<IpfsStat> {
-    using reader = this.#reader(root, options)
-    const cid = await reader.resolve()
+    using reader = this.open(root, options)
+    const cid = await resolve(reader, root, options)
     const node = await readNode(reader.getBlock, cid).catch(rethrow)
     const kind = node.kind === 'directory' ? 'directory' : 'file'
     return { cid, kind, contentBytes: node.kind === 'file' ? node.bytes : 0, dagBytes: node.dagBytes }
@@ -169,20 +178,16 @@ export class KuboContent {
     options: ContentOptions,
     read: (getBlock: GetBlock, cid: CID) => AsyncIterable<Item>,
   ): AsyncGenerator<Item> {
-    using reader = this.#reader(root, options)
+    using reader = this.open(root, options)
     try {
-      yield* read(reader.getBlock, await reader.resolve())
+      yield* read(reader.getBlock, await resolve(reader, root, options))
     } catch (err) {
       rethrow(err)
     }
   }
 
   /** Disposing of the reader ends the requests that read ahead. */
-  #reader(
-    root: CID,
-    { path = '', pin = root, offline = false, signal: outer }: ContentOptions & OpenOptions,
-  ): Disposable & { readonly getBlock: GetBlock; resolve(): Promise<CID> } {
-    outer?.throwIfAborted()
+  #readFromNode(root: CID, { pin = root, offline = false, signal: outer }: ContentOptions & OpenOptions): DagReader {
     const controller = new AbortController()
     setMaxListeners(0, controller.signal)
     const abort = (): void => controller.abort(outer?.reason ?? null)
@@ -199,12 +204,8 @@ export class KuboContent {
             : new IpfsError(`Block ${cid.toString()} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`),
       broken: () => this.#rpc.incomplete('pinset/blocks'),
     })
-    const names = path.split('/').filter((name) => name !== '')
-    const missing = (name: string): Error =>
-      new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
     return {
       getBlock,
-      resolve: () => resolvePath((cid) => this.#cached(getBlock, cid), root, names, missing).catch(rethrow),
       [Symbol.dispose]() {
         outer?.removeEventListener('abort', abort)
         // The last response may be about to end, and then its connection can be used again.
@@ -212,20 +213,13 @@ export class KuboContent {
       },
     }
   }
+}
 
-  async #cached(getBlock: GetBlock, cid: CID): Promise<Uint8Array> {
-    const key = multihashKey(cid.multihash)
-    // The copy lets go of the other blocks of the response.
-    const block = this.#cache.get(key) ?? new Uint8Array(await getBlock(cid))
-    if (!this.#cache.delete(key)) this.#cacheBytes += block.byteLength + CACHE_ENTRY_BYTES
-    this.#cache.set(key, block)
-    for (const [oldest, { byteLength }] of this.#cache) {
-      if (this.#cacheBytes <= CACHE_BYTES) break
-      this.#cache.delete(oldest)
-      this.#cacheBytes -= byteLength + CACHE_ENTRY_BYTES
-    }
-    return block
-  }
+function resolve({ getBlock }: DagReader, root: CID, { path = '' }: ContentOptions): Promise<CID> {
+  const names = path.split('/').filter((name) => name !== '')
+  const missing = (name: string): Error =>
+    new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
+  return resolvePath(getBlock, root, names, missing).catch(rethrow)
 }
 
 function damageError(cid: CID): IpfsError {

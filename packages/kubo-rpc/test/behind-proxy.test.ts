@@ -83,9 +83,11 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
 
   it.each(cases)('fails when the response to %s is incomplete', async (command, call, positions) => {
     cut = { command, bytes: Number.POSITIVE_INFINITY }
+    ipfs.forgetBlocks()
     await call()
     for (const bytes of positions(whole)) {
       cut = { command, bytes }
+      ipfs.forgetBlocks()
       await expect(call(), `cut after ${bytes} of ${whole.length} bytes`).rejects.toThrow(
         /broke off|not JSON|is damaged/u,
       )

@@ -244,6 +244,10 @@ async function startAboveConsensus(
     maxBytes: maxBytesOf(config),
   })
   owned.push(() => ipfs.stop())
+  consensus.events.on('snapshot:install', () => ipfs.forgetBlocks())
+  consensus.events.on('pin:apply', ({ changes }) => {
+    if (changes.some((change) => change.kind !== 'pin' || !change.isNew)) ipfs.forgetBlocks()
+  })
   transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const watch = new IpfsWatch({ ipfs, logger })
   const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })

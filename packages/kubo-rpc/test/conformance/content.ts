@@ -8,6 +8,7 @@ import {
   IpfsError,
   type IpfsRpc,
   NotFoundError,
+  NotStoredError,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
 import { CID } from 'multiformats/cid'
@@ -55,6 +56,25 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       }
       return found
     }
+
+    it('reads stored blocks offline, and refuses the others without a search', async () => {
+      using reader = await ipfs.open(MISSING, { offline: true })
+      const stored = await addFile(Buffer.from('stored'))
+      const [found, missing] = await Promise.allSettled([reader.getBlock(stored), reader.getBlock(MISSING)])
+      expect(found.status).toBe('fulfilled')
+      // A search would last longer than the test may take.
+      expect(missing).toEqual({ status: 'rejected', reason: expect.any(NotStoredError) })
+    })
+
+    it('does not serve a cached block after garbage collection has deleted it', async () => {
+      const cid = await addFile(Buffer.from('cached, then deleted'))
+      await ipfs.pin(cid, RECURSIVE)
+      await ipfs.unpin(cid)
+      using reader = await ipfs.open(cid, { offline: true })
+      await reader.getBlock(cid)
+      await ipfs.collectGarbage()
+      await expect(reader.getBlock(cid)).rejects.toThrow(NotStoredError)
+    })
 
     it('tells which blocks and which whole DAGs it stores, and fetches nothing', async () => {
       const added = await add([file('has/file', bytesOf(600_000, 77))], { cidVersion: 1 })
