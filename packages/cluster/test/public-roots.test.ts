@@ -19,6 +19,7 @@ function start(maxChanges?: number) {
     isSupported: async () => true,
     setMembers: async () => {},
     provenance: async () => [],
+    publicPins: async () => [],
     undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),
     async setRoots(changes, part) {
       await turn()

@@ -17,7 +17,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 
 import { type Background, inBackground } from '../background.ts'
 import { cidKey } from '../cid-key.ts'
@@ -30,6 +30,11 @@ export interface PublicContentComponents {
 }
 
 const MAX_CACHED_CIDS = 10_000
+/**
+ * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
+ * Other identity CIDs need a pin, because a stranger can put any page into them, and links to any block.
+ */
+const PROBE = cidKey(CID.parse('bafkqaaa'))
 
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
@@ -96,7 +101,7 @@ export class PublicContent implements Startable {
     if (!this.#hasCaughtUp || this.#isAbsent) throw new NoLeaderError('this peer is not up to date; use another peer')
     const cache = this.#cache
     const key = cidKey(cid)
-    const cached = cache.get(key)
+    const cached = key === PROBE ? 'direct' : cache.get(key)
     if (cached !== undefined) return cached
 
     const own = await this.#publicMode(versionsOf(cid), { signal })
