@@ -1,0 +1,172 @@
+/** What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of the peer asks for. */
+import * as dagPb from '@ipld/dag-pb'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
+import { once } from 'node:events'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { type IncomingMessage, request } from 'node:http'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { callIpfsNode, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+
+const CODECS = { raw: 0x55, dagPb: 0x70, dagJson: 0x01_29 }
+
+interface Visit {
+  readonly method?: string
+  readonly headers?: Record<string, string>
+}
+
+/** Every way to ask for a CID. */
+const VISITS: readonly (Visit & { readonly suffix?: string })[] = [
+  {},
+  { suffix: '/' },
+  { suffix: '/a.txt' },
+  { method: 'HEAD' },
+  ...['raw', 'car', 'tar', 'dag-json'].map((format) => ({ suffix: `?format=${format}` })),
+  { headers: { accept: 'text/html' } },
+  { headers: { 'if-none-match': '*' } },
+  { headers: { 'if-none-match': '*' }, suffix: '?format=raw' },
+  { headers: { 'if-none-match': '*' }, suffix: '?format=car' },
+  { headers: { 'cache-control': 'only-if-cached' } },
+  { headers: { 'cache-control': 'only-if-cached' }, method: 'HEAD' },
+  { headers: { range: 'bytes=0-1' } },
+]
+
+/** Unlike `fetch`, this can set the header `Host`. */
+async function visit(peer: TestPeer, path: string, options: Visit = {}) {
+  const sent = request(`${peer.runFile.gateway}${path}`, { ...options, agent: false }).end()
+  const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  const { date: _, ...headers } = response.headers
+  return { status: response.statusCode, headers, body: await text(response) }
+}
+
+const withCodec = (cid: string, codec: number): string => CID.createV1(codec, CID.parse(cid).multihash).toString()
+
+describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gateway with %s', (kind) => {
+  const stack = new AsyncDisposableStack()
+  const isKubo = kind === 'Kubo'
+  let cluster: TestCluster
+  let outsider: TestKubo
+  let peer: TestPeer
+  let callNode: (call: string) => Promise<string>
+
+  const get = (path: string, options?: Visit) => visit(peer, path, options)
+  const isServed = (path: string) => until(`${path} is served`, async () => (await get(path)).status === 200)
+  const childOf = async (cid: string, name: string): Promise<string> =>
+    (JSON.parse(await callNode(`resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
+
+  async function add(name: string, files: Record<string, string>, ...flags: readonly string[]): Promise<string> {
+    for (const [path, content] of Object.entries(files)) {
+      const file = join(cluster.directoryOf(name), path)
+      mkdirSync(dirname(file), { recursive: true })
+      writeFileSync(file, content)
+    }
+    return (await peer.must('add', '-Q', cluster.directoryOf(name), ...flags)).trim()
+  }
+
+  /** Each response must equal the response for a CID that nobody has, also at the subdomain. */
+  async function expectUnknown(...cids: readonly string[]): Promise<void> {
+    for (const { suffix = '', ...options } of VISITS) {
+      const expected = await get(`/ipfs/${cidOf('nobody has this')}${suffix}`, options)
+      expect(expected).toMatchObject({ status: 404, headers: { 'cache-control': 'no-store' } })
+      for (const cid of cids) {
+        const what = `${cid}${suffix} ${JSON.stringify(options)}`
+        expect(await get(`/ipfs/${cid}${suffix}`, options), what).toEqual(expected)
+        const host = `${CID.parse(cid).toV1().toString()}.ipfs.localhost`
+        if (host.indexOf('.') > 63) continue
+        const path = suffix.startsWith('/') ? suffix : `/${suffix}`
+        expect(await get(path, { ...options, headers: { ...options.headers, host } }), what).toEqual(expected)
+      }
+    }
+  }
+
+  beforeAll(async () => {
+    outsider = stack.use(await TestKubo.start())
+    const kubo = isKubo ? stack.use(await TestKubo.start()) : undefined
+    cluster = stack.use(new TestCluster())
+    peer = await cluster.add(kubo ? ['--ipfs', await kubo.url()] : [])
+    callNode = (call) => kubo?.call(call) ?? callIpfsNode(peer, call)
+    const address = await outsider.address()
+    await until('the nodes are connected', () => callNode(`swarm/connect?arg=${address}`))
+    await callNode(`swarm/peering/add?arg=${address}`)
+    await isServed('/ipfs/bafkqaaa?format=raw')
+  })
+  afterAll(() => stack.disposeAsync())
+
+  it('gives the same 404 for private, removed, foreign and unknown CIDs, and looks for none of them', async () => {
+    const diary = await add('diary', { 'a.txt': 'a secret' })
+    const removed = await add('removed', { 'a.txt': 'was public' }, '--public')
+    await isServed(`/ipfs/${removed}/a.txt`)
+    await peer.must('pin', 'rm', removed)
+    const unpinned = await add('unpinned', { 'a.txt': 'no pin' }, '--no-pin')
+    const form = new FormData()
+    form.append('file', new Blob(['only the outsider has this']))
+    const { Hash: foreign } = JSON.parse(await outsider.call('add', form)) as { Hash: string }
+    const missing = cidOf('a private pin that nobody has')
+    await peer.must('pin', 'add', missing, '--private')
+    const links = dagPb.encode({ Data: Uint8Array.of(8, 1), Links: [{ Name: 'a.txt', Hash: CID.parse(diary) }] })
+    const inline = CID.createV1(CODECS.dagPb, identity.digest(links)).toString()
+    const inner = await childOf(diary, 'a.txt')
+    await expectUnknown(diary, inner, removed, unpinned, foreign, missing, inline, inlineCidOf('<h1>Log in</h1>'))
+
+    // The outsider hears of a public pin at once. So it would have heard of every earlier search.
+    const { ID } = JSON.parse(await callNode('id')) as { ID: string }
+    const heard = cidOf('a public pin that nobody has')
+    await peer.must('pin', 'add', heard, '--public')
+    const wantlist = await until('the outsider hears of a public pin', async () => {
+      const list = await outsider.call(`bitswap/wantlist?peer=${ID}`)
+      return list.includes(heard) && list
+    })
+    expect(wantlist).not.toContain(cidOf('nobody has this'))
+    expect(JSON.parse(await outsider.call('bitswap/stat'))).toMatchObject({ BlocksSent: 0 })
+    expect(await (await peer.fetch(`/ipfs/${foreign}`)).text()).toBe('only the outsider has this')
+    await until('the outsider has counted its block', async () =>
+      (await outsider.call('bitswap/stat')).includes('"BlocksSent":1'),
+    )
+    await expectUnknown(foreign)
+  })
+
+  it('serves a public pin with its paths and blocks, until the moment at which it becomes private', async () => {
+    const site = await add('site', { 'a.txt': 'hello', 'deep/b.txt': 'below' }, '--public', '--cid-version', '0')
+    const [file, deep] = [await childOf(site, 'a.txt'), await childOf(site, 'deep')]
+    const v1 = CID.parse(site).toV1().toString()
+    for (const cid of [site, v1]) expect(await get(`/ipfs/${cid}/a.txt`)).toMatchObject({ status: 200, body: 'hello' })
+    expect(await get('/deep/b.txt', { headers: { host: `${v1}.ipfs.localhost` } })).toMatchObject({ body: 'below' })
+    if (isKubo) await expectUnknown(file, deep)
+    else for (const path of [file, `${deep}/b.txt`, withCodec(deep, CODECS.raw)]) await isServed(`/ipfs/${path}`)
+
+    await peer.must('pin', 'set', site, '--private')
+    await expectUnknown(site, v1, file, deep, withCodec(deep, CODECS.raw))
+  })
+
+  it('does not follow the links of a direct pin, or the links that a public file has under another codec', async () => {
+    const folder = await add('direct', { 'a.txt': 'below a direct pin' }, '--no-pin')
+    await peer.must('pin', 'add', folder, '--mode', 'direct', '--public')
+    await isServed(`/ipfs/${folder}?format=raw`)
+    const secret = await childOf(folder, 'a.txt')
+    await expectUnknown(secret)
+    expect((await get(`/ipfs/${folder}/a.txt`)).status).toBe(404)
+    for (const format of ['car', 'tar'])
+      expect(await get(`/ipfs/${folder}?format=${format}`).then(({ body }) => body, String)).not.toContain('below a')
+
+    const notes = await add('notes', { 'a.json': JSON.stringify({ '/': secret }) }, '--public', '--cid-version', '1')
+    const file = await childOf(notes, 'a.json')
+    if (!isKubo) await isServed(`/ipfs/${file}`)
+    await peer.must('pin', 'add', file, '--public')
+    await expectUnknown(withCodec(file, CODECS.dagJson))
+  })
+
+  it('has no API, and tells its address to the members', async () => {
+    const token = (await peer.must('users', 'add', 'root', '--scope', 'admin')).trim()
+    const headers = { authorization: `Bearer ${token}` }
+    const diary = await add('diary', { 'a.txt': 'a secret' })
+    for (const path of ['/', '/id', '/pins', '/health', '/metrics', `/ls/${diary}`, `/ipfs/${diary}/a.txt`])
+      expect((await get(path, { headers })).status, path).toBe(404)
+    expect((await get(`/pins/${diary}`, { method: 'DELETE', headers })).status).toBe(405)
+    expect(await (await peer.fetch('/peers')).json()).toMatchObject({ gateway: peer.runFile.gateway })
+    expect(await (await peer.fetch('/metrics')).text()).toMatch(/requests_total\{api="gateway".*status="404"/u)
+  })
+})
