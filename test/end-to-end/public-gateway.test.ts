@@ -71,7 +71,9 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
   async function expectUnknown(...cids: readonly string[]): Promise<void> {
     for (const { suffix = '', ...options } of VISITS) {
       const expected = await get(`/ipfs/${cidOf('nobody has this')}${suffix}`, options)
-      expect(expected).toMatchObject({ status: 404, headers: { 'cache-control': 'no-store' } })
+      // The specification wants 412 if a gateway does not have the content of such a request.
+      const status = options.headers?.['cache-control'] === undefined ? 404 : 412
+      expect(expected).toMatchObject({ status, headers: { 'cache-control': 'no-store' } })
       for (const cid of cids) {
         const what = `${cid}${suffix} ${JSON.stringify(options)}`
         expect(await get(`/ipfs/${cid}${suffix}`, options), what).toEqual(expected)

@@ -84,7 +84,9 @@ describe.skipIf(EXECUTABLE === null)('a published Vite build (N=3)', () => {
     expect(await shownOn(page)).toBe('v1 /products/42 visit 2, rgb(255, 0, 0), 10')
     const icons = Array.from({ length: ICONS }, (_, at) => at)
     expect(
-      await page.evaluate(`Promise.all([${icons.join()}].map(async (at) => (await fetch('/icons/' + at + '.txt')).text()))`),
+      await page.evaluate(
+        `Promise.all([${icons.join()}].map(async (at) => (await fetch('/icons/' + at + '.txt')).text()))`,
+      ),
     ).toEqual(icons.map((at) => `icon ${at}`))
 
     await a.must('add', await buildSite(root, 2, 'blue'), '--name', 'shop')

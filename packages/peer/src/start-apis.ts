@@ -104,12 +104,12 @@ async function startGateway(
   { peer, directory, config, logger }: StartOptions,
   owned: (() => Promise<unknown>)[],
 ): Promise<string> {
-  const { counters, publicContent: content } = peer
+  const { cluster, counters, publicContent: content } = peer
   const { gateway: address, gatewayHosts: hosts } = config.api
   const { host, port } = apiAddress(address)
   const listenOn = async (wanted: number): Promise<string> => {
     const api = createGateway(
-      { content, logger, onResponse: (request) => counters.responded('gateway', request) },
+      { content, domains: cluster.domains, logger, onResponse: (request) => counters.responded('gateway', request) },
       { host, port: wanted || (await recallPort(directory, 'gateway')), hosts },
     )
     owned.push(() => api.stop())

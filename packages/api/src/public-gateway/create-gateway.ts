@@ -1,17 +1,134 @@
-/** The public gateway: a port for everybody. It has no API and reads no credentials. Its components give it only public content. */
-import type { IpfsContent } from '@pinset/interface'
-import { fastify } from 'fastify'
+/**
+ * The public gateway: a port for strangers. It has no API, reads no credentials, and knows only the domains and the public content.
+ *
+ * Its connections and requests have their own limits, so visitors cannot use up those of the API.
+ */
+import { bytes, get } from '@pinset/endpoints'
+import { type Domains, InvalidRequestError, type IpfsContent, type Logger, NotFoundError } from '@pinset/interface'
+import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 
 import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
+import type { ApiResponse } from '../endpoint.ts'
+import { toFailure } from '../failure.ts'
+import { locate, siteTarget } from '../gateway/addresses.ts'
+import { CORS_HEADERS } from '../gateway/responses.ts'
+import { serve } from '../gateway/serve.ts'
+import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
+import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
+import { deadlines } from '../plugins/deadlines.ts'
+import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
+import { gracefulShutdown } from '../plugins/graceful-shutdown.ts'
+import { metrics } from '../plugins/metrics.ts'
+import { requestContext } from '../plugins/request-context.ts'
+import { slowReaders } from '../plugins/slow-readers.ts'
 import { type Api, type ApiComponents, appToApi, createNodeServer } from '../server/create-server.ts'
+import { SCHEMA_COMPILERS } from '../server/routes.ts'
+import { sendResponse } from '../server/send-response.ts'
+import { TimeSlices } from '../server/time-slices.ts'
+import { DownloadLimit, isDownload } from './download-limit.ts'
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'> {
-  /** Must refuse all content that is not public. */
+  /** Must refuse all content that is not public, always with the same `NotFoundError`. */
   readonly content: Pick<IpfsContent, 'open'>
+  readonly domains: Pick<Domains, 'find' | 'resolve'>
 }
 
-export function createGateway(_components: GatewayComponents, init: ApiInit & { hosts?: readonly string[] }): Api {
-  const settings = { ...API_DEFAULTS, ...init }
-  const app = fastify({ serverFactory: (handler) => createNodeServer(handler, settings), forceCloseConnections: true })
+export interface GatewayInit extends Omit<ApiInit, 'tls'> {
+  /** Host names with a subdomain for each CID, besides `localhost`. */
+  readonly hosts?: readonly string[]
+}
+
+/** `maxConcurrentFiles` counts only large responses here, and more of them wait. */
+const DEFAULTS = { ...API_DEFAULTS, port: 9098, maxConnections: 1024, maxConcurrentFiles: 128 }
+const ROUTE = get({ path: '/*', summary: 'Public content', scope: 'read', deadline: 'content', response: bytes('*/*') })
+const HEADERS = { ...DEFAULT_HEADERS, ...CORS_HEADERS }
+const METHODS = ['GET', 'HEAD', 'OPTIONS']
+const PUBLIC = { isPublic: true }
+
+/** Creates the server of the setting `api.gateway`. It listens after `start()`, without TLS. */
+export function createGateway(components: GatewayComponents, { hosts = [], ...init }: GatewayInit = {}): Api {
+  const settings = { ...DEFAULTS, ...init }
+  const options = { ...settings, ...components }
+  const { logger } = components
+  const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
+  const downloads = new DownloadLimit(settings.maxConcurrentFiles)
+  // Visitors must not fill the log.
+  const debug: Logger['debug'] = (...line) => logger.debug(...line)
+  const quiet: Logger = { debug, info: debug, warn: debug, error: debug }
+  const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs, slices: new TimeSlices() }
+  const handleError = (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
+    const [status, message] = visitorError(error)
+    if (status >= 500)
+      logger[status === 500 ? 'error' : 'debug']('The public gateway could not serve a request', {
+        url: request.url,
+        err: error,
+      })
+    if (!request.raw.complete) discardRest(reply, settings.lingerMs)
+    if (status === 503) reply.header('retry-after', 1)
+    reply.code(status).headers(HEADERS).type('text/plain; charset=utf-8').send(`${status}: ${message}\n`)
+  }
+  const app = fastify({
+    serverFactory: (handler) => createNodeServer(handler, settings),
+    routerOptions: { maxParamLength: MAX_HEADER_BYTES, querystringParser: () => ({}) },
+    schemaController: { compilersFactory: SCHEMA_COMPILERS },
+    frameworkErrors: handleError,
+    clientErrorHandler() {},
+    return503OnClosing: false,
+    exposeHeadRoutes: false,
+  })
+  app.setErrorHandler(handleError)
+  app.setNotFoundHandler((request, reply) =>
+    handleError(
+      { statusCode: METHODS.includes(request.method) ? 400 : 405 },
+      request,
+      reply.header('allow', METHODS.join(', ')),
+    ),
+  )
+  app.removeAllContentTypeParsers()
+  app.register(requestContext)
+  app.register(metrics, options)
+  for (const plugin of [connections, gracefulShutdown, concurrencyLimits, deadlines, slowReaders])
+    app.register(plugin, options)
+  app.route({
+    method: METHODS,
+    url: ROUTE.path,
+    config: { route: ROUTE },
+    async handler({ method, raw, abortController: { signal } }, reply) {
+      reply.headers(HEADERS)
+      if (method === 'OPTIONS') return reply.code(204).send()
+      const response = (await respond({ raw, signal }, components, subdomainHosts)) as ApiResponse
+      if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(signal))
+      return await sendResponse(reply, response, sending)
+    },
+  })
   return appToApi(app, settings, 'api.gateway')
+}
+
+/** Only the header `Host` chooses a domain, because caches do not know other headers. At a domain, every path belongs to its site. */
+async function respond(
+  request: Parameters<typeof serve>[0],
+  { content, domains }: GatewayComponents,
+  subdomainHosts: readonly string[],
+): Promise<ApiResponse<never>> {
+  const { raw, signal } = request
+  const { host = '' } = raw.headers
+  if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
+  if (domains.find(host) === undefined) {
+    const target = locate(raw, subdomainHosts)
+    return 'origin' in target ? await serve(request, target, content, PUBLIC) : target
+  }
+  const served = await domains.resolve(host, { signal })
+  if (served === undefined) throw new NotFoundError('nothing is published at this address')
+  return await serve(request, siteTarget(served.cid, raw.url), content, PUBLIC)
+}
+
+/** The status and the message for a visitor. Messages of the peer may name members, files and commands, so only those about the request pass. */
+function visitorError(error: unknown): readonly [status: number, message: string] {
+  const { statusCode = 500 } = (error ?? {}) as { readonly statusCode?: number }
+  if (statusCode === 405) return [405, 'this server only sends content; use GET or HEAD']
+  if (statusCode < 500) return [400, 'the request is malformed; check its address']
+  const { status, message } = toFailure(error, 'read')
+  if (status === 400 || status === 404) return [status, message]
+  if (status === 502 || status === 504) return [status, 'the content cannot be read now; try again later']
+  return status === 503 ? [503, 'this server is not ready, or busy; try again later'] : [500, 'this server has failed']
 }

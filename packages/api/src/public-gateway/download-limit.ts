@@ -9,6 +9,11 @@ import type { ApiResponse } from '../endpoint.ts'
 
 const MAX_SMALL_BYTES = 512 * 1024
 
+/** Whether the response is large, or has an unknown size. */
+export function isDownload({ kind, headers }: ApiResponse): boolean {
+  return kind === 'bytes' && Number(headers?.['content-length'] ?? Infinity) > MAX_SMALL_BYTES
+}
+
 export class DownloadLimit {
   #free: number
   /** The limit of concurrent requests also limits this queue. */
@@ -19,9 +24,7 @@ export class DownloadLimit {
   }
 
   /** Resolves when the response may begin. Call the result once, when the response has ended. @throws the reason of `signal`. */
-  async acquire(response: ApiResponse, signal: AbortSignal): Promise<() => void> {
-    const isSmall = response.kind !== 'bytes' || Number(response.headers?.['content-length']) <= MAX_SMALL_BYTES
-    if (isSmall) return () => {}
+  async acquire(signal: AbortSignal): Promise<() => void> {
     if (this.#free > 0) this.#free -= 1
     else await this.#wait(signal)
     return () => this.#release()

@@ -1,0 +1,102 @@
+/** The HTTP side of the public gateway. `test/end-to-end/public-gateway.test.ts` shows which content is public. */
+import { IpfsError, NoLeaderError, silentLogger } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
+import { sha256 } from 'multiformats/hashes/sha2'
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
+import { describe, expect, it } from 'vitest'
+
+import { createGateway } from '../src/index.ts'
+import { send, until } from './api-fixture.ts'
+import { FakeCluster } from './fake-cluster.ts'
+
+async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
+  const cluster = new FakeCluster()
+  const { content, domains } = cluster
+  const gateway = createGateway(
+    { content, domains, logger: silentLogger },
+    { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
+  )
+  const { url } = await gateway.start()
+  const add = async (bytes: Uint8Array): Promise<CID> => {
+    const cid = CID.createV1(raw.code, await sha256.digest(bytes))
+    cluster.files.set(cid.toString(), bytes)
+    return cid
+  }
+  const publish = (domain: string, cid: CID): unknown =>
+    domains.byHost.set(domain, { domain, owner: '', name: 'site', served: { cid, version: 1 }, problem: '' })
+  return { cluster, url, add, publish, [Symbol.asyncDispose]: () => gateway.stop() }
+}
+
+describe('createGateway()', () => {
+  it('never lets two pages share an origin, and chooses content only by the header Host', async () => {
+    await using gateway = await startGateway()
+    const { url, add, publish } = gateway
+    const [site, other] = [await add(Buffer.from('<html>site')), await add(Buffer.from('<html>other'))]
+    publish('www.example', site)
+    const subdomain = `${other.toString()}.ipfs.files.example`
+    const path = `${url}/ipfs/${other.toString()}`
+
+    const page = await send(url, { headers: { host: 'www.example', 'x-forwarded-host': subdomain } })
+    expect(page).toMatchObject({ text: '<html>site', headers: { 'cache-control': 'no-cache' } })
+    expect(page.headers).not.toHaveProperty('content-security-policy')
+    expect((await send(path, { headers: { host: 'www.example' } })).status).toBe(404)
+    for (const host of ['www.example', subdomain])
+      expect((await send(url, { headers: { 'x-forwarded-host': host } })).status).toBe(404)
+
+    expect((await send(path)).headers['content-security-policy']).toMatch(/^sandbox /u)
+    expect(await send(path, { headers: { host: 'files.example', 'x-forwarded-proto': 'https' } })).toMatchObject({
+      status: 301,
+      headers: { location: `https://${subdomain}/`, 'cache-control': 'no-store' },
+    })
+    expect((await send(url, { headers: { host: subdomain } })).text).toBe('<html>other')
+  })
+
+  it('takes only GET, HEAD and OPTIONS, and lets every page read its responses', async () => {
+    await using gateway = await startGateway()
+    const expected = { GET: 404, HEAD: 404, OPTIONS: 204, POST: 405, PUT: 405, DELETE: 405 }
+    for (const [method, status] of Object.entries(expected))
+      expect(await send(`${gateway.url}/pins`, { method }), method).toMatchObject({
+        status,
+        headers: { 'access-control-allow-origin': '*', 'cache-control': 'no-store' },
+      })
+    expect((await send(`${gateway.url}/%`)).status).toBe(400)
+  })
+
+  it.each([
+    [503, new NoLeaderError('start bob')],
+    [502, new IpfsError('bob has a copy')],
+    [500, new Error('cannot open /home/bob')],
+  ])('tells a visitor nothing about the cluster with the status %i', async (status, error) => {
+    await using gateway = await startGateway()
+    const cid = await gateway.add(Buffer.from('page'))
+    gateway.cluster.failures.set('open', error)
+    const response = await send(`${gateway.url}/ipfs/${cid.toString()}`)
+    expect(response.status).toBe(status)
+    expect(JSON.stringify(response)).not.toContain('bob')
+  })
+
+  it('lets large downloads wait for a slow reader, but not small files', async () => {
+    await using gateway = await startGateway({ maxConcurrentFiles: 1 })
+    const { cluster, url, add } = gateway
+    // The buffers of a connection take less.
+    const large = `${url}/ipfs/${(await add(new Uint8Array(16 << 20))).toString()}?format=tar`
+    const small = `${url}/ipfs/${(await add(Buffer.from('small'))).toString()}`
+    const [slow] = (await once(get(large), 'response')) as [IncomingMessage]
+    const impatient = get(large).on('error', () => {})
+    await until(() => cluster.calls.length === 2)
+    let hasBegun = false
+    const waiting = once(get(large), 'response').finally(() => (hasBegun = true))
+    await until(() => cluster.calls.length === 3)
+    impatient.destroy()
+
+    const pages = await Promise.all(Array.from({ length: 300 }, () => send(small)))
+    expect(new Set(pages.map(({ text }) => text))).toEqual(new Set(['small']))
+    expect(hasBegun).toBe(false)
+    slow.destroy()
+    const [response] = (await waiting) as [IncomingMessage]
+    await once(response.resume(), 'end')
+    expect((await send(large)).status).toBe(200)
+  })
+})
