@@ -107,12 +107,14 @@ export class App {
 /** Browsers offer `navigator.clipboard` only to HTTPS pages and to pages of the same machine. */
 async function writeClipboard(text: string): Promise<void> {
   if (navigator.clipboard !== undefined) return await navigator.clipboard.writeText(text)
+  const focused = document.activeElement
   const field = document.createElement('textarea')
   field.value = text
   ;(document.querySelector('dialog[open]') ?? document.body).append(field)
   field.select()
   const isCopied = document.execCommand('copy')
   field.remove()
+  if (focused instanceof HTMLElement) focused.focus()
   if (!isCopied) throw new Error(`The browser did not allow copying. Copy this: ${text}`)
 }
 

@@ -42,7 +42,7 @@ export class ClusterView {
 
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
   async follow(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): Promise<void> {
-    const readStatus = together(50, (limit) => this.#readStatus(AbortSignal.any([signal, limit])))
+    const readStatus = together(50, (limit) => this.readStatus(AbortSignal.any([signal, limit])))
     // This asks every machine, and events come several times a second while content arrives.
     const readPeers = together(700, (limit) => this.#readPeers(AbortSignal.any([signal, limit])))
     const timer = setInterval(readPeers, REFRESH_MS)
@@ -56,12 +56,12 @@ export class ClusterView {
     }
   }
 
-  async #readStatus(signal: AbortSignal): Promise<void> {
+  async readStatus(signal: AbortSignal): Promise<void> {
     this.#status.value = await this.#client.cluster({ signal })
   }
 
   async #readPeers(signal: AbortSignal): Promise<void> {
-    await this.#readStatus(signal)
+    await this.readStatus(signal)
     await Promise.all([this.#readCopies(signal), this.#readInfos(signal)])
   }
 

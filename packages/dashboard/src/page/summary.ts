@@ -10,7 +10,7 @@ import {
 } from '@pinset/interface'
 import { absenceText, bytesText, countText, damageText, isSpare, nameOf } from '@pinset/model'
 
-import { allOf, byName, homeText, oneOf, timeText, sentence } from './text.ts'
+import { allOf, byName, homeText, machinesText, oneOf, timeText, sentence } from './text.ts'
 
 /** `good`: nothing to do. `busy`: wait. `warning`: do something soon. `problem`: something does not work now. */
 export type Tone = 'good' | 'busy' | 'warning' | 'problem'
@@ -93,7 +93,7 @@ function unreachablePins({ members }: ClusterStatus, peers: Known['peers'], copi
   return {
     tone: 'problem',
     title: `${copies.isExact ? '' : 'At least '}${countText(copies.unreachable, 'pin')} ${isOne ? 'has' : 'have'} no reachable copy`,
-    detail: `${isOne ? 'It is' : 'They are'} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${allOf(advice)} again.`}`,
+    detail: `${isOne ? 'It is' : 'They are'} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${needed.length > 3 ? 'these machines' : allOf(advice)} again.`}`,
     isAboutPins: true,
   }
 }
@@ -132,7 +132,7 @@ function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | n
     title:
       found.length === 1
         ? `${first.name} has ${first.text}`
-        : `${allOf(found.map(({ name }) => name))} have damaged or missing copies`,
+        : `${machinesText(found.map(({ name }) => name))} have damaged or missing copies`,
     detail:
       'The machines repair this by themselves if another machine has the content. If none has it, add the same files again. Check the disks.',
     isAboutPins: true,
@@ -145,7 +145,7 @@ function almostFull({ members }: ClusterStatus, peers: Known['peers']): Summary 
   if (full.length === 0) return null
   return {
     tone: 'warning',
-    title: `${full.length === 1 ? 'The disk' : 'The disks'} of ${allOf(full.map(nameOf).sort())} ${full.length === 1 ? 'is' : 'are'} almost full`,
+    title: `${full.length === 1 ? 'The disk' : 'The disks'} of ${machinesText(full.map(nameOf).sort())} ${full.length === 1 ? 'is' : 'are'} almost full`,
     detail: 'Remove what you no longer need, and then run `pinset ipfs gc`. Or use a larger disk.',
   }
 }
@@ -208,7 +208,7 @@ function missingMachines(
   { count, isSpread, machines }: HeldPins,
   copies: Known['copies'],
 ): Summary {
-  const names = allOf(off.map(nameOf))
+  const names = machinesText(off.map(nameOf))
   const isOne = off.length === 1
   const sinceMs = isOne ? (off[0]?.respondedAtMs ?? null) : null
   const left = members.length - off.length
@@ -227,7 +227,7 @@ function missingMachines(
         : `${names} has not answered since ${timeText(sinceMs)}`,
     detail: [
       isComplete ? `Everything is still on ${countText(left, 'machine')}.` : rest,
-      `Start ${names} again, and ${isOne ? 'it catches up by itself' : 'they catch up by themselves'}.`,
+      `Start ${off.length > 3 ? 'them' : names} again, and ${isOne ? 'it catches up by itself' : 'they catch up by themselves'}.`,
       // A full disk stops a peer, but not its process.
       `If Pinset is running there, its log says what is wrong.`,
       ...(quorum.tolerates === 0 && off.some(({ suffrage }) => suffrage === 'voter')
@@ -264,12 +264,12 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
     const isRestComplete = machines.every((each) => each.missing === each.failed)
     return {
       tone: 'warning',
-      title: `${allOf(failing.map(({ name }) => name))} cannot get ${countText(failed, 'pin')}`,
+      title: `${machinesText(failing.map(({ name }) => name))} cannot get ${countText(failed, 'pin')}`,
       detail: `${isRestComplete ? 'Everything else is safe. ' : ''}Open ${failed === 1 ? 'it' : 'one of them'} to see the reason.`,
       isAboutPins: true,
     }
   }
-  const target = waiting.length === members.length ? 'all machines' : allOf(waiting.map(({ name }) => name))
+  const target = waiting.length === members.length ? 'all machines' : machinesText(waiting.map(({ name }) => name))
   const totalBytes = waiting.reduce((sum, each) => sum + (each.totalBytes ?? Number.NaN), 0)
   const arrived = Number.isNaN(totalBytes) ? bytesText(bytes) : `${bytesText(bytes)} of ${bytesText(totalBytes)}`
   return {

@@ -26,6 +26,11 @@ export function allOf(names: readonly string[]): string {
   return list.format(names)
 }
 
+/** `nas and attic`, or `12 machines` */
+export function machinesText(names: readonly string[]): string {
+  return names.length > 3 ? countText(names.length, 'machine') : allOf(names)
+}
+
 /** `attic or office` */
 export function oneOf(names: readonly string[]): string {
   return choice.format(names)

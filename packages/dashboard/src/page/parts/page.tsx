@@ -7,22 +7,26 @@ import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
 import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
 import type { Mark } from '../copies.ts'
+import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
 import type { ListedPin } from '../pin-list.ts'
 import { CONNECTING, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
+import { Users } from '../users/users.tsx'
 import { AddButtons } from './add-buttons.tsx'
 import { Finder } from './finder.tsx'
 import { Logo, StateMark } from './icons.tsx'
 import { PinDetails } from './pin-details.tsx'
 import { Pins } from './pins.tsx'
+import { showFiles, Tabs, useTab } from './tabs.tsx'
 import { Toast } from './toast.tsx'
 import { UploadList } from './uploads.tsx'
 import { withCode } from './with-code.tsx'
 
 export function Page(): JSX.Element {
   const { cluster, session } = useApp()
+  const tab = useTab()
   const [opened, setOpened] = useState<ListedPin | null>(null)
   return (
     <>
@@ -30,11 +34,14 @@ export function Page(): JSX.Element {
         <a class="brand" href="./">
           <Logo /> Pinset
         </a>
+        <Tabs />
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
         <Headline />
-        {cluster.status.value !== null && <Overview onOpen={setOpened} />}
+        {tab === 'machines' && <Machines />}
+        {tab === 'users' && <Users />}
+        {tab === 'files' && cluster.status.value !== null && <Overview onOpen={setOpened} />}
       </main>
       <DropArea />
       <Toast />
@@ -50,7 +57,7 @@ function Overview({ onOpen }: { readonly onOpen: (pin: ListedPin) => void }): JS
   const isNothingFound = pins.pins.value.length === 0 && pins.filter.value.kind !== 'everything'
   return (
     <>
-      <Machines />
+      <MachineBar />
       <section class="files" aria-label="Files and folders">
         {isEmpty && <Nothing />}
         <Finder isFirst={isEmpty} />
@@ -127,7 +134,10 @@ function Headline(): JSX.Element {
             <button
               type="button"
               class="link"
-              onClick={() => pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })}
+              onClick={() => {
+                showFiles()
+                pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })
+              }}
             >
               Show which
             </button>
@@ -212,7 +222,10 @@ function DropArea(): JSX.Element | null {
       event.preventDefault()
       setIsOver(false)
       if (event.dataTransfer !== null && session.mayPin.value)
-        void chosenFromDrop(droppedItems(event.dataTransfer)).then((chosen) => uploads.add(chosen))
+        void chosenFromDrop(droppedItems(event.dataTransfer)).then((chosen) => {
+          showFiles()
+          uploads.add(chosen)
+        })
     }
     addEventListener('dragover', over)
     addEventListener('dragleave', leave)

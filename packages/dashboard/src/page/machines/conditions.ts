@@ -1,0 +1,73 @@
+/** The state of each machine, in the words of the page. */
+import type { MemberStatus, PinCounts } from '@pinset/interface'
+import { countText, damageText, isSpare, nameOf, numberText } from '@pinset/model'
+
+import type { Mark } from '../copies.ts'
+import { isAlmostFull, type Known, progressOf } from '../summary.ts'
+import { byName, sentence, timeText } from '../text.ts'
+
+/** The most urgent first. `away`: the machine is off, and the cluster does not rely on it. */
+const LEVELS = ['failed', 'warning', 'running', 'away'] as const
+
+export interface Condition {
+  readonly member: MemberStatus
+  readonly level: (typeof LEVELS)[number]
+  readonly mark: Mark
+  readonly text: string
+  /** What to do, with commands between backquotes. Empty: nothing. */
+  readonly advice: string
+}
+
+type State = Omit<Condition, 'member'>
+type Machines = Pick<Known, 'status' | 'peers'>
+
+/** The members ask each other only now and then, so a smaller difference says nothing. */
+const MAX_CHANGES_BEHIND = 1000
+
+/** The conditions of all members: the most urgent first, and then by name. */
+export function conditionsOf(known: Machines): Condition[] {
+  return byName(known.status.members)
+    .map((member) => ({ member, ...(member.reachable ? running(member, known) : silent(member, known)) }))
+    .sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
+}
+
+export function needsAttention({ level }: Condition): boolean {
+  return level === 'failed' || level === 'warning'
+}
+
+function silent(member: MemberStatus, { status: { quorum } }: Machines): State {
+  const since = member.respondedAtMs === null ? '' : ` since ${timeText(member.respondedAtMs)}`
+  if (isSpare(member)) return { level: 'away', mark: 'off', text: `Away${since}`, advice: '' }
+  const mayRemove = quorum.reachable >= quorum.size && !member.mayBeAway
+  const removal = mayRemove ? ` If it is gone for good: \`pinset peers rm ${nameOf(member)}\`` : ''
+  return failed(`No answer${since}`, `Check its power and its network, and run \`pinset start\` there.${removal}`)
+}
+
+function running(member: MemberStatus, { status, peers }: Machines): State {
+  const info = peers.get(member.peerId)
+  if (member.suffrage === 'learner' && member.wanted === 'voter') return fine('arriving', 'Catching up')
+  if (info === undefined) return fine('unknown', 'Running')
+  if (info.pins === null) return fine('arriving', 'Starting')
+  if (info.ipfs === null) return failed('Its IPFS node does not answer', sentence(info.ipfsError))
+  const damage = damageText(info.pins)
+  if (damage !== '') return failed(damage, 'It repairs them from other machines. Check its disk.')
+  if (isAlmostFull(info.storage))
+    return warning('The disk is almost full', 'Remove what you no longer need, and then run `pinset ipfs gc`.')
+  const behind = status.commitIndex - Math.max(member.appliedIndex ?? 0, member.matchIndex ?? 0)
+  return behind > MAX_CHANGES_BEHIND ? fine('arriving', `${countText(behind, 'change')} behind`) : holding(info.pins)
+}
+
+function holding(pins: PinCounts): State {
+  const { all, done, failed: missing } = progressOf(pins)
+  const { remote = 0 } = pins.byStatus
+  const wanted = all - remote
+  if (missing > 0) return warning(`${countText(missing, 'pin')} missing`, '`pinset status` shows the reason.')
+  if (done < all) return fine('arriving', `${numberText(done - remote)} of ${countText(wanted, 'pin')}`)
+  if (wanted === 0) return fine('done', 'Ready')
+  if (remote > 0) return fine('done', `Has its ${countText(wanted, 'pin')}`)
+  return fine('done', wanted === 1 ? 'Has the pin' : `All ${countText(wanted, 'pin')}`)
+}
+
+const failed = (text: string, advice: string): State => ({ level: 'failed', mark: 'failed', text, advice })
+const warning = (text: string, advice: string): State => ({ level: 'warning', mark: 'failed', text, advice })
+const fine = (mark: Mark, text: string): State => ({ level: 'running', mark, text, advice: '' })

@@ -1,0 +1,235 @@
+/**
+ * The links between the machines as a picture, with a legend and the same facts as sentences.
+ *
+ * The machines are on a circle in the order of their names, so nothing moves when a link changes. Each kind of line and of machine has its own shape.
+ */
+import type { ClusterStatus, PeerId } from '@pinset/interface'
+import { linkSentences, nameOf } from '@pinset/model'
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+
+import { withCode } from '../parts/with-code.tsx'
+import { byName, sentence } from '../text.ts'
+import type { Condition } from './conditions.ts'
+import { type Edge, edgesOf } from './link-graph.ts'
+
+interface Point {
+  readonly x: number
+  readonly y: number
+}
+
+type NodeKind = 'leader' | 'voter' | 'learner' | 'failed' | 'away'
+
+const EDGE_NAMES: Readonly<Record<Edge['kind'], string>> = {
+  direct: 'Direct',
+  relayed: 'Relayed',
+  down: 'Missing',
+  ipfs: 'IPFS link is down',
+}
+const NODE_NAMES: Readonly<Record<NodeKind, string>> = {
+  leader: 'Leader',
+  voter: 'Votes',
+  learner: 'No vote',
+  failed: 'Failed',
+  away: 'Away',
+}
+
+/** All lengths are in units of the `viewBox`, about a pixel. The centre is at 0, 0. */
+const HALF_WIDTH = 220
+const RADIUS = 112
+const MAX_NODE_RADIUS = 15
+/** More names overlap, unless they point away from the centre. */
+const MAX_LEVEL_NAMES = 12
+const MAX_NAME_CHARACTERS = 12
+
+interface Props {
+  readonly status: ClusterStatus
+  readonly conditions: readonly Condition[]
+}
+
+export function LinkPicture({ status, conditions }: Props): JSX.Element {
+  const edges = edgesOf(status)
+  const kinds = new Map(conditions.map((condition) => [condition.member.peerId, nodeKindOf(condition, status)]))
+  const sentences = [...linkSentences(status), ...(status.ipfsDisconnections ?? []).map(({ message }) => message)]
+  return (
+    <section class="links" aria-labelledby="links-title">
+      <h2 id="links-title">Links</h2>
+      <Graph status={status} edges={edges} kinds={kinds} />
+      <Legend edgeKinds={edges.map(({ kind }) => kind)} nodeKinds={[...kinds.values()]} />
+      <ul id="link-sentences" class="link-sentences">
+        {sentences.map((text) => (
+          <li key={text}>{withCode(sentence(text))}.</li>
+        ))}
+      </ul>
+    </section>
+  )
+}
+
+function nodeKindOf({ member, level }: Condition, { leader }: ClusterStatus): NodeKind {
+  if (level === 'failed' || level === 'away') return level
+  return member.peerId === leader ? 'leader' : member.suffrage
+}
+
+interface GraphProps {
+  readonly status: ClusterStatus
+  readonly edges: readonly Edge[]
+  readonly kinds: ReadonlyMap<PeerId, NodeKind>
+}
+
+function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
+  const [pointedAt, setPointedAt] = useState<PeerId | null>(null)
+  const members = byName(status.members)
+  const count = members.length
+  const isCrowded = count > MAX_LEVEL_NAMES
+  const radius = count > 32 ? 140 : RADIUS
+  const nodeRadius = Math.min(MAX_NODE_RADIUS, (2.4 * radius) / count)
+  // Two machines are side by side. Otherwise the first one is at the top.
+  const angleOf = (at: number): number => (at / count) * 2 * Math.PI - (count === 2 ? Math.PI : Math.PI / 2)
+  const points = new Map(members.map(({ peerId }, at) => [peerId, polar(angleOf(at), radius)]))
+  const heights = [...points.values()].map(({ y }) => y)
+  const margin = isCrowded ? HALF_WIDTH - radius : 48
+  const top = Math.min(...heights) - margin
+  return (
+    <svg
+      class="graph"
+      role="img"
+      aria-label="The links between the machines"
+      aria-describedby="link-sentences"
+      viewBox={`${-HALF_WIDTH} ${top} ${2 * HALF_WIDTH} ${Math.max(...heights) + margin - top}`}
+      style={{ '--direct-opacity': Math.min(1, 5 / count), '--direct-width': isCrowded ? 0.7 : 2 }}
+      font-size={Math.min(14, (5 * radius) / count)}
+    >
+      {edges.map((edge) => {
+        const [from, to] = edge.peerIds.map((peerId) => points.get(peerId))
+        if (from === undefined || to === undefined) return null
+        if (pointedAt !== null && !edge.peerIds.includes(pointedAt)) return null
+        const relay = edge.relay === undefined ? undefined : points.get(edge.relay)
+        return <Line key={`${edge.kind} ${edge.peerIds.join()}`} kind={edge.kind} from={from} to={to} relay={relay} />
+      })}
+      {members.map((member, at) => {
+        const kind = kinds.get(member.peerId) ?? 'voter'
+        return (
+          <g
+            key={member.peerId}
+            class={`node node-${kind}`}
+            onMouseEnter={() => setPointedAt(member.peerId)}
+            onMouseLeave={() => setPointedAt(null)}
+          >
+            <title>{`${nameOf(member)}: ${NODE_NAMES[kind]}`}</title>
+            <Shape kind={kind} at={polar(angleOf(at), radius)} radius={nodeRadius} />
+            <Name name={nameOf(member)} angle={angleOf(at)} distance={radius + nodeRadius + 7} isTurned={isCrowded} />
+          </g>
+        )
+      })}
+    </svg>
+  )
+}
+
+interface LineProps {
+  readonly kind: Edge['kind']
+  readonly from: Point
+  readonly to: Point
+  readonly relay?: Point | undefined
+}
+
+/** A relayed link bends towards its relay. An IPFS link bends a little, so that it does not hide the link of the same pair. */
+function Line({ kind, from, to, relay }: LineProps): JSX.Element {
+  const middle = between(from, to, 0.5)
+  const side = Math.sign((to.y - from.y) * middle.x - (to.x - from.x) * middle.y) || 1
+  const beside = { x: middle.x - (side * (to.y - from.y)) / 5, y: middle.y + (side * (to.x - from.x)) / 5 }
+  const control = relay ?? (kind === 'ipfs' ? beside : middle)
+  return (
+    <g class={`edge edge-${kind}`}>
+      <path d={`M${from.x} ${from.y}Q${control.x} ${control.y} ${to.x} ${to.y}`} />
+      {kind === 'down' && <path class="edge-cross" d={`M${middle.x - 5} ${middle.y - 5}l10 10m0 -10l-10 10`} />}
+    </g>
+  )
+}
+
+function Shape({
+  kind,
+  at,
+  radius,
+}: {
+  readonly kind: NodeKind
+  readonly at: Point
+  readonly radius: number
+}): JSX.Element {
+  return (
+    <g transform={`translate(${at.x} ${at.y}) scale(${radius / 12})`}>
+      {kind === 'failed' ? <rect x="-13" y="-13" width="26" height="26" rx="5" /> : <circle r="11" />}
+      {kind === 'failed' && <path class="node-sign" d="M0 -6.5v7M0 6v.1" />}
+      {kind === 'leader' && <path class="node-crown" d="M-5.6 4.6h11.2l1-7.4-3.8 2.6L0-5.4-2.8-.2-6.6-2.8z" />}
+    </g>
+  )
+}
+
+interface NameProps {
+  readonly name: string
+  readonly angle: number
+  readonly distance: number
+  readonly isTurned: boolean
+}
+
+function Name({ name, angle, distance, isTurned }: NameProps): JSX.Element {
+  const { x, y } = polar(angle, distance)
+  const isLeft = x < -1
+  // Level names are above or below their machine, where long names have room.
+  const isCentred = !isTurned && Math.abs(x) < 0.1 * distance
+  const degrees = isTurned ? (angle * 180) / Math.PI + (isLeft ? 180 : 0) : 0
+  return (
+    <text
+      transform={`translate(${x} ${y + (isCentred ? Math.sign(y) * 6 : 0)}) rotate(${degrees})`}
+      text-anchor={isCentred ? 'middle' : isLeft ? 'end' : 'start'}
+      dominant-baseline="central"
+    >
+      {shortName(name)}
+    </text>
+  )
+}
+
+/** Names often differ only at their end, such as `storage-berlin-07`. */
+function shortName(name: string): string {
+  const characters = Array.from(name)
+  if (characters.length <= MAX_NAME_CHARACTERS) return name
+  return `${characters.slice(0, MAX_NAME_CHARACTERS - 6).join('')}…${characters.slice(-4).join('')}`
+}
+
+interface LegendProps {
+  readonly edgeKinds: readonly Edge['kind'][]
+  readonly nodeKinds: readonly NodeKind[]
+}
+
+/** Explains only what the picture has. */
+function Legend({ edgeKinds, nodeKinds }: LegendProps): JSX.Element {
+  const present = <Kind extends string>(names: Readonly<Record<Kind, string>>, kinds: readonly Kind[]): Kind[] =>
+    (Object.keys(names) as Kind[]).filter((kind) => kinds.includes(kind))
+  return (
+    <ul class="legend" aria-hidden="true">
+      {present(NODE_NAMES, nodeKinds).map((kind) => (
+        <li key={kind}>
+          <svg class={`node node-${kind}`} width="18" height="18">
+            <Shape kind={kind} at={{ x: 9, y: 9 }} radius={8} />
+          </svg>
+          {NODE_NAMES[kind]}
+        </li>
+      ))}
+      {present(EDGE_NAMES, edgeKinds).map((kind) => (
+        <li key={kind}>
+          <svg width="36" height="18">
+            <Line kind={kind} from={{ x: 2, y: 9 }} to={{ x: 34, y: 9 }} />
+          </svg>
+          {EDGE_NAMES[kind]}
+        </li>
+      ))}
+    </ul>
+  )
+}
+
+function polar(angle: number, distance: number): Point {
+  return { x: Math.cos(angle) * distance, y: Math.sin(angle) * distance }
+}
+
+function between(from: Point, to: Point, share: number): Point {
+  return { x: from.x + (to.x - from.x) * share, y: from.y + (to.y - from.y) * share }
+}

@@ -1,0 +1,81 @@
+/** The machines in one line above the files. Problems come first. Many healthy machines become one number. */
+import { countText, nameOf } from '@pinset/model'
+import type { JSX, RenderableProps } from 'preact'
+
+import { useApp } from '../app.ts'
+import { Crown, StateMark } from '../parts/icons.tsx'
+import { type Condition, conditionsOf, needsAttention } from './conditions.ts'
+import { linkProblems } from './link-graph.ts'
+
+const MAX_PROBLEMS = 3
+const MAX_NAMES = 7
+
+export function MachineBar(): JSX.Element | null {
+  const { cluster } = useApp()
+  const status = cluster.status.value
+  if (status === null) return null
+  const all = conditionsOf({ status, peers: cluster.peers.value })
+  const problems = all.filter(needsAttention)
+  const shown = problems.length > MAX_PROBLEMS ? problems.slice(0, MAX_PROBLEMS - 1) : problems
+  const [firstHidden] = problems.slice(shown.length)
+  const others = all.slice(problems.length)
+  return (
+    <ul class="machine-bar" aria-label="Machines">
+      {shown.map(namedPill)}
+      {firstHidden !== undefined && (
+        <Pill {...firstHidden}>{problems.length - shown.length} more machines have problems</Pill>
+      )}
+      {linkProblems(status).map((text) => (
+        <Pill key={text} level="warning" mark="failed">
+          {text}
+        </Pill>
+      ))}
+      {all.length <= MAX_NAMES ? others.map(namedPill) : <Counts conditions={others} />}
+    </ul>
+  )
+
+  function namedPill(condition: Condition): JSX.Element {
+    const { member, level, text } = condition
+    return (
+      <Pill key={member.peerId} {...condition}>
+        <b dir="auto">{nameOf(member)}</b>
+        {member.peerId === status?.leader && (
+          <span class="pill-leader" title="Leader">
+            <Crown /> <span class="hidden">Leader</span>
+          </span>
+        )}
+        <span class={level === 'running' ? 'hidden' : ''}> {text}</span>
+      </Pill>
+    )
+  }
+}
+
+function Counts({ conditions }: { readonly conditions: readonly Condition[] }): JSX.Element {
+  const away = conditions.filter(({ level }) => level === 'away').length
+  const running = conditions.length - away
+  return (
+    <>
+      {running > 0 && (
+        <Pill level="running" mark="done">
+          {countText(running, 'machine')} running
+        </Pill>
+      )}
+      {away > 0 && (
+        <Pill level="away" mark="off">
+          {away} away
+        </Pill>
+      )}
+    </>
+  )
+}
+
+function Pill({ level, mark, children }: RenderableProps<Pick<Condition, 'level' | 'mark'>>): JSX.Element {
+  return (
+    <li>
+      <a class={`pill level-${level}`} href="#machines">
+        <StateMark mark={mark} size={18} />
+        {children}
+      </a>
+    </li>
+  )
+}
