@@ -1,15 +1,14 @@
 /** A peer between two servers of a real nginx: a cache in front of its API, and a proxy in front of its Kubo. */
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { get, type IncomingMessage } from 'node:http'
-import { userInfo } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { hasTools } from '../tools.ts'
-import { bytesOf, pinset, TestCluster, type TestPeer, until } from './harness.ts'
+import { bytesOf, pinset, TestCluster, type TestPeer } from './harness.ts'
+import { startNginx } from './nginx.ts'
 
 const FILM = bytesOf('film', 3_000_000)
 
@@ -21,38 +20,22 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
   let cid: string
 
   /** @returns the path of the Unix socket at which nginx listens. */
-  async function startNginx(name: string, location: string): Promise<string> {
-    const path = join(cluster.directory, name)
-    const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
-      (kind) => `${kind}_temp_path ${path}-tmp;`,
-    )
-    writeFileSync(
-      `${path}.conf`,
-      `user ${userInfo().username}; daemon off; master_process off; pid ${path}.pid; events {}
-      http {
-        access_log off; client_max_body_size 0; ${temporary.join(' ')}
-        proxy_cache_path ${path}-cache keys_zone=cache:1m;
-        server { listen unix:${path}.sock; location / { proxy_http_version 1.1; ${location} } }
-      }`,
-    )
-    const nginx = spawn('nginx', ['-c', `${path}.conf`, '-e', `${path}.log`], { stdio: 'ignore' })
-    const exited = once(nginx, 'exit')
-    resources.defer(async () => void (nginx.kill('SIGKILL') && (await exited)))
-    await until('nginx listens', async () => existsSync(`${path}.pid`))
-    return `${path}.sock`
+  async function startProxy(name: string, directives: string): Promise<string> {
+    const location = `location / { proxy_http_version 1.1; client_max_body_size 0; ${directives} }`
+    return resources.use(await startNginx(join(cluster.directory, name), location)).socket
   }
 
   beforeAll(async () => {
     cluster = resources.use(new TestCluster())
     kubo = resources.use(await TestKubo.start())
-    peer = await cluster.add(['--ipfs', await startNginx('kubo', `proxy_pass ${await kubo.url()};`)])
+    peer = await cluster.add(['--ipfs', await startProxy('kubo', `proxy_pass ${await kubo.url()};`)])
     writeFileSync(join(cluster.directory, 'film'), FILM)
     cid = (await peer.must('add', join(cluster.directory, 'film'), '--wait', '--quieter')).trim()
   })
   afterAll(() => resources.disposeAsync())
 
   it('a cache gives nothing to a client without a token', async () => {
-    const socketPath = await startNginx(
+    const socketPath = await startProxy(
       'api',
       `proxy_pass ${peer.runFile.api}; proxy_set_header X-Forwarded-For 192.0.2.1; proxy_cache cache; proxy_cache_valid 1h;`,
     )

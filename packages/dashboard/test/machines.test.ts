@@ -1,0 +1,78 @@
+import type { ClusterStatus, MemberLink, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
+import { describe, expect, it } from 'vitest'
+
+import { conditionsOf } from '../src/page/machines/conditions.ts'
+import { edgesOf, linkProblems } from '../src/page/machines/link-graph.ts'
+
+const OFF = { reachable: false }
+const AWAY = { reachable: false, mayBeAway: true, suffrage: 'learner', wanted: 'learner' } as const
+
+/** The links of a machine that is off are down. @param states - other links, such as `{ 'a b': 'relayed' }`. */
+function statusOf(
+  machines: Readonly<Record<string, Partial<MemberStatus>>>,
+  states: Readonly<Record<string, MemberLink['state']>> = {},
+): ClusterStatus {
+  const plain = { reachable: true, suffrage: 'voter', wanted: 'voter', respondedAtMs: null, allocatedPins: 0 }
+  const members = Object.entries(machines).map(([name, more]) => ({ ...plain, peerId: name, name, ...more }))
+  const links = members.flatMap((one, at) =>
+    members.slice(at + 1).map((other) => ({
+      peerIds: [one.name, other.name],
+      state: states[`${one.name} ${other.name}`] ?? (one.reachable && other.reachable ? 'direct' : 'down'),
+    })),
+  )
+  return { members, links, commitIndex: 0, quorum: { size: 2, reachable: 2 } } as unknown as ClusterStatus
+}
+
+function problemEdges(status: ClusterStatus): string[] {
+  return edgesOf(status).flatMap(({ kind, peerIds }) => (kind === 'direct' ? [] : `${peerIds.join(' ')} ${kind}`))
+}
+
+describe('conditionsOf', () => {
+  it('puts failed machines first, and machines that may be away last', () => {
+    const status = statusOf({ a: AWAY, b10: {}, b2: {}, full: {}, kubo: {}, off: OFF, rotten: {} })
+    const healthy = { ipfs: {}, storage: null, pins: { byStatus: { pinned: 2 } } }
+    const infos = {
+      b2: healthy,
+      full: { ...healthy, storage: { usedBytes: 99, freeBytes: 1 } },
+      kubo: { ...healthy, ipfs: null, ipfsError: 'start Kubo' },
+      rotten: { ...healthy, pins: { byStatus: { pinned: 1, pin_error: 1 }, damaged: 1 } },
+    }
+    const peers = new Map(Object.entries(infos)) as unknown as Map<PeerId, PeerInfo>
+    expect(conditionsOf({ status, peers }).map(({ member, level, text }) => [member.name, level, text])).toEqual([
+      ['kubo', 'failed', 'Its IPFS node does not answer'],
+      ['off', 'failed', 'No answer'],
+      ['rotten', 'failed', '1 damaged copy'],
+      ['full', 'warning', 'The disk is almost full'],
+      ['b2', 'running', 'All 2 pins'],
+      ['b10', 'running', 'Running'],
+      ['a', 'away', 'Away'],
+    ])
+  })
+
+  it('suggests to remove a machine only while the cluster can do that', () => {
+    const status = statusOf({ a: {}, b: {}, c: OFF })
+    const advice = (reachable: number): string | undefined =>
+      conditionsOf({ status: { ...status, quorum: { size: 2, reachable, tolerates: 0 } }, peers: new Map() })[0]?.advice
+    expect(advice(2)).toContain('`pinset peers rm c`')
+    expect(advice(1)).not.toContain('peers rm')
+  })
+})
+
+describe('the links of the picture', () => {
+  const many = Object.fromEntries(Array.from({ length: 18 }, (_, at) => [`m${at}`, {}]))
+
+  it('include the missing links of a failed machine only in a small cluster', () => {
+    expect(problemEdges(statusOf({ a: {}, b: {}, c: OFF, laptop: AWAY }))).toEqual(['a c down', 'b c down'])
+    expect(problemEdges(statusOf({ ...many, c: OFF }))).toEqual([])
+  })
+
+  it('include the missing links of a machine that another machine still reaches', () => {
+    expect(problemEdges(statusOf({ ...many, c: OFF }, { 'm1 c': 'direct' }))).toContain('m0 c down')
+  })
+
+  it('count as problems if they are down between running machines', () => {
+    const status = statusOf({ a: {}, b: {}, c: {}, d: OFF }, { 'a b': 'down', 'a c': 'relayed' })
+    const ipfsDisconnections = [{ peerIds: ['b', 'c'] as PeerId[], message: '' }]
+    expect(linkProblems({ ...status, ipfsDisconnections })).toEqual(['1 link is missing', '1 IPFS link is down'])
+  })
+})
