@@ -12,7 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { inlineCidOf, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
-import { at } from './support/callers.ts'
+import { median } from './support/comparison.ts'
 import { writeList } from './support/pin-list.ts'
 import { cpuSecondsOf, memoryText, runCommand } from './support/usage.ts'
 import { say } from './support/watched-cluster.ts'
@@ -99,11 +99,4 @@ async function pinnedOn(peer: TestPeer): Promise<number> {
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((all, each) => all + each, 0)
-}
-
-function median(numbers: readonly number[]): number {
-  return at(
-    numbers.toSorted((a, b) => a - b),
-    0.5,
-  )
 }

@@ -1,22 +1,23 @@
 /**
- * The CPU time that three peers need to add, copy and read content, as a multiple of three plain Kubo nodes.
+ * How long three peers need to add, copy and read content, beside three plain Kubo nodes.
  *
  *     npm run bench -- content
- *     npm run bench -- content --only file --mebibytes 4096 --no-kubo      the memory for a large file
+ *     npm run bench -- content --mebibytes 4096 --files 100 --runs 1
  *
- * Each figure is the sum of all processes, with the commands. Kubo runs `ipfs add`, then `ipfs pin add` on the other two
- * nodes. Pinset syncs its blocks; Kubo has its default settings and does not. Needs Linux, and free space for seven
- * copies of the content in the temporary directory.
+ * Each run has new nodes, and the other system does not run meanwhile. Kubo runs `ipfs add`, then `ipfs pin add` on the other two nodes.
+ * `--quick` uses tiny sizes. Needs Linux, Kubo, and free space for five copies of the content in the temporary directory.
  */
-import { spawn, type SpawnOptions } from 'node:child_process'
-import { hash, randomBytes } from 'node:crypto'
+import { execFileSync, spawn, type SpawnOptions } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { cpus, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 
-import { cidOf, ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
+import { ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
 import { hasKubo, TestKubo } from '../test/kubo/test-kubo.ts'
+import { alternate, count, figureText, pick, record, type Runs } from './support/comparison.ts'
+import { mebibytesOf } from './support/usage.ts'
 
 const PEERS = 3
 const SMALL_FILE_BYTES = 4096
@@ -27,17 +28,17 @@ const MAX_MINUTES = 30
 const TICKS_PER_SECOND = 100
 
 const { values } = parseArgs({
-  allowNegative: true,
   options: {
-    mebibytes: { type: 'string', default: '256' },
-    files: { type: 'string', default: '5000' },
-    only: { type: 'string', default: 'file,tree,pins' },
-    kubo: { type: 'boolean', default: true },
+    mebibytes: { type: 'string' },
+    files: { type: 'string' },
+    runs: { type: 'string' },
+    quick: { type: 'boolean', default: false },
   },
 })
-const mebibytes = count('--mebibytes', values.mebibytes, 16_384)
-const files = count('--files', values.files, 100_000)
-const only = values.only.split(',')
+const mebibytes = count('--mebibytes', values.mebibytes ?? (values.quick ? '16' : '256'), 16_384)
+const files = count('--files', values.files ?? (values.quick ? '200' : '5000'), 100_000)
+const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
+if (!hasKubo) throw new Error('Kubo is missing; run test/kubo/build.sh once')
 
 const interrupt = new AbortController()
 for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interrupt.abort(new Error(`got ${name}`)))
@@ -45,7 +46,8 @@ const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(MAX_MINUTE
 
 /** Three machines that keep content. */
 interface System {
-  readonly pids: readonly number[]
+  /** The processes of each machine. The first machine gets the commands. */
+  readonly machines: readonly (readonly number[])[]
   /** Resolves when all machines have the content. @returns its CID. */
   add(path: string): Promise<string>
   get(cid: string, target: string): Promise<unknown>
@@ -53,10 +55,12 @@ interface System {
 
 interface Cost {
   readonly seconds: number
+  /** Of the commands and all machines together. */
   readonly cpuSeconds: number
-  /** CPU seconds of the commands, then of each of `pids`. */
-  readonly parts: readonly number[]
 }
+
+type Step = 'addTree' | 'addAgain' | 'getTree' | 'addFile' | 'getFile'
+type Run = Readonly<Record<Step, Cost>> & { readonly peakMebibytes: number }
 
 /** Ends its processes when this program is interrupted. */
 class InterruptibleCluster extends TestCluster {
@@ -71,26 +75,18 @@ class InterruptibleCluster extends TestCluster {
 }
 
 const directory = mkdtempSync(join(tmpdir(), 'pinset-bench-'))
-process.env['XDG_CACHE_HOME'] = join(directory, 'cache')
 try {
-  await using stack = new AsyncDisposableStack()
-  const cluster = stack.use(await InterruptibleCluster.of(PEERS))
-  const kubo = values.kubo && hasKubo ? await startKubos(stack) : undefined
-  const peer = cluster.peer(1)
-  const pinset: System = {
-    pids: cluster.peers.flatMap((each) => [each.runFile.pid, ipfsNodeOf(each)]),
-    add: async (path) => (await peer.must('add', '--quieter', '--wait', path)).trim(),
-    get: (cid, target) => peer.must('get', cid, '--output', target),
+  const content = {
+    warmUp: writeTree('warm-up', Math.ceil(files / 10)),
+    tree: writeTree('tree', files),
+    file: writeFile(),
   }
-  say(`node ${process.version}, ${cpus().length} × ${cpus()[0]?.model.trim() ?? 'unknown processor'}\n`)
-  say(
-    `${''.padEnd(28)}${columns('s', 'CPU s', 'Kubo: s', 'CPU s', '× Kubo')}   CPU s: command, then each peer and node`,
-  )
-  await compare(pinset, kubo)
-  if (only.includes('pins')) await measurePresentPins(cluster, pinset)
-  const readBefore = readBytes(pinset.pids)
-  await peer.must('ipfs', 'gc')
-  say(`\ngarbage collection read ${((readBytes(pinset.pids) - readBefore) / MEBIBYTE).toFixed(1)} MiB on all peers`)
+  const results = await alternate(runs, async (side) => {
+    await using stack = new AsyncDisposableStack()
+    say(side === 'ours' ? 'Pinset' : 'Kubo')
+    return await measureRun(await (side === 'ours' ? startPinset(stack) : startKubos(stack)), content)
+  })
+  recordAll(results)
 } catch (error) {
   if (!signal.aborted) throw error
   process.stderr.write(`bench: stopped: ${(signal.reason as Error).message}\n`)
@@ -99,51 +95,52 @@ try {
   rmSync(directory, { recursive: true, force: true })
 }
 
-async function compare(pinset: System, kubo: System | undefined): Promise<void> {
-  const row = async (title: string, work: (system: System) => Promise<unknown>): Promise<void> => {
-    const ours = await measure(pinset, () => work(pinset))
-    const theirs = kubo && (await measure(kubo, () => work(kubo)))
-    const ratio = theirs && ours.cpuSeconds / theirs.cpuSeconds
-    const figures = [ours.seconds, ours.cpuSeconds, theirs?.seconds, theirs?.cpuSeconds, ratio]
-    const parts = ours.parts.map((part) => part.toFixed(2)).join(' ')
-    say(`${title.padEnd(28)}${columns(...figures.map((figure) => figure?.toFixed(2) ?? '-'))}   ${parts}`)
-  }
-  // The first calls compile code and open connections.
-  const warmUp = writeTree('warm-up', 500)
-  for (const system of [pinset, kubo]) await system?.add(warmUp)
-  if (only.includes('tree')) {
-    const tree = writeTree('tree', files)
-    const cids = new Map<System, string>()
-    const add = async (system: System): Promise<unknown> => cids.set(system, await system.add(tree))
-    await row(`${files} files of ${SMALL_FILE_BYTES / 1024} KiB`, add)
-    writeFileSync(join(tree, '0', '0'), randomBytes(SMALL_FILE_BYTES))
-    await row('the same, with one change', add)
-    await row('get them', (system) => system.get(cids.get(system) ?? '', join(directory, `copy-${system.pids[0]}`)))
-  }
-  if (only.includes('file')) {
-    const file = join(directory, 'file')
-    for (let done = 0; done < mebibytes; done += 1) writeFileSync(file, randomBytes(MEBIBYTE), { flag: 'a' })
-    await row(`a file of ${mebibytes} MiB`, (system) => system.add(file))
-  }
-  say(`\npeak MiB of each peer and node: ${pinset.pids.map(peakMebibytes).join(' ')}`)
-  if (kubo !== undefined) say(`peak MiB of each Kubo: ${kubo.pids.map(peakMebibytes).join(' ')}`)
+function recordAll(results: Runs<Run>): void {
+  const tree = `${figureText(files)} files of ${SMALL_FILE_BYTES / 1024} KiB`
+  const file = `${mebibytes} MiB of random bytes`
+  const rows: readonly [title: string, unit: string, conditions: string, (run: Run) => number][] = [
+    ['Add a large file to three machines', 's', file, (run) => run.addFile.seconds],
+    ['Add a folder to three machines', 's', tree, (run) => run.addTree.seconds],
+    ['Add the folder again', 's', 'one file has changed', (run) => run.addAgain.seconds],
+    ['Get the large file', 's', 'from the local node to disk', (run) => run.getFile.seconds],
+    ['Get the folder', 's', 'from the local node to disk', (run) => run.getTree.seconds],
+    ['CPU time to add the large file', 's', 'all machines and commands', (run) => run.addFile.cpuSeconds],
+    ['Peak memory of a machine', 'MiB', 'the busiest machine, with mapped files', (run) => run.peakMebibytes],
+  ]
+  for (const [title, unit, conditions, figureOf] of rows)
+    record({ title, other: 'Kubo', unit, better: 'lower', conditions, ...pick(results, figureOf) })
 }
 
-/** Pins content that all peers have: the files of a pinned folder. */
-async function measurePresentPins(cluster: TestCluster, pinset: System): Promise<void> {
+async function measureRun(
+  system: System,
+  { warmUp, tree, file }: Record<'warmUp' | 'tree' | 'file', string>,
+): Promise<Run> {
+  const copy = join(directory, 'copy')
+  let cid = ''
+  const add = (path: string) => async (): Promise<unknown> => (cid = await system.add(path))
+  const get = (): Promise<unknown> => system.get(cid, copy)
+  // The first calls compile code and open connections.
+  await system.add(warmUp)
+  const addTree = await measure('add the folder', system, add(tree))
+  writeFileSync(join(tree, '0', '0'), randomBytes(SMALL_FILE_BYTES))
+  const addAgain = await measure('add it again', system, add(tree))
+  const getTree = await measure('get the folder', system, get)
+  rmSync(copy, { recursive: true })
+  const addFile = await measure('add the file', system, add(file))
+  const getFile = await measure('get the file', system, get)
+  rmSync(copy)
+  const peakMebibytes = Math.max(...system.machines.map((pids) => mebibytesOf(pids, 'VmHWM')))
+  return { addTree, addAgain, getTree, addFile, getFile, peakMebibytes }
+}
+
+async function startPinset(stack: AsyncDisposableStack): Promise<System> {
+  const cluster = stack.use(await InterruptibleCluster.of(PEERS))
   const peer = cluster.peer(1)
-  const texts = Array.from({ length: files }, (_, n) => hash('sha256', String(n)))
-  const folder = join(directory, 'present')
-  mkdirSync(folder)
-  for (const text of texts) writeFileSync(join(folder, text), text)
-  await peer.must('add', '--quieter', '--wait', '--cid-version', '1', '--raw-leaves', folder)
-  writeFileSync(`${folder}.list`, texts.map((text) => `${cidOf(text)}\n`).join(''))
-  const { parts } = await measure(pinset, async () => {
-    await peer.must('state', 'import', `${folder}.list`)
-    await peer.must('status', '--wait', '--filter', 'error')
-  })
-  const ms = (parts.slice(1).reduce((sum, part) => sum + part) * 1000) / files / PEERS
-  say(`\na pin of present content: ${ms.toFixed(2)} ms of CPU for a peer and its node`)
+  return {
+    machines: cluster.peers.map((each) => [each.runFile.pid, ipfsNodeOf(each)]),
+    add: async (path) => (await peer.must('add', '--quieter', '--wait', '--replication', `${PEERS}`, path)).trim(),
+    get: (cid, target) => peer.must('get', cid, '--output', target),
+  }
 }
 
 async function startKubos(stack: AsyncDisposableStack): Promise<System> {
@@ -151,7 +148,7 @@ async function startKubos(stack: AsyncDisposableStack): Promise<System> {
   const others = [stack.use(await TestKubo.start()), stack.use(await TestKubo.start())]
   for (const other of others) await other.call(`swarm/connect?arg=${await first.address()}`)
   return {
-    pids: [first, ...others].map(({ pid = 0 }) => pid),
+    machines: [first, ...others].map(({ pid = 0 }) => [pid]),
     async add(path) {
       const cid = (await first.run('add', '--recursive', '--quieter', path)).trim()
       await Promise.all(others.map((other) => other.run('pin', 'add', cid)))
@@ -170,13 +167,26 @@ function writeTree(name: string, length: number): string {
   return join(directory, name)
 }
 
-async function measure({ pids }: System, work: () => Promise<unknown>): Promise<Cost> {
-  const read = (): number[] => [cpuSeconds('self', 'children'), ...pids.map((pid) => cpuSeconds(pid, 'own'))]
+function writeFile(): string {
+  const file = join(directory, 'file')
+  for (let done = 0; done < mebibytes; done += 1) writeFileSync(file, randomBytes(MEBIBYTE), { flag: 'a' })
+  return file
+}
+
+async function measure(title: string, { machines }: System, work: () => Promise<unknown>): Promise<Cost> {
+  signal.throwIfAborted()
+  // No step pays for what an earlier step has left unwritten.
+  execFileSync('sync', ['--file-system', directory])
+  const read = (): number[] => [cpuSeconds('self', 'children'), ...machines.flat().map((pid) => cpuSeconds(pid, 'own'))]
   const before = read()
   const beginMs = performance.now()
   await work()
+  const seconds = (performance.now() - beginMs) / 1000
   const parts = read().map((after, at) => after - (before[at] ?? 0))
-  return { seconds: (performance.now() - beginMs) / 1000, cpuSeconds: parts.reduce((sum, part) => sum + part), parts }
+  say(
+    `  ${title}: ${seconds.toFixed(2)} s; CPU s of commands, then of each process: ${parts.map((part) => part.toFixed(2)).join(' ')}`,
+  )
+  return { seconds, cpuSeconds: parts.reduce((sum, part) => sum + part) }
 }
 
 /** utime and stime, or cutime and cstime of the children that have ended. See proc_pid_stat(5). */
@@ -184,30 +194,6 @@ function cpuSeconds(pid: number | 'self', whose: 'own' | 'children'): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
   const at = whose === 'own' ? 11 : 13
   return (Number(fields[at]) + Number(fields[at + 1])) / TICKS_PER_SECOND
-}
-
-/** From files and sockets. */
-function readBytes(pids: readonly number[]): number {
-  return pids.reduce((sum, pid) => sum + procField(pid, 'io', 'rchar'), 0)
-}
-
-function peakMebibytes(pid: number): string {
-  return (procField(pid, 'status', 'VmHWM') / 1024).toFixed(0)
-}
-
-function procField(pid: number, file: string, field: string): number {
-  return Number(new RegExp(`${field}:\\s+(\\d+)`, 'u').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1])
-}
-
-function count(flag: string, text: string, most: number): number {
-  const number = Number(text)
-  if (Number.isSafeInteger(number) && number > 0 && number <= most) return number
-  process.stderr.write(`bench: ${flag} must be a whole number from 1 to ${most}, not "${text}"\n`)
-  process.exit(1)
-}
-
-function columns(...texts: readonly string[]): string {
-  return texts.map((text) => text.padStart(9)).join('')
 }
 
 function say(line: string): void {

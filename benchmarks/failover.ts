@@ -1,37 +1,110 @@
 /**
- * Measures how long a cluster of three peers accepts no writes after its leader was killed: from the `kill -9` to the first acknowledged pin.
+ * How long three peers accept no writes after their leader has failed, beside three members of etcd.
  *
- * npm run bench -- failover --kills 5
+ *     npm run bench -- failover
+ *     npm run bench -- failover --runs 20
+ *
+ * A crash is SIGKILL: the system closes the connections of the leader. A hang is SIGSTOP: the leader is silent, as after a power cut.
+ * A client sends a new write to a follower every 50 ms, until one is acknowledged. `--quick` does one run. Needs Linux and etcd.
  */
-import { createClient } from '@pinset/client'
-import { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { cidOf, TestCluster, until } from '../test/end-to-end/harness.ts'
-import { at } from './support/callers.ts'
+import { cidOf, PinsetCluster } from '../test/end-to-end/harness.ts'
+import { alternate, count, record } from './support/comparison.ts'
+import { EtcdCluster } from './support/etcd.ts'
 
-const { values } = parseArgs({ options: { kills: { type: 'string', default: '20' } } })
-const kills = Number(values.kills)
+const WRITE_PAUSE_MS = 50
+const MAX_OUTAGE_MS = 60_000
+/** A member that has just started may not vote or campaign as usual. */
+const SETTLE_MS = 2_000
 
-await using cluster = await TestCluster.of(3)
-const outagesMs: number[] = []
-for (let kill = 1; kill <= kills; kill += 1) {
-  const leader = await cluster.leader()
-  const follower = await cluster.follower()
-  const client = createClient({ url: follower.runFile.api })
-  await client.pin(CID.parse(cidOf(`before kill ${kill}`)))
-  await leader.kill()
-  const begin = performance.now()
-  await until('a pin is acknowledged', async () => {
-    await client.pin(CID.parse(cidOf(`after kill ${kill}`)))
-    return true
-  })
-  outagesMs.push(performance.now() - begin)
-  await leader.start()
-  await cluster.agree()
+const { values } = parseArgs({ options: { runs: { type: 'string' }, quick: { type: 'boolean', default: false } } })
+const runs = count('--runs', values.runs ?? (values.quick ? '1' : '5'), 1000)
+
+/** A healthy cluster. */
+interface System {
+  readonly leaderPid: number
+  /** Sends a write to a follower. */
+  write(key: string, signal: AbortSignal): Promise<unknown>
+  restartLeader(): Promise<void>
 }
-outagesMs.sort((a, b) => a - b)
-process.stdout.write(
-  `kill -9 of the leader, ${kills} times: no writes for ${at(outagesMs, 0.5).toFixed(0)} ms (median), ` +
-    `${outagesMs.at(-1)?.toFixed(0) ?? '-'} ms at most\n`,
-)
+
+await using pinset = await PinsetCluster.of(3)
+await using etcd = await EtcdCluster.start()
+let nextKey = 0
+
+for (const [title, signal] of [
+  ['No writes after the leader crashes', 'SIGKILL'],
+  ['No writes after the leader hangs', 'SIGSTOP'],
+] as const) {
+  const outages = await alternate(runs, async (side) => {
+    const system = await (side === 'ours' ? healthyPinset() : healthyEtcd())
+    await delay(SETTLE_MS)
+    await untilWritten(system)
+    process.kill(system.leaderPid, signal)
+    const outageMs = await untilWritten(system)
+    await system.restartLeader()
+    return outageMs
+  })
+  record({
+    title,
+    other: 'etcd',
+    unit: 'ms',
+    better: 'lower',
+    conditions: `${signal}; writes go to a follower`,
+    ...outages,
+  })
+}
+
+/** A write that went to the old leader may wait for a long time, so the next one does not wait for it. @returns milliseconds. */
+async function untilWritten(system: System): Promise<number> {
+  const beginMs = performance.now()
+  const written = new AbortController()
+  let endMs = Infinity
+  while (!written.signal.aborted) {
+    if (performance.now() - beginMs > MAX_OUTAGE_MS) throw new Error(`no write within ${MAX_OUTAGE_MS / 1000} s`)
+    system.write(`key ${nextKey++}`, written.signal).then(
+      () => {
+        endMs = Math.min(endMs, performance.now())
+        return written.abort()
+      },
+      () => {}, // Writes fail until there is a leader.
+    )
+    await delay(WRITE_PAUSE_MS)
+  }
+  return endMs - beginMs
+}
+
+async function healthyPinset(): Promise<System> {
+  await pinset.agree()
+  const leader = await pinset.leader()
+  const follower = await pinset.follower()
+  return {
+    leaderPid: leader.runFile.pid,
+    async write(key, signal) {
+      const response = await follower.fetch(`/pins/${cidOf(key)}`, { method: 'POST', signal })
+      const text = await response.text()
+      if (!response.ok) throw new Error(text)
+    },
+    async restartLeader() {
+      await leader.kill()
+      await leader.start()
+      await pinset.agree()
+    },
+  }
+}
+
+async function healthyEtcd(): Promise<System> {
+  const leader = await etcd.leader()
+  const follower = etcd.members.find((member) => member !== leader) ?? leader
+  return {
+    leaderPid: leader.pid,
+    write: (key, signal) => follower.call('kv/put', { key: btoa(key), value: btoa(key) }, signal),
+    async restartLeader() {
+      await leader.kill()
+      leader.start()
+      await etcd.leader()
+    },
+  }
+}

@@ -1,20 +1,23 @@
 /** Documentation that a script writes into a page, between two comments. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import process from 'node:process'
 
 const END = '<!-- End of the written part -->\n'
 
-/** Replaces the written part of a page. With `--check`, only compares, and ends the process with an error if the page is old. */
+/** Replaces the written part of a page. See `updateWrittenFile`. */
 export function updateWrittenPart(page: string, script: string, text: string): void {
-  const file = new URL(`../${page}`, import.meta.url)
   const begin = `<!-- Written by ${script} -->\n`
-  const before = readFileSync(file, 'utf8')
-  const [head = '', rest = ''] = before.split(begin)
-  const after = `${head}${begin}\n${text}\n${END}${rest.split(END)[1] ?? ''}`
-  if (after === before) return
+  const [head = '', rest = ''] = readFileSync(new URL(`../${page}`, import.meta.url), 'utf8').split(begin)
+  updateWrittenFile(page, `${head}${begin}\n${text}\n${END}${rest.split(END)[1] ?? ''}`)
+}
+
+/** Replaces a file. With `--check`, only compares, and ends the process with an error if the file is old. */
+export function updateWrittenFile(path: string, text: string): void {
+  const file = new URL(`../${path}`, import.meta.url)
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) return
   if (process.argv.includes('--check')) {
-    process.stderr.write(`the tables in ${page} are old; run \`npm run fix\`\n`)
+    process.stderr.write(`${path} is out of date; run \`npm run fix\`\n`)
     process.exit(1)
   }
-  writeFileSync(file, after)
+  writeFileSync(file, text)
 }

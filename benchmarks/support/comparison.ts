@@ -34,6 +34,11 @@ export async function alternate<Figure>(
   return figures
 }
 
+/** Takes one figure from runs that have measured several. */
+export function pick<Run>({ ours, theirs }: Runs<Run>, figureOf: (run: Run) => number): Runs {
+  return { ours: ours.map(figureOf), theirs: theirs.map(figureOf) }
+}
+
 /** Prints a comparison, and passes it on to the report. @throws if a figure is missing or not positive. */
 export function record(comparison: Comparison): void {
   const { title, other, unit, ours, theirs } = comparison
@@ -74,4 +79,12 @@ export function median(figures: readonly number[]): number {
   const sorted = figures.toSorted((a, b) => a - b)
   const middle = (sorted.length - 1) / 2
   return ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2
+}
+
+/** Reads the value of an option. Ends the program if it is not a whole number from 1 to `most`. */
+export function count(flag: string, text: string, most: number): number {
+  const number = Number(text)
+  if (Number.isSafeInteger(number) && number > 0 && number <= most) return number
+  process.stderr.write(`bench: ${flag} must be a whole number from 1 to ${most}, not "${text}"\n`)
+  process.exit(1)
 }

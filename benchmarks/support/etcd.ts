@@ -1,70 +1,98 @@
-/** Three members of etcd on this machine, if etcd is installed (Debian: etcd-server). */
+/** Three members of etcd with default settings on this machine (Debian: etcd-server). */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import { until } from '../../test/end-to-end/harness.ts'
 
 const MEMBERS = 3
+const CALL_TIMEOUT_MS = 5_000
+
+interface Status {
+  readonly leader?: string
+  readonly raftIndex: string
+  readonly header: { readonly member_id: string }
+}
 
 export function etcdVersion(): string | null {
   return /etcd Version: (\S+)/u.exec(spawnSync('etcd', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1] ?? null
 }
 
-export class EtcdCluster {
-  readonly #members: readonly ChildProcess[]
-  /** The port of the leader. */
+export class EtcdMember {
   readonly port: number
+  readonly #args: readonly string[]
+  #process: ChildProcess | undefined
 
-  private constructor(members: readonly ChildProcess[], port: number) {
-    this.#members = members
+  constructor(port: number, args: readonly string[]) {
     this.port = port
+    this.#args = args
   }
 
-  get pids(): readonly number[] {
-    return this.#members.map(({ pid }) => pid ?? 0)
+  get pid(): number {
+    return this.#process?.pid ?? Number.NaN
   }
 
-  static async start(directory: string): Promise<EtcdCluster> {
+  start(): void {
+    this.#process = spawn('etcd', this.#args, { stdio: 'ignore' })
+  }
+
+  async kill(): Promise<void> {
+    if (this.#process?.kill('SIGKILL') === true) await once(this.#process, 'exit')
+  }
+
+  /** Calls the JSON gateway of etcd. @param path - such as `kv/put`. */
+  async call(path: string, body: object, signal = AbortSignal.timeout(CALL_TIMEOUT_MS)): Promise<unknown> {
+    const url = `http://127.0.0.1:${this.port}/v3/${path}`
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal })
+    if (!response.ok) throw new Error(`etcd: ${await response.text()}`)
+    return await response.json()
+  }
+}
+
+/** Owns its directory and its processes. */
+export class EtcdCluster implements AsyncDisposable {
+  readonly members: EtcdMember[] = []
+  readonly #directory = mkdtempSync(join(tmpdir(), 'pinset-etcd-'))
+
+  static async start(): Promise<EtcdCluster> {
+    if (etcdVersion() === null) throw new Error('etcd is missing; on Debian, run `apt install etcd-server`')
+    const cluster = new EtcdCluster()
     const ports = await freePorts(MEMBERS * 2)
     const url = (place: number): string => `http://127.0.0.1:${ports[place]}`
     const names = Array.from({ length: MEMBERS }, (_, n) => `member-${n}`)
-    const all = names.map((name, n) => `${name}=${url(MEMBERS + n)}`).join(',')
-    const members = names.map((name, n) =>
-      spawn(
-        'etcd',
-        Object.entries({
-          name,
-          'data-dir': join(directory, name),
-          'initial-cluster': all,
-          'listen-client-urls': url(n),
-          'advertise-client-urls': url(n),
-          'listen-peer-urls': url(MEMBERS + n),
-          'initial-advertise-peer-urls': url(MEMBERS + n),
-          logger: 'zap',
-          'log-level': 'error',
-        }).map(([flag, value]) => `--${flag}=${value}`),
-        { stdio: 'ignore' },
-      ),
-    )
-    const port = await until('etcd has a leader', async () => {
-      for (let n = 0; n < MEMBERS; n += 1) {
-        const response = await fetch(`${url(n)}/v3/maintenance/status`, { method: 'POST', body: '{}' })
-        const status = (await response.json()) as { leader?: string; header?: { member_id: string } }
-        if (status.leader !== undefined && status.leader === status.header?.member_id) return ports[n]
-      }
-      return undefined
+    for (const [n, name] of names.entries()) {
+      const args = Object.entries({
+        name,
+        'data-dir': join(cluster.#directory, name),
+        'initial-cluster': names.map((each, place) => `${each}=${url(MEMBERS + place)}`).join(','),
+        'listen-client-urls': url(n),
+        'advertise-client-urls': url(n),
+        'listen-peer-urls': url(MEMBERS + n),
+        'initial-advertise-peer-urls': url(MEMBERS + n),
+        logger: 'zap',
+        'log-level': 'error',
+      }).map(([flag, value]) => `--${flag}=${value}`)
+      cluster.members.push(new EtcdMember(ports[n] ?? 0, args))
+    }
+    for (const member of cluster.members) member.start()
+    return cluster
+  }
+
+  /** Waits until all members agree on a leader and have the same log. */
+  leader(): Promise<EtcdMember> {
+    return until('etcd has a leader', async () => {
+      const all = (await Promise.all(this.members.map((member) => member.call('maintenance/status', {})))) as Status[]
+      if (new Set(all.map(({ leader, raftIndex }) => `${leader} ${raftIndex}`)).size > 1) return undefined
+      return this.members[all.findIndex(({ leader, header }) => leader === header.member_id)]
     })
-    return new EtcdCluster(members, port)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(
-      this.#members.map(async (member) => {
-        const ended = new Promise((resolve) => member.once('exit', resolve))
-        if (member.kill('SIGKILL')) await ended
-      }),
-    )
+    await Promise.all(this.members.map((member) => member.kill()))
+    rmSync(this.#directory, { recursive: true, force: true })
   }
 }
 

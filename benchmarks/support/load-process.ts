@@ -6,8 +6,7 @@ import { type Figures, type Requests, runCallers } from './callers.ts'
 
 /** The kind of requests in a run. */
 export type Work =
-  /** `copies`: how many peers hold each pin. @default all */
-  | { readonly kind: 'pin'; readonly port: number; readonly copies?: number }
+  | { readonly kind: 'pin'; readonly port: number }
   | { readonly kind: 'read'; readonly port: number; readonly linearizable: boolean }
   | { readonly kind: 'etcd put'; readonly port: number }
   | { readonly kind: 'etcd read'; readonly port: number; readonly linearizable: boolean }
@@ -33,12 +32,8 @@ const TICKS_PER_SECOND = 100
 export class LoadProcess {
   readonly #child: ChildProcess
 
-  constructor(program: string, args: readonly string[] = []) {
-    this.#child = fork(new URL(program, import.meta.url), args, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0
+  constructor(program: string) {
+    this.#child = fork(new URL(program, import.meta.url), { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
   }
 
   /** Waits for the next message. @throws when the process has ended. */

@@ -57,12 +57,19 @@ export function cpuSecondsOf(peer: TestPeer): readonly [ofPeer: number, ofNode: 
 export function memoryText(peer: TestPeer): string {
   const processes = Object.entries({ peer: peer.runFile.pid, node: ipfsNodeOf(peer) })
   const texts = processes.map(([name, pid]) => {
-    const status = readFileSync(`/proc/${pid}/status`, 'utf8')
-    const mebibytes = (field: string): string =>
-      (Number(new RegExp(`^${field}:\\s+(\\d+)`, 'mu').exec(status)?.[1]) / 1024).toFixed(0)
+    const mebibytes = (field: MemoryField): string => mebibytesOf([pid], field).toFixed(0)
     return `${name} ${mebibytes('RssAnon')} MiB (with mapped files ${mebibytes('VmRSS')}, peak ${mebibytes('VmHWM')})`
   })
   return texts.join(', ')
+}
+
+/** Resident memory without mapped files, with them, and the peak with them. See proc_pid_status(5). */
+type MemoryField = 'RssAnon' | 'VmRSS' | 'VmHWM'
+
+/** The sum for these processes. */
+export function mebibytesOf(pids: readonly number[], field: MemoryField): number {
+  const line = new RegExp(`^${field}:\\s+(\\d+)`, 'mu')
+  return pids.reduce((sum, pid) => sum + Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024, 0)
 }
 
 function cpuSecondsOfProcess(pid: number): number {
