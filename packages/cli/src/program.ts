@@ -30,6 +30,7 @@ import { versionCommand } from './commands/version.ts'
 import { diffCommand, rollbackCommand, versionsCommand } from './commands/versions.ts'
 import { watchCommand } from './commands/watch.ts'
 import type { Context, GlobalOptions } from './context.ts'
+import { type CommandGroups, helpLayout } from './help.ts'
 import { duration, example } from './options/arguments.ts'
 
 const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
@@ -40,17 +41,17 @@ const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', 
 export function createProgram(context: Context, onUsageError: (text: string) => void): Command {
   const { stdout } = context.io
   const print = (text: string): void => void stdout.write(text)
+  const common = commonCommands(context)
+  const rare = rareCommands(context)
   const program = new Command('pinset')
     .description('Keep your files alive on several machines.')
-    .version(VERSION, '-V, --version', 'print the version of this program')
-    .option('--data <dir>', 'data directory of the peer (env PINSET_PATH, default ~/.pinset)')
-    .option(
-      '--api <url>',
-      'use the peer with this HTTP API, instead of --data (env PINSET_API, with the token in PINSET_TOKEN)',
-    )
+    .option('--data <dir>', 'data directory (env PINSET_PATH, default ~/.pinset)')
+    .option('--api <url>', 'use the peer at this URL (env PINSET_API, PINSET_TOKEN)')
     .option('--json', 'print JSON, one document per line')
-    .option('--timeout <duration>', 'stop waiting for the answer after this time, such as 30s', duration)
-    .configureHelp({ minWidthToWrap: 20, subcommandTerm: (command) => command.name() })
+    .option('--timeout <duration>', 'wait only this long for the response, such as 30s', duration)
+    .version(VERSION, '-V, --version', 'print the version of this program')
+    .helpOption('-h, --help', 'show this help')
+    .configureHelp(helpLayout(common, rare))
     .configureOutput({
       writeOut: print,
       writeErr: print,
@@ -66,37 +67,54 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
     .addHelpText('afterAll', ({ command }) =>
       command.parent === null ? '' : '\n`pinset --help` shows the options of all commands, such as --data and --json.',
     )
-    .addHelpText(
-      'after',
-      '\nExamples:\n  $ pinset add photos\n  $ pinset status\n  $ pinset get photos\n\n`pinset COMMAND --help` explains a command.\n\nExit codes: 0 done, 1 wrong request, 2 refused by the peer, 62 timed out\n(a change may have taken effect), 130 interrupted.',
-    )
-  const groups: Readonly<Record<string, readonly Command[]>> = {
-    'To begin:': [initCommand(context), startCommand(context), inviteCommand(context)],
-    'Files and folders:': [
+  for (const command of [...Object.values(common), ...Object.values(rare)].flat())
+    program.addCommand(inheriting(command, program))
+  for (const command of [retryCommand(context, 'recover'), completeCommand(context, program)])
+    program.addCommand(inheriting(command, program), { hidden: true })
+  return program
+}
+
+function commonCommands(context: Context): CommandGroups {
+  const remove = example(removeCommand(context), 'pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3')
+  return {
+    'Everyday commands:': [
       addCommand(context),
       statusCommand(context),
-      getCommand(context),
       lsCommand(context),
-      catCommand(context),
-      linkCommand(context),
+      getCommand(context),
+      remove.alias('remove'),
+      versionsCommand(context),
+      rollbackCommand(context),
       publishCommand(context),
-      unpublishCommand(context),
-      duCommand(context),
-      example(removeCommand(context), 'pinset rm photos', 'pinset rm photos@2', 'pinset rm photos --keep 3').alias(
-        'remove',
-      ),
-      pinCommand(context),
     ],
-    'Versions:': [versionsCommand(context), diffCommand(context), rollbackCommand(context)],
-    'Machines:': [
+    'Set up a cluster:': [
+      initCommand(context),
+      startCommand(context),
+      inviteCommand(context),
       clusterCommand(context),
+      usersCommand(context),
+    ],
+  }
+}
+
+function rareCommands(context: Context): CommandGroups {
+  return {
+    'files:': [
+      catCommand(context),
+      diffCommand(context),
+      duCommand(context),
+      linkCommand(context),
+      pinCommand(context),
+      unpublishCommand(context),
+    ],
+    'machines:': [
       peersCommand(context),
       invitationsCommand(context),
       idCommand(context),
       leaveCommand(context),
-      leadCommand(context),
+      versionCommand(context),
     ],
-    'Care:': [
+    'operation:': [
       watchCommand(context),
       verifyCommand(context),
       retryCommand(context, 'retry'),
@@ -104,21 +122,8 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
       stateCommand(context),
       ipfsCommand(context),
     ],
-    'Settings:': [
-      configCommand(context),
-      serviceCommand(context),
-      usersCommand(context),
-      completionCommand(context),
-      versionCommand(context),
-    ],
+    'system:': [configCommand(context), serviceCommand(context), completionCommand(context), leadCommand(context)],
   }
-  for (const [heading, commands] of Object.entries(groups)) {
-    program.commandsGroup(heading)
-    for (const command of commands) program.addCommand(inheriting(command, program))
-  }
-  for (const command of [retryCommand(context, 'recover'), completeCommand(context, program)])
-    program.addCommand(inheriting(command, program), { hidden: true })
-  return program
 }
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */
@@ -131,7 +136,7 @@ function checkNotEmpty(command: Command, { data, api }: GlobalOptions): void {
 
 /** Commander passes settings only to commands that it creates itself, so copy them. */
 function inheriting(command: Command, parent: Command): Command {
-  command.copyInheritedSettings(parent)
+  command.copyInheritedSettings(parent).helpCommand(false)
   for (const child of command.commands) inheriting(child, command)
   return command
 }

@@ -14,18 +14,6 @@ const cid = await cidOf('a')
 const text = cid.toString()
 
 describe('run.ts', () => {
-  it('every command has help with an example', async () => {
-    const commands =
-      'init,start,id,invite,pin add,pin rm,pin ls,add,get,ls,cat,status,recover,ipfs gc,peers ls,peers add,peers rm,cluster status,version'
-    for (const command of commands.split(',')) {
-      const ran = await runCommand([...command.split(' '), '--help'])
-
-      expect(ran.code).toBe(0)
-      expect(ran.stdout).toMatch(new RegExp(`Examples?:\n  \\$ .*pinset ${command}`))
-      expect(ran.stdout).toContain('`pinset --help` shows the options of all commands')
-    }
-  })
-
   it('--timeout ends a command without a response with 62', async () => {
     cluster.hang = true
 
@@ -138,12 +126,6 @@ describe('usage errors', () => {
     const ran = await pinset(argv)
     expect(ran).toMatchObject({ code: 0, stderr: '' })
     expect(ran.stdout).toMatch(new RegExp(`^Usage: ${command} \\[`))
-  })
-
-  it('the help of init explains --api once, as the address of the new peer', async () => {
-    expect((await pinset(['init', '--help'])).stdout.match(/--api <.*/g)).toEqual([
-      expect.stringContaining('address of the HTTP API of the new peer'),
-    ])
   })
 })
 

@@ -61,23 +61,27 @@ interface AddFlags extends PinFlags, SafetyFlags {
 export function addCommand(context: Context): Command {
   const command = withPinFlags(
     new Command('add')
-      .description('Add files and folders, and keep them on the machines of the cluster')
-      .summary('Add files and folders')
+      .description(
+        'Keep files and folders on the machines of the cluster. A folder is added whole, with hidden files. Add it again to make a new version. The command ends when two machines have the content.',
+      )
+      .summary('Keep files and folders on the machines of the cluster')
       .argument('<path...>', 'files and folders to add'),
     null,
   )
-    .addOption(keepOption('keep only this many versions of the name, now and later, or all'))
+    .addOption(keepOption('how many versions of the name stay from now on: a number, or all'))
     .addOption(ifNewestOption())
     .addOption(ownerOption())
     .option('--new-source', 'add a version although the name came from another folder or machine')
     .option('--allow-empty', 'add a version although the file or folder is empty now')
-    .option(
-      '-r, --recursive',
-      'no effect: directories are always added whole; for scripts written for ipfs-cluster-ctl',
-    )
+    // These two have no effect. Scripts that were written for ipfs-cluster-ctl use them.
+    .addOption(new Option('-r, --recursive').hideHelp())
+    .addOption(new Option('-H, --hidden').hideHelp())
     .option('-w, --wrap-with-directory', 'put everything into one new directory, and pin that directory')
-    .option('-H, --hidden', 'no effect: files whose names begin with a dot are always added')
-    .option('--exclude <pattern>', 'leave out what matches this line of a .gitignore file; may be repeated', collected)
+    .option(
+      '--exclude <pattern>',
+      'leave out files that match this pattern, as in .gitignore; may be repeated',
+      collected,
+    )
     .addOption(
       new Option('--profile <name>', 'make the same CIDs as other programs with this profile; implies --no-preserve')
         .choices(PROFILE_NAMES)
@@ -113,13 +117,14 @@ export function addCommand(context: Context): Command {
     .option('--no-pin', 'add the files without pinning them')
     .option('-q, --quiet', 'print only CIDs')
     .option('-Q, --quieter', 'print only the CIDs of the files and directories that you name')
-    .option('--wait', 'wait for all copies that the pin needs, and not only for two')
+    .option('--wait', 'wait for all needed copies, not only for two')
     .option('--no-wait', 'do not wait for a second peer to have the content')
     .option('--wt, --wait-timeout <duration>', 'stop waiting for the peers after this time, such as 1m', duration)
     .action((paths: readonly string[], flags: AddFlags) => add(context, paths, flags))
   return example(
     command,
-    'pinset add --wait --name holiday photos/',
+    'pinset add photos',
+    'pinset add --wait --name holiday photos',
     "pinset add --exclude '*.tmp' notes",
     'pinset add --keep 30 photos',
     'pinset add -Q cat.jpg',

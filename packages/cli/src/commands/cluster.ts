@@ -34,7 +34,8 @@ const MEMBER_COLUMNS: readonly Column[] = [
 
 export function clusterCommand(context: Context): Command {
   const status = new Command('status')
-    .description('Show the peers, their links, which one leads, and how many may fail. More details: --json')
+    .description('Show the peers, their links, which one leads, and how many may fail. --json adds details.')
+    .summary('Show the peers, and how many may fail')
     .action(async () => {
       const client = await context.client()
       const found = await client.cluster({ signal: context.signal })
@@ -49,6 +50,7 @@ export function clusterCommand(context: Context): Command {
     })
   const transfer = new Command('transfer')
     .description('Let another peer lead, for example before you restart the machine of the leader')
+    .summary('Let another peer lead')
     .argument('[peer]', 'name or id of the peer that should lead (default: the one with the newest data)')
     .action((what?: string) => transferLeadership(context, what))
   const replication = new Command('replication')

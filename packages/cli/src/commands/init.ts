@@ -28,18 +28,13 @@ type InitMode = NonNullable<Parameters<PeerModule['initPeer']>[0]['mode']>
 
 export function initCommand(context: Context): Command {
   const command = new Command('init')
-    .description('Make a new peer in the data directory. It starts a new cluster, unless you use --join or --wait.')
+    .description('Make a new peer in the data directory. It starts a new cluster, unless you use --join.')
     .summary('Make a peer, for a new cluster or an existing one')
     .option(
       '--join <invitation>',
       'join an existing cluster. The invitation is a file with the output of `pinset invite`, - for standard input, or the text itself (env PINSET_JOIN)',
     )
     .option('--may-be-away', 'with --join: this peer may be off for weeks, so the cluster does not rely on it')
-    .option(
-      '--wait',
-      'join an existing cluster without an invitation: start the peer, then run `pinset peers add` with its address on a member; needs --secret',
-    )
-    .option('--secret <file>', 'with --wait: a copy of the file cluster.key of a member, or - for standard input')
     .option(
       '--listen <multiaddr>',
       'address at which other peers reach this one (default /ip4/0.0.0.0/tcp/9096); may be repeated',
@@ -51,12 +46,18 @@ export function initCommand(context: Context): Command {
     .option('--tag <key=value>', 'property of the peer, such as site=berlin; may be repeated', collected)
     .option('--force', 'replace the old peer in the data directory; its files are moved aside, not deleted')
     .option('--if-missing', 'succeed and change nothing if the data directory already contains a peer')
+    .optionsGroup('Options to join without an invitation:')
+    .option(
+      '--wait',
+      'wait to be added: start this peer, then run `pinset peers add` with its address on a member; needs --secret',
+    )
+    .option('--secret <file>', 'a copy of the file cluster.key of a member, or - for standard input')
     .action((flags: InitFlags) => untilInterrupted(init(context, flags), context.io.interrupt))
   return example(
     command,
-    'pinset init --name alice',
-    'pinset invite | pinset init --data /srv/bob --join - --listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0',
-    'pinset init --data /srv/carol --wait --secret ~/.pinset/cluster.key',
+    'pinset init',
+    'pinset init --join invitation',
+    'pinset init --name nas --ipfs http://127.0.0.1:5001',
   )
 }
 

@@ -49,7 +49,7 @@ export function publishCommand(context: Context): Command {
         throw new CommandError('name what to publish, such as `pinset publish site --domain www.example.org`')
       await listDomains(context)
     })
-  return example(command, 'pinset publish site --domain www.example.org --domain example.org', 'pinset publish')
+  return example(command, 'pinset publish site --domain www.example.org', 'pinset publish')
 }
 
 export function unpublishCommand(context: Context): Command {

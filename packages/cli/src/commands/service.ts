@@ -14,7 +14,8 @@ export function serviceCommand(context: Context): Command {
     .action(() => context.write(unitFile(context.directory)))
   return example(
     command,
-    'pinset service | sudo tee /etc/systemd/system/pinset.service && sudo systemctl enable --now pinset',
+    'pinset service | sudo tee /etc/systemd/system/pinset.service',
+    'sudo systemctl enable --now pinset',
   )
 }
 

@@ -28,6 +28,7 @@ interface StatusFlags {
 export function statusCommand(context: Context): Command {
   const command = new Command('status')
     .description('Show how many peers have each pin, or the details of some pins')
+    .summary('Show which machines have what')
     .argument('[pin...]', 'NAME, NAME@VERSION or CID of pins, for their details')
     .option('--all', `list all pins; without it, a list of more than ${MAX_LISTED} pins shows only those with problems`)
     .option('--local', 'show only the peer that you ask')

@@ -44,6 +44,7 @@ export function usersCommand(context: Context): Command {
   const me = new Command('me').description('Show your own scope, usage and quota').action(() => showMe(context))
   const add = new Command('add')
     .description('Add a user, and print a token. With this token, the user can use the HTTP API of every peer.')
+    .summary('Add a user, and print a token')
     .argument('<name>', 'a name for the user or program')
     .addOption(
       new Option(
@@ -59,6 +60,7 @@ export function usersCommand(context: Context): Command {
     .action((name: string, flags: AddFlags) => addUser(context, name, flags))
   const set = new Command('set')
     .description('Change the quota of a user. All users with the same owner share it. A smaller quota removes no pins.')
+    .summary('Change the quota of a user')
     .argument('<name>', 'name of the user')
     .action((name: string, flags: QuotaFlags) => setQuota(context, name, flags))
   for (const command of [add, set]) {
@@ -68,6 +70,7 @@ export function usersCommand(context: Context): Command {
   }
   const remove = new Command('rm')
     .description('Remove a user. The token of this user stops working at once. The pins stay.')
+    .summary('Remove a user')
     .argument('<name>', 'name of the user')
     .action((name: string) => removeUser(context, name))
   return new Command('users')

@@ -1,0 +1,82 @@
+/** The layout of `--help`. What people need every day comes first. */
+import { type Command, Help, type HelpConfiguration, Option } from 'commander'
+
+/** Commands by the heading of their group. */
+export type CommandGroups = Readonly<Record<string, readonly Command[]>>
+
+/** A command with more options than this shows them in groups. */
+const MAX_UNGROUPED_OPTIONS = 6
+
+/** The groups after "Options:", in their order. An option has the same group in every command. */
+const OPTION_GROUPS: Readonly<Record<string, string>> = {
+  'Less common options:':
+    '--replication-min --replication-max --allocations --metadata --mode --owner --tag --new-source --allow-empty --wrap-with-directory --format --no-pin --old --successor',
+  'Options for scripts:':
+    '--quiet --quieter --if-newest --if-modified-index --if-missing --no-status --no-wait --wait-limit --wait-timeout',
+  'Options that change the blocks, and so the CIDs:':
+    '--no-preserve --profile --cid-version --raw-leaves --chunker --trickle --hash',
+}
+
+const ENDING = `Examples:
+  $ pinset add photos
+  $ pinset get photos -o copy
+  $ pinset add --help            # each command has its own help
+
+Exit codes: 0 done, 1 wrong request, 2 refused by the peer, 62 timed out
+(a change may have taken effect), 130 interrupted.
+`
+
+/** The help of `pinset` describes each command of `common`. It only names those of `rare`, so that it fits on a screen. */
+export function helpLayout(common: CommandGroups, rare: CommandGroups): HelpConfiguration {
+  return {
+    minWidthToWrap: 20,
+    subcommandTerm: (command) => command.name(),
+    // Abbreviations such as `--rmin` exist for scripts that were written for ipfs-cluster-ctl.
+    optionTerm: (option) => option.flags.replace(/^--\w+, /u, ''),
+    formatHelp(command, help) {
+      if (command.parent === null) return programHelp(command, help, common, rare)
+      return Help.prototype.formatHelp.call(help, command, help)
+    },
+    groupItems(all, visible, headingOf) {
+      const hasGroups = all.length > MAX_UNGROUPED_OPTIONS
+      const groups = new Map<string, typeof visible>(
+        ['Options:', ...Object.keys(OPTION_GROUPS)].map((name) => [name, []]),
+      )
+      for (const item of visible) {
+        const heading = (hasGroups && item instanceof Option && groupOf(item)) || headingOf(item)
+        groups.set(heading, [...(groups.get(heading) ?? []), item])
+      }
+      return groups
+    },
+  }
+}
+
+function groupOf({ long = '' }: Option): string | undefined {
+  return Object.entries(OPTION_GROUPS).find(([, flags]) => flags.split(' ').includes(long))?.[0]
+}
+
+function programHelp(program: Command, help: Help, common: CommandGroups, rare: CommandGroups): string {
+  const section = (heading: string, rows: readonly (readonly [term: string, text: string])[]): string => {
+    const width = Math.max(11, ...rows.map(([term]) => term.length))
+    return `${heading}\n${rows.map(([term, text]) => `${help.formatItem(term, width, text, help)}\n`).join('')}`
+  }
+  return [
+    `Usage: ${help.commandUsage(program)}\n`,
+    `${program.description()}\n`,
+    ...Object.entries(common).map(([heading, commands]) =>
+      section(
+        heading,
+        commands.map((command) => [command.name(), help.subcommandDescription(command)]),
+      ),
+    ),
+    section(
+      'More commands:',
+      Object.entries(rare).map(([topic, commands]) => [topic, commands.map((command) => command.name()).join(', ')]),
+    ),
+    section(
+      'Options of all commands:',
+      program.options.map((option) => [option.flags, option.description]),
+    ),
+    ENDING,
+  ].join('\n')
+}

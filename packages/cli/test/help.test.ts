@@ -1,0 +1,76 @@
+import type { Command } from 'commander'
+import { describe, expect, it } from 'vitest'
+
+import { Context } from '../src/context.ts'
+import type { Io } from '../src/io.ts'
+import { createProgram } from '../src/program.ts'
+import { runCommand } from './cli-fixture.ts'
+
+const program = createProgram(new Context(process as unknown as Io), () => {})
+
+async function helpOf(...words: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await runCommand([...words, '--help'])
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+  return stdout
+}
+
+/** The command itself, and all visible commands below it. */
+function commandsOf(command: Command, words: readonly string[] = []): { words: readonly string[]; isGroup: boolean }[] {
+  const children = command.createHelp().visibleCommands(command)
+  return [
+    { words, isGroup: children.length > 0 },
+    ...children.flatMap((child) => commandsOf(child, [...words, child.name()])),
+  ]
+}
+
+/** The text between a heading and the next empty line. */
+function section(help: string, heading: string): string {
+  return help.split('\n\n').find((part) => part.startsWith(heading)) ?? ''
+}
+
+describe('help.ts', () => {
+  it('the first page fits on a screen, begins with the everyday commands, and names all commands', async () => {
+    const help = await helpOf()
+
+    expect(help.split('\n').length).toBeLessThanOrEqual(45)
+    expect(help.split('\n\n')[2]).toMatch(/^Everyday commands:\n {2}add .*\n {2}status /u)
+    expect(section(help, 'More commands:')).toMatch(/\blead\b/u)
+    const named = [...help.matchAll(/^ {2}([a-z]+) {2}|(?<=: {2,}|, )([a-z]+)(?=,|$)/gmu)].map(
+      ([, own, listed]) => own ?? listed,
+    )
+    for (const { words } of commandsOf(program).slice(1)) expect(named).toContain(words[0])
+  })
+
+  it('every page fits into 80 columns, and every command has an example', async () => {
+    for (const { words, isGroup } of commandsOf(program)) {
+      const help = await helpOf(...words)
+
+      expect(help.split('\n').filter((line) => line.length > 80)).toEqual([])
+      if (!isGroup)
+        expect(section(help, 'Example')).toContain(
+          `pinset ${words.slice(0, words.at(-1) === 'ls' ? 1 : undefined).join(' ')}`,
+        )
+      if (words.length > 0) expect(help).toContain('`pinset --help` shows the options of all commands')
+    }
+  })
+
+  it.each([
+    ['add', '--exclude', ['--chunker', '--cid-version', '--if-newest', '--replication-min']],
+    ['init', '--join', ['--wait', '--secret']],
+  ])('%s shows rare options after the common ones', async (command, common, rare) => {
+    const help = await helpOf(command)
+    const first = section(help, 'Options:')
+
+    expect(first).toContain(`  ${common} `)
+    for (const flag of rare) {
+      expect(first).not.toContain(`${flag} `)
+      expect(help.slice(help.indexOf(first) + first.length)).toContain(`${flag} `)
+    }
+  })
+
+  it('the help of init explains --api once, as the address of the new peer', async () => {
+    expect((await helpOf('init')).match(/--api <.*/gu)).toEqual([
+      expect.stringContaining('address of the HTTP API of the new peer'),
+    ])
+  })
+})
