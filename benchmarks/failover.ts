@@ -35,8 +35,8 @@ await using etcd = await EtcdCluster.start()
 let nextKey = 0
 
 for (const [title, signal] of [
-  ['No writes after the leader crashes', 'SIGKILL'],
-  ['No writes after the leader hangs', 'SIGSTOP'],
+  ['Outage when the leader crashes', 'SIGKILL'],
+  ['Outage when the leader hangs', 'SIGSTOP'],
 ] as const) {
   const outages = await alternate(runs, async (side) => {
     const system = await (side === 'ours' ? healthyPinset() : healthyEtcd())
@@ -52,7 +52,7 @@ for (const [title, signal] of [
     other: 'etcd',
     unit: 'ms',
     better: 'lower',
-    conditions: `${signal}; writes go to a follower`,
+    conditions: `${signal}; until a follower accepts a write`,
     ...outages,
   })
 }

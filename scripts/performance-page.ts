@@ -15,14 +15,15 @@ const WIDTH = 900
 const MARGIN = 16
 const ROW_HEIGHT = 24
 /** The right ends of the columns with the figures, and the place of the axis. */
-const X = { ours: 320, theirs: 380, unit: 388, middle: 670 }
-/** The longest bar. A label fits beside it on the other side of the axis. */
+const X = { ours: 335, theirs: 395, unit: 403, middle: 685 }
+/** The longest bar. */
 const HALF_WIDTH = 195
+const VERDICT_WIDTH = 90
 /** The chart has its own background, so it is readable even if the page has the other colour scheme. */
 const STYLE = `
 svg { --paper: #fff; --ink: #1f2328; --faint: #59636e; --grid: #d1d9e0; --better: #2f7fd8; --worse: #d9730d; font: 13px system-ui, sans-serif }
 @media (prefers-color-scheme: dark) { svg { --paper: #0d1117; --ink: #f0f6fc; --faint: #9198a1; --grid: #3d444d } }
-text { fill: var(--ink) } .faint { fill: var(--faint) } .bold { font-weight: 600 } .end { text-anchor: end } .middle { text-anchor: middle }
+text { fill: var(--ink); stroke: var(--paper); stroke-width: 4; stroke-linejoin: round; paint-order: stroke } .faint { fill: var(--faint) } .bold { font-weight: 600 } .end { text-anchor: end } .middle { text-anchor: middle }
 .paper { fill: var(--paper) } .grid { stroke: var(--grid) } .ink { stroke: var(--ink); fill: none } .better { fill: var(--better) } .worse { fill: var(--worse) }
 `
 
@@ -107,6 +108,10 @@ function chartRow(row: Comparison, y: number): readonly string[] {
   const ratio = advantage(row)
   const end = xOf(ratio)
   const [low, high] = rangeOf(row).map(xOf) as [number, number]
+  const [left, right] = [Math.min(low, X.middle), Math.max(high, X.middle)]
+  // The verdict follows the end of its bar. Beside a long bar, there is room only on the other side of the axis.
+  const isLeft =
+    ratio > 1 ? right - X.middle > HALF_WIDTH - VERDICT_WIDTH : X.middle - left <= HALF_WIDTH - VERDICT_WIDTH
   return [
     text(MARGIN, y, '', row.title),
     text(X.ours, y, 'end', figureText(median(row.ours))),
@@ -114,9 +119,7 @@ function chartRow(row: Comparison, y: number): readonly string[] {
     text(X.unit, y, 'faint', row.unit),
     `<rect class="${ratio > 1 ? 'better' : 'worse'}" x="${Math.min(end, X.middle)}" y="${y - 12}" width="${Math.abs(end - X.middle)}" height="15"/>`,
     `<path class="ink" d="M${low} ${y - 8}v7m0 -3.5H${high}m0 -3.5v7"/>`,
-    ratio > 1
-      ? text(Math.min(low, X.middle) - 8, y, 'end', verdict(row))
-      : text(Math.max(high, X.middle) + 8, y, '', verdict(row)),
+    isLeft ? text(left - 8, y, 'end', verdict(row)) : text(right + 8, y, '', verdict(row)),
   ]
 }
 

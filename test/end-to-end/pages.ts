@@ -62,6 +62,7 @@ const FILES = {
   'photos/beach.jpg': 'sun',
   'photos/cat.jpg': 'a cat',
   'films/holiday.mp4': 'waves',
+  'blog/index.html': '<h1>My blog</h1>',
   'drafts/letter.txt': 'Dear all',
 }
 
