@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { against, jsonLines, runCommand } from './cli-fixture.ts'
+import { against, jsonLines } from './cli-fixture.ts'
 
 const fixture = await startSharedApi()
 const { cluster } = fixture
