@@ -5,7 +5,7 @@
  *     npm run bench -- report content gateway    only these parts; the others keep their figures
  *     npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
  *
- * `npm run fix` updates the page without measuring. Needs Linux, Kubo, etcd and wrk.
+ * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,6 +20,8 @@ import { etcdVersion } from './support/etcd.ts'
 import { type Part, PART_NAMES, readReport, REPORT_FILE } from './support/report-file.ts'
 
 const MAX_PART_MINUTES = 15
+/** Leaves out what is no comparison. */
+const OPTIONS: Readonly<Record<string, readonly string[]>> = { gateway: ['--only', 'small,large'] }
 const ROOT = join(import.meta.dirname, '..')
 
 const { values, positionals } = parseArgs({
@@ -59,7 +61,7 @@ async function runBenchmark(name: string): Promise<readonly Comparison[] | undef
   const results = join(directory, 'results')
   const child = spawn(
     process.execPath,
-    [join(import.meta.dirname, `${name}.ts`), ...(values.quick ? ['--quick'] : [])],
+    [join(import.meta.dirname, `${name}.ts`), ...(OPTIONS[name] ?? []), ...(values.quick ? ['--quick'] : [])],
     {
       env: { ...process.env, TMPDIR: directory, [RESULTS_VARIABLE]: results },
       stdio: ['ignore', 'inherit', 'inherit'],

@@ -41,16 +41,19 @@ describe('help.ts', () => {
     for (const { words } of commandsOf(program).slice(1)) expect(named).toContain(words[0])
   })
 
-  it('every page fits into 80 columns, and every command has an example', async () => {
-    for (const { words, isGroup } of commandsOf(program)) {
-      const help = await helpOf(...words)
+  it('every page fits into 80 columns', async () => {
+    for (const { words } of commandsOf(program))
+      expect((await helpOf(...words)).split('\n').filter((line) => line.length > 80)).toEqual([])
+  })
 
-      expect(help.split('\n').filter((line) => line.length > 80)).toEqual([])
-      if (!isGroup)
-        expect(section(help, 'Example')).toContain(
-          `pinset ${words.slice(0, words.at(-1) === 'ls' ? 1 : undefined).join(' ')}`,
-        )
-      if (words.length > 0) expect(help).toContain('`pinset --help` shows the options of all commands')
+  it('every command has an example, and points to the options of all commands', async () => {
+    for (const { words } of commandsOf(program).filter(({ isGroup }) => !isGroup)) {
+      const help = await helpOf(...words)
+      // Some groups list by default, such as `pinset invitations`.
+      const command = words.join(' ').replace(/ ls$/u, '')
+
+      expect(section(help, 'Example')).toContain(`pinset ${command}`)
+      expect(help).toContain('`pinset --help` shows the options of all commands')
     }
   })
 
