@@ -54,6 +54,8 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
   let callNode: (call: string) => Promise<string>
 
   const get = (path: string, options?: Visit) => visit(peer, path, options)
+  const outsiderStat = async () =>
+    JSON.parse(await outsider.call('bitswap/stat')) as { MessagesReceived: number; BlocksSent: number }
   const isServed = (path: string) => until(`${path} is served`, async () => (await get(path)).status === 200)
   const childOf = async (cid: string, name: string): Promise<string> =>
     (JSON.parse(await callNode(`resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
@@ -107,28 +109,22 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const form = new FormData()
     form.append('file', new Blob(['only the outsider has this']))
     const { Hash: foreign } = JSON.parse(await outsider.call('add', form)) as { Hash: string }
-    const missing = cidOf('a private pin that nobody has')
-    await peer.must('pin', 'add', missing, '--private')
     const links = dagPb.encode({ Data: Uint8Array.of(8, 1), Links: [{ Name: 'a.txt', Hash: CID.parse(diary) }] })
     const inline = CID.createV1(CODECS.dagPb, identity.digest(links)).toString()
     const inner = await childOf(diary, 'a.txt')
-    await expectUnknown(diary, inner, removed, unpinned, foreign, missing, inline, inlineCidOf('<h1>Log in</h1>'))
+    const before = await outsiderStat()
+    await expectUnknown(diary, inner, removed, unpinned, foreign, inline, inlineCidOf('<h1>Log in</h1>'))
+    expect(await outsiderStat()).toMatchObject({ MessagesReceived: before.MessagesReceived, BlocksSent: 0 })
 
-    // The outsider hears of a public pin at once. So it would have heard of every earlier search.
-    const { ID } = JSON.parse(await callNode('id')) as { ID: string }
-    const heard = cidOf('a public pin that nobody has')
-    await peer.must('pin', 'add', heard, '--public')
-    const wantlist = await until('the outsider hears of a public pin', async () => {
-      const list = await outsider.call(`bitswap/wantlist?peer=${ID}`)
-      return list.includes(heard) && list
-    })
-    expect(wantlist).not.toContain(cidOf('nobody has this'))
-    expect(JSON.parse(await outsider.call('bitswap/stat'))).toMatchObject({ BlocksSent: 0 })
+    // The API does search, and the outsider notices it.
     expect(await (await peer.fetch(`/ipfs/${foreign}`)).text()).toBe('only the outsider has this')
-    await until('the outsider has counted its block', async () =>
-      (await outsider.call('bitswap/stat')).includes('"BlocksSent":1'),
-    )
-    await expectUnknown(foreign)
+    await until('the outsider has counted the search', async () => {
+      const { MessagesReceived, BlocksSent } = await outsiderStat()
+      return MessagesReceived > before.MessagesReceived && BlocksSent > 0
+    })
+    const missing = cidOf('a private pin that nobody has')
+    await peer.must('pin', 'add', missing, '--private')
+    await expectUnknown(foreign, missing)
   })
 
   it('serves a public pin with its paths and blocks, until the moment at which it becomes private', async () => {
@@ -170,5 +166,33 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     expect((await get(`/pins/${diary}`, { method: 'DELETE', headers })).status).toBe(405)
     expect(await (await peer.fetch('/peers')).json()).toMatchObject({ gateway: peer.runFile.gateway })
     expect(await (await peer.fetch('/metrics')).text()).toMatch(/requests_total\{api="gateway".*status="404"/u)
+  })
+})
+
+describe('the public gateway of a cluster (N=3)', () => {
+  it('serves a pin that only others store, and never a pin that became private while the peer was off', async () => {
+    await using cluster = await TestCluster.of(3)
+    const [a, b, c] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
+    const file = cluster.directoryOf('poster')
+    writeFileSync(file, 'a poster')
+    const cid = (
+      await a.must('add', '-Q', file, '--public', '--replication', '1', '--allocations', a.runFile.peerId)
+    ).trim()
+    await cluster.agree()
+    expect(await visit(c, `/ipfs/${cid}`)).toMatchObject({ status: 200, body: 'a poster' })
+
+    await c.stop()
+    await a.must('pin', 'set', cid, '--private')
+    await Promise.all([a.stop(), b.stop()])
+    await c.start()
+    const unavailable = await visit(c, `/ipfs/${cid}`)
+    expect(unavailable.status).toBe(503)
+    expect(await visit(c, `/ipfs/${cidOf('unknown')}`)).toEqual(unavailable)
+    await b.start()
+    const status = await until('the peer has caught up', async () => {
+      const response = await visit(c, `/ipfs/${cid}`)
+      return response.status !== 503 && response.status
+    })
+    expect(status).toBe(404)
   })
 })

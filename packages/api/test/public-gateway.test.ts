@@ -5,6 +5,8 @@ import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
+import { connect } from 'node:net'
+import { text as readText } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
 import { createGateway } from '../src/index.ts'
@@ -75,6 +77,18 @@ describe('createGateway()', () => {
     const response = await send(`${gateway.url}/ipfs/${cid.toString()}`)
     expect(response.status).toBe(status)
     expect(JSON.stringify(response)).not.toContain('bob')
+  })
+
+  it('responds to a few pipelined requests, and closes a connection with many', async () => {
+    await using gateway = await startGateway()
+    const request = `GET /ipfs/${(await gateway.add(Buffer.from('page'))).toString()} HTTP/1.1\r\nHost: a\r\n`
+    const responsesTo = async (count: number): Promise<number> => {
+      const socket = connect(Number(new URL(gateway.url).port), '127.0.0.1')
+      socket.write(`${`${request}\r\n`.repeat(count - 1)}${request}Connection: close\r\n\r\n`)
+      return (await readText(socket).catch(() => '')).split('200 OK').length - 1
+    }
+    expect(await responsesTo(4)).toBe(4)
+    expect(await responsesTo(20)).toBeLessThanOrEqual(8)
   })
 
   it('lets large downloads wait for a slow reader, but not small files', async () => {

@@ -3,17 +3,20 @@
  *
  * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `deadlines.ts` and `slow-readers.ts`.
  * - The number of connections is limited. At the limit, the server closes the connection that has been silent longest, and accepts the new one.
+ * - A connection may have only a few unfinished requests. Browsers and proxies have one.
  */
 import type { FastifyReply } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { Server as TlsServer } from 'node:tls'
 
 import type { ApiSettings } from '../api-init.ts'
 
 /** Limit of the request line and all headers of a request. */
 export const MAX_HEADER_BYTES = 16_384
+const MAX_PIPELINED_REQUESTS = 8
 
 /** Keeps at most `maxConnections` open, and responds to bytes that are not a request. */
 export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnections, lingerMs }) => {
@@ -33,6 +36,7 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
     waiting.delete(longest)
     longest.destroy()
   })
+  limitPipelining(app.server)
   // From now until the end of the response, the client waits for the server.
   app.addHook('preHandler', (request, reply, done) => {
     const socket = open.get(connectionId(request.socket))
@@ -66,6 +70,27 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
     request.resume()
     const linger = setTimeout(() => request.complete || request.socket.destroy(), lingerMs)
     request.once('close', () => clearTimeout(linger))
+  })
+}
+
+/** Node.js has no option for this limit, so this function wraps the callback of each HTTP parser. The result -1 stops the parser. */
+function limitPipelining(server: Server): void {
+  type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number
+  const unfinished = new WeakMap<Socket, number>()
+  const count = (socket: Socket): number => unfinished.get(socket) ?? 0
+  server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
+    const { parser } = socket as Socket & { readonly parser?: { onIncoming?: OnIncoming } }
+    const onIncoming = parser?.onIncoming
+    if (parser === undefined || onIncoming === undefined) return
+    parser.onIncoming = (request, keepAlive) => {
+      unfinished.set(socket, count(socket) + 1)
+      if (count(socket) <= MAX_PIPELINED_REQUESTS) return onIncoming(request, keepAlive)
+      socket.destroy()
+      return -1
+    }
+  })
+  server.prependListener('request', ({ socket }, response) => {
+    response.on('finish', () => unfinished.set(socket, count(socket) - 1))
   })
 }
 

@@ -25,6 +25,7 @@ import { type Api, type ApiComponents, appToApi, createNodeServer } from '../ser
 import { SCHEMA_COMPILERS } from '../server/routes.ts'
 import { sendResponse } from '../server/send-response.ts'
 import { TimeSlices } from '../server/time-slices.ts'
+import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'> {
@@ -68,7 +69,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     reply.code(status).headers(HEADERS).type('text/plain; charset=utf-8').send(`${status}: ${message}\n`)
   }
   const app = fastify({
-    serverFactory: (handler) => createNodeServer(handler, settings),
+    serverFactory: (handler) => createNodeServer(withAdmission(handler), settings),
     routerOptions: { maxParamLength: MAX_HEADER_BYTES, querystringParser: () => ({}) },
     schemaController: { compilersFactory: SCHEMA_COMPILERS },
     frameworkErrors: handleError,

@@ -18,6 +18,7 @@ import {
 } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
 
 import { type Background, inBackground } from '../background.ts'
 import { cidKey } from '../cid-key.ts'
@@ -30,6 +31,8 @@ export interface PublicContentComponents {
 }
 
 const MAX_CACHED_CIDS = 10_000
+/** Strangers can ask for any number of unknown CIDs. The IPFS node must still respond to its peer. */
+const MAX_NODE_LOOKUPS = 4
 /**
  * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
  * Other identity CIDs need a pin, because a stranger can put any page into them, and links to any block.
@@ -39,6 +42,7 @@ const PROBE = cidKey(CID.parse('bafkqaaa'))
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
   readonly #ends: (() => void)[] = []
+  readonly #limit = pLimit(MAX_NODE_LOOKUPS)
   #catchingUp: Background | undefined
   #hasCaughtUp = false
   #isAbsent = false
@@ -105,7 +109,8 @@ export class PublicContent implements Startable {
     if (cached !== undefined) return cached
 
     const own = await this.#publicMode(versionsOf(cid), { signal })
-    const above = own === 'recursive' ? [] : await this.#components.access.publicPins(cid, { signal })
+    const above =
+      own === 'recursive' ? [] : await this.#limit(() => this.#components.access.publicPins(cid, { signal }))
     const mode = (await this.#publicMode(above, { signal })) === 'recursive' ? 'recursive' : own
     if (mode === undefined) throw notPublic()
     if (cache.size >= MAX_CACHED_CIDS) cache.clear()

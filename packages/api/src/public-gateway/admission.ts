@@ -1,0 +1,32 @@
+/**
+ * Shares the event loop between visitors and the rest of the peer. Without it, a burst of requests delays the heartbeats of Raft.
+ *
+ * Only a few requests begin in each turn of the event loop. The others wait in a queue, which the limits for connections and pipelining bound.
+ */
+import type { RequestListener } from 'node:http'
+
+/** They take a few milliseconds together. */
+const MAX_REQUESTS_PER_TURN = 32
+
+export function withAdmission(handler: RequestListener): RequestListener {
+  const queue: Parameters<RequestListener>[] = []
+  let begun = 0
+  const begin: RequestListener = (request, response) => {
+    if (request.socket.destroyed) return
+    begun += 1
+    if (begun === 1) setImmediate(nextTurn)
+    handler(request, response)
+  }
+  const nextTurn = (): void => {
+    begun = 0
+    while (begun < MAX_REQUESTS_PER_TURN) {
+      const next = queue.shift()
+      if (next === undefined) return
+      begin(...next)
+    }
+  }
+  return (request, response) => {
+    if (begun < MAX_REQUESTS_PER_TURN) begin(request, response)
+    else queue.push([request, response])
+  }
+}
