@@ -1,7 +1,8 @@
 /** Connections that need little CPU time in this process: requests are prepared as bytes, and only the necessary part of a response is read. */
 import { connect, type Socket } from 'node:net'
 
-type Responded = (error: string | null) => void
+/** `body` is set for a successful HTTP response. */
+type Responded = (error: string | null, body?: Buffer) => void
 
 async function connected(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1', noDelay: true })
@@ -55,7 +56,8 @@ export class HttpConnection {
     const head = bytes.toString('latin1', 0, headEnd)
     const length = headEnd + Number(/^content-length: (\d+)/imu.exec(head)?.[1] ?? 0)
     if (bytes.length < length) return 0
-    this.#responded(head.startsWith('HTTP/1.1 200') ? null : bytes.toString('utf8', headEnd, length))
+    if (head.startsWith('HTTP/1.1 200')) this.#responded(null, bytes.subarray(headEnd, length))
+    else this.#responded(bytes.toString('utf8', headEnd, length))
     return length
   }
 }

@@ -34,6 +34,7 @@ import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { ClusterInvitations } from './auth/invitations.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
+import { forgetBlocksAtRemovals } from './block-cache.ts'
 import { type Bootstrap, isEmpty, joinByList } from './bootstrap/bootstrap.ts'
 import { ownListedAddress } from './bootstrap/peer-list.ts'
 import { journalChanges } from './journal.ts'
@@ -244,10 +245,7 @@ async function startAboveConsensus(
     maxBytes: maxBytesOf(config),
   })
   owned.push(() => ipfs.stop())
-  consensus.events.on('snapshot:install', () => ipfs.forgetBlocks())
-  consensus.events.on('pin:apply', ({ changes }) => {
-    if (changes.some((change) => change.kind !== 'pin' || !change.isNew)) ipfs.forgetBlocks()
-  })
+  forgetBlocksAtRemovals(consensus, ipfs)
   transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const watch = new IpfsWatch({ ipfs, logger })
   const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })

@@ -56,5 +56,5 @@ export async function startOwnersPeer() {
     await peer.stop()
     await rm(directory, { recursive: true })
   }
-  return { cluster, urls, tokens, ask, add, stop }
+  return { directory, cluster, urls, tokens, ask, add, stop }
 }

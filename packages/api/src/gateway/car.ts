@@ -1,6 +1,6 @@
 /** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
 import { type DagReader, InvalidRequestError } from '@pinset/interface'
-import { type CarSelection, resolvePath, writeCar } from '@pinset/unixfs'
+import { type CarSelection, walkPath, writeCar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
@@ -58,13 +58,8 @@ async function provePath(
     if (path.at(-1)?.equals(cid) !== true) path.push(cid)
     return getBlock(cid)
   }
-  const missing = new Error('the path does not exist')
-  try {
-    return { path, target: await resolvePath(record, root, names, () => missing) }
-  } catch (err) {
-    if (err !== missing) throw err
-    return { path, target: undefined }
-  }
+  const { kind, cid } = await walkPath(record, root, names)
+  return { path, target: kind === 'missing' ? undefined : cid }
 }
 
 /** The query wins over the header. Of several CAR types in the header, the supported type with the highest quality wins. */

@@ -1,6 +1,6 @@
 /** Follows paths through directories, and through the fields of blocks such as dag-cbor. */
 import { murmur364 } from '@multiformats/murmur3'
-import { CODECS, DAG_PB, type GetBlock, RAW } from '@pinset/dag'
+import { CODECS, DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 
 import { decodeNode, UnixfsError, withLinksNamed } from './decode-node.ts'
@@ -24,6 +24,7 @@ export async function walkPath(getBlock: GetBlock, root: CID, names: readonly st
   /** Defined while the path is inside a block. */
   let value: unknown
   for (const name of names) {
+    await pause()
     if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, Buffer.from(name))
     else {
       if (value === undefined) value = decodeFields(cid, await getBlock(cid))

@@ -1,0 +1,9 @@
+import type { Consensus } from '@pinset/interface'
+
+/** Empties the block cache at each change of the pinset that may remove content or a right. Only a new pin cannot do that. */
+export function forgetBlocksAtRemovals({ events }: Pick<Consensus, 'events'>, ipfs: { forgetBlocks(): void }): void {
+  events.on('snapshot:install', () => ipfs.forgetBlocks())
+  events.on('pin:apply', ({ changes }) => {
+    if (changes.some((change) => change.kind !== 'pin' || !change.isNew)) ipfs.forgetBlocks()
+  })
+}
