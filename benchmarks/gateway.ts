@@ -68,7 +68,7 @@ try {
   }
   /** @returns the path of the content at both gateways. */
   const addToBoth = async (path: string): Promise<string> => {
-    const theirs = await kubo.run('add', '--recursive', '--quieter', '--cid-version=1', '--chunker=size-1048576', path)
+    const theirs = await kubo.run('add', '--recursive', '--quieter', path)
     const ours = await add(peer, path)
     if (ours !== `/ipfs/${theirs.trim()}`) throw new Error(`Pinset has made ${ours}, and Kubo ${theirs}`)
     return ours
@@ -100,8 +100,7 @@ try {
 }
 
 async function add(peer: TestPeer, path: string): Promise<string> {
-  const layout = ['--cid-version', '1', '--raw-leaves', '--chunker', 'size-1048576']
-  const cid = (await peer.must('add', '--quieter', '--wait', '--public', ...layout, path)).trim()
+  const cid = (await peer.must('add', '--quieter', '--wait', '--public', '--no-preserve', path)).trim()
   await until('the content is public', async () => {
     return (await fetch(`${peer.runFile.gateway}/ipfs/${cid}?format=raw`, { method: 'HEAD', signal })).ok
   })

@@ -12,7 +12,7 @@ import type { CID } from 'multiformats/cid'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { ApiResponse } from '../endpoint.ts'
-import { type ContentPath, contentPathFrom, namesFrom } from './content-path.ts'
+import { type ContentPath, contentPathFrom, namesFrom, rootFrom } from './content-path.ts'
 import { formatOf } from './formats.ts'
 import { redirect, refusal } from './responses.ts'
 
@@ -55,7 +55,7 @@ export function locate(
   if (label !== undefined && hasSubdomains(parent))
     return label.length > MAX_LABEL_CHARACTERS
       ? refusal(400, TOO_LONG)
-      : { ...siteTarget(cidFromText(label), url), origin: 'subdomain' }
+      : { ...siteTarget(rootFrom(label), url), origin: 'subdomain' }
   if (!url.startsWith('/ipfs/')) throw new NotFoundError('nothing is published at this address')
 
   const query = new URLSearchParams(searchOf(url))

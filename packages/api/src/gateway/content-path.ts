@@ -2,6 +2,9 @@ import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
+const MAX_RECENT_ROOTS = 256
+const recentRoots = new Map<string, CID>()
+
 export interface ContentPath {
   /** The path as written in the URL. */
   readonly url: string
@@ -18,7 +21,17 @@ export function contentPathFrom(requestUrl: string): ContentPath {
   const [, , root = '', ...segments] = url.split('/')
   const names = namesFrom(segments)
   if (names.some((name) => name === '.' || name === '..' || /[/\0]/u.test(name))) throw malformed(url)
-  return { url, cid: cidFromText(root), path: names.join('/'), names }
+  return { url, cid: rootFrom(root), path: names.join('/'), names }
+}
+
+/** Like `cidFromText`. Most requests name one of a few roots, and base58 is slow to read. */
+export function rootFrom(text: string): CID {
+  let cid = recentRoots.get(text)
+  if (cid === undefined) {
+    if (recentRoots.size >= MAX_RECENT_ROOTS) recentRoots.clear()
+    recentRoots.set(text, (cid = cidFromText(text)))
+  }
+  return cid
 }
 
 /** Decodes the segments of the path of a URL, and leaves out empty ones. @throws {InvalidRequestError} */

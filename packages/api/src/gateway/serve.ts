@@ -190,7 +190,7 @@ async function file(
   const name = query.get('filename') || found.name
   const headers = headersOf(exchange, found, `"${found.cid.toString()}"`)
   headers['content-type'] =
-    node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await sniffed(getBlock, node)))
+    node.kind === 'symlink' ? 'inode/symlink' : (typeOfName(name) ?? (await recentType(getBlock, node, found)))
   // For all types, because PDF files can send forms too.
   if (!hasOwnOrigin(target)) headers['content-security-policy'] = SANDBOX
   if (isDownload(query) || query.has('filename'))
@@ -318,6 +318,15 @@ function fileOf(data: Uint8Array): FileNode {
     mode: undefined,
     mtimeSeconds: undefined,
   }
+}
+
+/** `walkPath` returns the same object for the CID of a recent path. */
+const sniffedTypes = new WeakMap<CID, string>()
+
+async function recentType(getBlock: GetBlock, node: FileNode, { cid }: Found): Promise<string> {
+  const type = sniffedTypes.get(cid) ?? (await sniffed(getBlock, node))
+  sniffedTypes.set(cid, type)
+  return type
 }
 
 /** Looks only at the first block, so that a range of the file needs no other blocks. */

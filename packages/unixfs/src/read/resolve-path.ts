@@ -7,6 +7,17 @@ import { decodeNode, UnixfsError, withLinksNamed } from './decode-node.ts'
 import { decodeShard } from './read-directory.ts'
 
 const HASH_BITS = 64
+const MAX_RECENT_LOOKUPS = 10_000
+const MAX_LOOKUP_BYTES = 400
+
+/** An entry, or a block in which the search goes on with this many unused bits of the hash. */
+interface Lookup {
+  readonly cid: CID
+  readonly bits?: number
+}
+
+/** Results of recent searches, by block. They end with the block in the cache of the caller, and they never replace a call of `getBlock`. */
+let recent = { lookups: new WeakMap<Uint8Array, Map<string, Lookup>>(), count: 0 }
 
 /** How far a path leads. */
 export interface WalkedPath {
@@ -25,7 +36,7 @@ export async function walkPath(getBlock: GetBlock, root: CID, names: readonly st
   let value: unknown
   for (const name of names) {
     await pause()
-    if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, Buffer.from(name))
+    if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, name)
     else {
       if (value === undefined) value = decodeFields(cid, await getBlock(cid))
       const isFound = typeof value === 'object' && value !== null && Object.hasOwn(value, name)
@@ -62,28 +73,45 @@ function decodeFields(cid: CID, block: Uint8Array): unknown {
   }
 }
 
-async function findEntry(getBlock: GetBlock, cid: CID, name: Buffer): Promise<CID | undefined> {
-  if (cid.code === RAW) return undefined
-  let block = asBuffer(await getBlock(cid))
+async function findEntry(getBlock: GetBlock, directory: CID, name: string): Promise<CID | undefined> {
+  if (directory.code === RAW) return undefined
+  let lookup: Lookup | undefined = { cid: directory, bits: HASH_BITS }
+  while (lookup?.bits !== undefined) lookup = recentLookup(await getBlock(lookup.cid), lookup.cid, lookup.bits, name)
+  return lookup?.cid
+}
+
+/** Like `lookUp`. The result is the same object each time, and a CID remembers its text. */
+function recentLookup(block: Uint8Array, cid: CID, bits: number, name: string): Lookup | undefined {
+  const key = `${bits}/${name}`
+  const known = recent.lookups.get(block)?.get(key)
+  if (known !== undefined) return known
+  const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
+  if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
+  if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
+  // The copy lets go of the buffer that the CID is in.
+  const lookup = { ...found, cid: CID.decode(new Uint8Array(found.cid.bytes)) }
+  recent.lookups.set(block, (recent.lookups.get(block) ?? new Map<string, Lookup>()).set(key, lookup))
+  recent.count += 1
+  return lookup
+}
+
+/** Finds the name in one block, or the shard that may have it. @param unusedBits - of the hash of the name. */
+function lookUp(block: Buffer, cid: CID, unusedBits: number, name: Buffer): Lookup | undefined {
   // The links of a file have no names, so they all stay.
   const named = (start: number, end: number): boolean =>
     end === start || (end - start >= name.length && hasAt(block, end - name.length, name))
-  let node = decodeNode(cid, withLinksNamed(block, named))
-  for (let bits = HASH_BITS; node.kind === 'directory';) {
-    const entry = node.entries.find((each) => each.name.equals(name))
-    bits -= Math.log2(node.fanout || 1)
-    if (entry !== undefined || node.fanout === 0 || bits < 0) return entry?.cid
-    const hash = Buffer.from(murmur364.encode(name) as Uint8Array).readBigUint64BE()
-    const digits = (node.fanout - 1).toString(16).length
-    const position = ((hash >> BigInt(bits)) % BigInt(node.fanout)).toString(16).toUpperCase().padStart(digits, '0')
-    const label = Buffer.from(position)
-    const atPosition = (start: number, end: number): boolean => end - start === digits && hasAt(block, start, label)
-    const shard = decodeShard(cid, withLinksNamed(block, atPosition)).shards.find((each) => each.name.equals(label))
-    if (shard === undefined) break
-    block = asBuffer(await getBlock(shard.cid))
-    node = decodeShard(shard.cid, withLinksNamed(block, named))
-  }
-  return undefined
+  const node = (unusedBits === HASH_BITS ? decodeNode : decodeShard)(cid, withLinksNamed(block, named))
+  if (node.kind !== 'directory') return undefined
+  const entry = node.entries.find((each) => each.name.equals(name))
+  const bits = unusedBits - Math.log2(node.fanout || 1)
+  if (entry !== undefined || node.fanout === 0 || bits < 0) return entry && { cid: entry.cid }
+  const hash = Buffer.from(murmur364.encode(name) as Uint8Array).readBigUint64BE()
+  const digits = (node.fanout - 1).toString(16).length
+  const position = ((hash >> BigInt(bits)) % BigInt(node.fanout)).toString(16).toUpperCase().padStart(digits, '0')
+  const label = Buffer.from(position)
+  const atPosition = (start: number, end: number): boolean => end - start === digits && hasAt(block, start, label)
+  const shard = decodeShard(cid, withLinksNamed(block, atPosition)).shards.find((each) => each.name.equals(label))
+  return shard && { cid: shard.cid, bits }
 }
 
 /** Compares from the end. For short names, this loop is faster than a call of `Buffer.compare`. */
