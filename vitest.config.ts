@@ -13,6 +13,7 @@ const LONG = [
   'test/simulator/*/{seeds-to-*,crash-points,fleet}.test.ts',
   'test/end-to-end/**/!(clients|dates|local-cluster|nginx|open-api).test.ts',
   'test/machines/*.test.ts',
+  'packages/api/test/car.test.ts',
   'packages/cli/test/add-again.test.ts',
   'packages/ipfs-node/test/{gateways,providers}.test.ts',
   'packages/kubo-rpc/test/generated-trees.test.ts',

@@ -72,7 +72,7 @@ export function mebibytesOf(pids: readonly number[], field: MemoryField): number
   return pids.reduce((sum, pid) => sum + Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024, 0)
 }
 
-function cpuSecondsOfProcess(pid: number): number {
+export function cpuSecondsOfProcess(pid: number): number {
   const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /su, '')
     .split(' ')
