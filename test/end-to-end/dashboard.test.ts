@@ -1,11 +1,11 @@
 /** The web page in a browser, with three real peers. Each test continues with the cluster that the one before has left, and leaves all peers running. */
-import axe from 'axe-core'
 import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Browser, chromium, type Page, type Route } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { findBrowser } from '../tools.ts'
+import { expectAccessible } from './browser.ts'
 import { cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const EXECUTABLE = findBrowser()
@@ -58,10 +58,10 @@ describe.skipIf(EXECUTABLE === null)(
         .getByLabel('Files to add')
         .setInputFiles({ name: 'cat.txt', mimeType: 'text/plain', buffer: Buffer.from('miaow') })
       await heading('Everything is on 3 of 3 machines').waitFor()
-      await row('cat.txt').getByText('Complete').nth(2).waitFor()
-      await page.getByRole('button', { name: 'cat.txt' }).click()
+      await row('cat.txt').getByText('3 of 3').waitFor()
+      await row('cat.txt').getByRole('link').click()
       await page
-        .getByText(/^Complete: \d+ B, checked /u)
+        .getByText(/^Complete, checked /u)
         .nth(2)
         .waitFor()
     })
@@ -93,7 +93,7 @@ describe.skipIf(EXECUTABLE === null)(
           () => true,
         )
       }
-      await row('album').getByText('Complete').nth(2).waitFor()
+      await row('album').getByText('3 of 3').waitFor()
       expect(await peer.must('cat', 'album/summer/sea.txt')).toBe('blue')
     })
 
@@ -116,7 +116,8 @@ describe.skipIf(EXECUTABLE === null)(
 
     it('opens a file in a new tab, where it cannot use the page', async () => {
       const opened = page.context().waitForEvent('page')
-      await page.getByRole('link', { name: 'Open cat.txt in a new tab' }).click()
+      await row('cat.txt').getByRole('link').click()
+      await page.getByRole('link', { name: 'Open in a new tab' }).click()
       const tab = await opened
       await tab.getByText('miaow').waitFor()
       expect(await tab.evaluate('[origin, opener].join()')).toBe('null,')
@@ -130,12 +131,12 @@ describe.skipIf(EXECUTABLE === null)(
       await search.fill(added.trim())
       await page.getByLabel('Name of the new pin').fill('Read <b>me</b>')
       await page.getByRole('button', { name: 'Pin it on 3 machines' }).click()
-      await row('Read <b>me</b>').getByText('Complete').nth(2).waitFor()
+      await row('Read <b>me</b>').getByText('3 of 3').waitFor()
 
       await search.fill('READ <')
       await row('cat.txt').waitFor({ state: 'detached' })
       const before = await peer.must('pin', 'ls', '--json')
-      await page.getByRole('button', { name: 'Read <b>me</b>' }).click()
+      await row('Read <b>me</b>').getByRole('link').click()
       await page.getByRole('button', { name: 'Remove from all machines' }).click()
       await page.getByText('No pin has “READ <” in its name').waitFor()
       await page.getByRole('button', { name: 'Undo' }).click()
@@ -155,8 +156,9 @@ describe.skipIf(EXECUTABLE === null)(
         await page.getByLabel('Files to add').setInputFiles(path)
         await page.getByText(`${name} ${message}`, { exact: true }).first().waitFor()
       }
-      await page.getByRole('button', { name: 'copy.txt' }).click()
-      await page.getByRole('button', { name: 'Remove plan.txt@2' }).click()
+      await row('plan.txt').getByRole('link').click()
+      await page.getByText('also pinned as copy.txt@1').waitFor()
+      await page.getByRole('button', { name: 'Remove version 2' }).click()
       await page.getByText('Another pin keeps the content').first().waitFor()
       await page.goto('about:blank')
       const versions = async (): Promise<string> => await (await peer.fetch('/requests?name=plan.txt')).text()
@@ -166,7 +168,7 @@ describe.skipIf(EXECUTABLE === null)(
     })
 
     it('removes a pin also when the person leaves the page at once', async () => {
-      await page.getByRole('button', { name: 'album' }).click()
+      await row('album').getByRole('link').click()
       await page.getByRole('button', { name: 'Remove from all machines' }).click()
       await page.goto('about:blank')
       await expect.poll(() => peer.must('pin', 'ls'), { timeout: 20_000 }).not.toContain('album')
@@ -250,7 +252,7 @@ describe.skipIf(EXECUTABLE === null)(
       await page.getByLabel('Token').fill(guestToken)
       await page.getByRole('button', { name: 'Sign in' }).click()
       await page.getByText('Read only').waitFor()
-      await page.getByRole('button', { name: 'cat.txt' }).click()
+      await row('cat.txt').getByRole('link').click()
       await page.getByRole('button', { name: 'Copy CID' }).waitFor()
       expect(await page.getByRole('button', { name: /add|remove/iu }).count()).toBe(0)
     })
@@ -267,32 +269,23 @@ describe.skipIf(EXECUTABLE === null)(
       await peer.must('add', site)
       await page.getByLabel('Token').fill(token)
       await page.getByRole('button', { name: 'Sign in' }).click()
-      const open = async (name: string, button: 'left' | 'middle'): Promise<Page> => {
+      const open = async (name: string, link: string, button: 'left' | 'middle'): Promise<Page> => {
+        await page.getByRole('link', { name: 'Files', exact: true }).click()
+        await row(name).getByRole('link').click()
         const opened = page.context().waitForEvent('page')
-        await page.getByRole('link', { name: `Open ${name} in a new tab` }).click({ button })
+        await page.getByRole('link', { name: link }).click({ button })
         return await opened
       }
 
-      await (await open('cat.txt', 'middle')).getByText('miaow').waitFor()
-      const tab = await open('site', 'left')
+      await (await open('cat.txt', 'Open in a new tab', 'middle')).getByText('miaow').waitFor()
+      const tab = await open('site', 'Open the site', 'left')
       await tab.waitForLoadState()
       expect(await tab.evaluate('[document.title, document.images[0].naturalWidth].join()')).toBe('Site,7')
       await tab.getByAltText('dot').click()
       await tab.getByText('the next page').waitFor()
 
-      await page.getByRole('button', { name: 'cat.txt', exact: true }).click()
       await page.getByLabel('Whoever gets the link can see this for').selectOption('a month')
       await expectAccessible(page)
     })
   },
 )
-
-/** Checks the page with the rules of WCAG 2.2, such as contrast and names of controls. */
-async function expectAccessible(page: Page): Promise<void> {
-  // While a text fades in, its contrast is too low.
-  await page.emulateMedia({ reducedMotion: 'reduce' })
-  await page.evaluate(axe.source)
-  const found = (await page.evaluate('axe.run()')) as axe.AxeResults
-  expect(found.passes.length).toBeGreaterThan(10)
-  expect(found.violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)])).toEqual([])
-}

@@ -1,20 +1,28 @@
 /** The parts of the page that keep state, and what a person can do with pins. */
 import type { IpfsPath, ListedRequest } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
+import { signal } from '@preact/signals'
 import { createContext } from 'preact'
 import { useContext } from 'preact/hooks'
 
 import { ClusterView } from './cluster-view.ts'
+import { PinList } from './files/pin-list.ts'
+import { hashToPlace } from './files/place.ts'
+import { Removals } from './files/removals.ts'
+import { Statuses } from './files/statuses.ts'
 import { Notices } from './notices.ts'
-import { type ListedPin, PinList } from './pin-list.ts'
 import { Session } from './session.ts'
-import { DAY_MS, reasonOf, shortId, timeText, titleOf } from './text.ts'
+import { reasonOf, shortId, titleOf } from './text.ts'
 import { Uploads } from './uploads.ts'
 
 export class App {
   readonly session: Session
   readonly cluster: ClusterView
   readonly pins: PinList
+  readonly statuses: Statuses
+  readonly removals: Removals
+  /** The open name. Null: none. */
+  readonly place = signal(hashToPlace(location.hash))
   readonly uploads: Uploads
   readonly notices = new Notices()
 
@@ -22,7 +30,11 @@ export class App {
     this.session = new Session(url)
     this.cluster = new ClusterView(this.session.client)
     this.pins = new PinList(this.session.client)
-    this.uploads = new Uploads(this.session, (name, { version = 1, isUnchanged = false }) => {
+    this.statuses = new Statuses(this.session.client)
+    this.removals = new Removals(this.session.client, this.notices)
+    addEventListener('hashchange', () => (this.place.value = hashToPlace(location.hash)))
+    this.uploads = new Uploads(this.session, (name, { version = 1, isUnchanged = false, requestId = '' }) => {
+      this.removals.cancel(requestId)
       const added = version > 1 ? `was added as version ${version}` : 'was added'
       this.notices.show(`${name} ${isUnchanged ? 'has not changed' : added}`)
     })
@@ -32,7 +44,7 @@ export class App {
   async follow(signal: AbortSignal): Promise<void> {
     await this.cluster.follow((event) => {
       if (event.kind === 'begin') void this.session.askScope()
-      this.pins.handle(event)
+      for (const part of [this.pins, this.statuses, this.removals]) part.handle(event)
     }, signal)
   }
 
@@ -45,29 +57,7 @@ export class App {
     })
   }
 
-  /**
-   * Removes a request when the person can no longer take this back. So the request and its content are untouched after "Undo".
-   *
-   * @param isLast - the CID has no other request, so its row is hidden.
-   */
-  unpin({ id, cid }: ListedRequest, title: string, isLast: boolean): void {
-    const run = (): void => this.pins.unhide(cid)
-    const remove = async (): Promise<void> => {
-      const { revision } = await this.session.client.rmRequest(id)
-      // Somebody may have added a request meanwhile.
-      for await (const _ of this.session.client.requests({ cid, limit: 1, minRevision: revision })) return run()
-      this.pins.removed(cid)
-    }
-    // If somebody has changed the pin in the meantime, it is visible again and stays.
-    const onEnd = (): void => {
-      if (!isLast || this.pins.isHidden(cid)) void this.#try(remove).then((isRemoved) => isRemoved || run())
-    }
-    if (isLast) this.pins.hide(cid)
-    const text = isLast ? `Removing ${title}` : `Removing ${title}. Another pin keeps the content`
-    this.notices.show(text, { action: { label: 'Undo', run }, onEnd })
-  }
-
-  async recover(pin: ListedPin): Promise<void> {
+  async recover(pin: ListedRequest): Promise<void> {
     await this.#try(async () => {
       await this.session.client.recover(pin.cid)
       this.notices.show(`Trying ${titleOf(pin)} again`)
@@ -79,18 +69,6 @@ export class App {
       await writeClipboard(text)
       this.notices.show(message)
     })
-  }
-
-  async copyLink({ cid, name }: ListedPin, days: number): Promise<void> {
-    const expireAtMs = Date.now() + days * DAY_MS
-    const isLocal = /^(?:localhost|127\..*|\[::1\])$/u.test(location.hostname)
-    const title = titleOf({ cid, name })
-    await this.copy(
-      this.session.linkTo({ cid, name }, expireAtMs),
-      isLocal
-        ? 'Link copied. It works only on this computer'
-        : `Link copied. Whoever has it can see ${title} until ${timeText(expireAtMs)}`,
-    )
   }
 
   async #try(run: () => Promise<void>): Promise<boolean> {

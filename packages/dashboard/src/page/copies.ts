@@ -2,20 +2,52 @@
 import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
 import { isAllocatedTo, bytesText } from '@pinset/model'
 
-import { timeText } from './text.ts'
-
 /** The pictures for the state of something. */
 export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhere' | 'unknown'
 
-export interface Copy {
+interface Copy {
   readonly mark: Mark
   /** From 0 to 1. Null: not known. */
   readonly share: number | null
   readonly text: string
   /** Why it is not complete. Empty if there is no problem. */
   readonly reason: string
-  /** The size of a complete copy and the time of its last check, if they are known. */
-  readonly check?: string
+  /** The last check of a complete copy, in Unix milliseconds. */
+  readonly checkedMs?: number | undefined
+}
+
+/** All copies of a pin. The mark is that of the copy that needs most attention. */
+export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
+  readonly complete: number
+  readonly isDamaged: boolean
+  /** All complete copies were checked at this time or later. Null: not known. */
+  readonly checkedMs: number | null
+}
+
+const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'unknown', 'done']
+
+export function copiesOf(
+  members: readonly MemberStatus[],
+  pin: Pick<Pin, 'allocations'>,
+  info: GlobalPinInfo | undefined,
+): Copies {
+  if (info === undefined)
+    return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
+  const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
+  const complete = copies.filter(({ mark }) => mark === 'done').length
+  const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
+  const { mark = 'off', share = null } = worst ?? {}
+  const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
+  // An allocated peer may have left the cluster.
+  const count = `${complete} of ${pin.allocations.length || members.length}`
+  return {
+    mark,
+    share,
+    text: mark === 'failed' ? `${count}, ${worst?.text.toLowerCase()}` : count,
+    complete,
+    isDamaged: info.peers.some(({ copy }) => copy?.state === 'damaged'),
+    checkedMs: checks.length === 0 ? null : Math.min(...checks),
+  }
 }
 
 export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
@@ -27,7 +59,7 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
   if (found?.copy?.state === 'missing') return plain('failed', 'Missing', found.error)
   switch (found?.status) {
     case 'pinned':
-      return complete(found)
+      return { ...plain('done', 'Complete'), checkedMs: found.copy?.checkedMs }
     case 'pinning':
       return arriving(found)
     case 'pin_queued':
@@ -53,13 +85,6 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
     case undefined:
       return plain('unknown', 'Not known yet')
   }
-}
-
-function complete({ copy }: PinInfo): Copy {
-  const { bytes, checkedMs } = copy ?? {}
-  const plain: Copy = { mark: 'done', share: null, text: 'Complete', reason: '' }
-  if (bytes === undefined || checkedMs === undefined) return plain
-  return { ...plain, check: `${bytesText(bytes)}, checked ${timeText(checkedMs)}` }
 }
 
 function arriving({ progress, error }: PinInfo): Copy {

@@ -1,11 +1,7 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient, type PinsetClient } from '@pinset/client'
-import { signedPath } from '@pinset/endpoints'
-import { type Pin } from '@pinset/interface'
 import { includesScope } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
-
-import { DAY_MS } from './text.ts'
 
 export interface Credentials {
   /** Only a password needs a name. Empty: `token` is a token. */
@@ -25,6 +21,7 @@ export class Session {
   readonly #mayRead = signal(true)
   readonly #isAdmin = signal(false)
   readonly #userName = signal('')
+  readonly #owner = signal('')
 
   constructor(url: string) {
     this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
@@ -64,11 +61,17 @@ export class Session {
     return this.#userName
   }
 
+  /** The owner of this person's pins. Empty: the administrators, or not known yet. */
+  get owner(): ReadonlySignal<string> {
+    return this.#owner
+  }
+
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
       await this.#replacePassword()
-      const { name, scope } = await this.client.me()
+      const { name, scope, owner } = await this.client.me()
+      this.#owner.value = owner
       this.#userName.value = name
       this.#isAdmin.value = includesScope(scope, 'admin')
       this.#mayPin.value = includesScope(scope, 'add')
@@ -100,13 +103,6 @@ export class Session {
     return { authorization: `Basic ${btoa(String.fromCharCode(...bytes))}` }
   }
 
-  /** The URL of this content. A new tab cannot send the token, so the address has a signature instead. The browser saves the content with its name. */
-  linkTo({ cid, name }: Pick<Pin, 'cid' | 'name'>, expireAtMs = endOfTomorrow()): string {
-    const credentials = this.#credentials.value
-    const path = credentials === null ? `/ipfs/${cid.toString()}` : signedPath(credentials.token, cid, expireAtMs)
-    return `${this.client.url}${path}${name === '' ? '' : `?filename=${encodeURIComponent(name)}`}`
-  }
-
   /** Call this with the status of every response. */
   responded(status: number): void {
     if (status === 401) this.#isLocked.value = true
@@ -133,11 +129,6 @@ export class Session {
     this.responded(response.status)
     return response
   }
-}
-
-/** The same for a whole day, so that the browser can keep what it has loaded. */
-function endOfTomorrow(): number {
-  return (Math.floor(Date.now() / DAY_MS) + 2) * DAY_MS
 }
 
 function saved(): Credentials | null {

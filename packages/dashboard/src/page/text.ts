@@ -8,7 +8,8 @@ const date = new Intl.DateTimeFormat('en', { day: 'numeric', month: 'short', yea
 const list = new Intl.ListFormat('en')
 const choice = new Intl.ListFormat('en', { type: 'disjunction' })
 
-const { compare } = new Intl.Collator('en', { numeric: true })
+/** Sorts `disk2` before `disk10`. */
+export const { compare: compareNames } = new Intl.Collator('en', { numeric: true })
 
 export const DAY_MS = 24 * 3_600_000
 
@@ -45,7 +46,7 @@ export function shortId(id: string): string {
 export function byName<Peer extends { readonly name: string; readonly peerId: string }>(
   peers: readonly Peer[],
 ): Peer[] {
-  return peers.toSorted((a, b) => compare(nameOf(a), nameOf(b)))
+  return peers.toSorted((a, b) => compareNames(nameOf(a), nameOf(b)))
 }
 
 /** Where new pins are kept: `this machine`, `3 machines` */
@@ -56,8 +57,13 @@ export function homeText({ members, replication }: Pick<ClusterStatus, 'members'
     : countText(replication.max === -1 ? all : Math.min(all, replication.max), 'machine')
 }
 
-export function titleOf({ name, cid }: Pick<Pin, 'name' | 'cid'>): string {
-  return name === '' ? shortId(cid.toString()) : name
+export function titleOf({ name, cid }: { readonly name: string; readonly cid: Pin['cid'] | string }): string {
+  return name === '' ? shortId(cid.toString()) : readable(name)
+}
+
+/** Marks the characters of a name that cannot be shown, or that could hide its real extension by changing the direction of the text. */
+export function readable(name: string): string {
+  return name.toWellFormed().replaceAll(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, '\ufffd') || '\ufffd'
 }
 
 /** Why something has failed, as a sentence. */

@@ -43,6 +43,20 @@ export const Folder = ({ size = 18 }: Props): JSX.Element =>
     />,
   )
 
+export const File = ({ size = 18 }: Props): JSX.Element =>
+  icon(
+    size,
+    <path
+      d="M13.5 3.5h-6A1.5 1.5 0 0 0 6 5v14a1.5 1.5 0 0 0 1.5 1.5h9A1.5 1.5 0 0 0 18 19V8zM13 4v4.5h4.5"
+      {...line}
+    />,
+  )
+
+export const Download = ({ size = 18 }: Props): JSX.Element =>
+  icon(size, <path d="M12 4.5V15m-4.5-4 4.5 4.5 4.5-4.5M5 19.5h14" {...line} />)
+
+export const Back = ({ size = 16 }: Props): JSX.Element => icon(size, <path d="m14 6-6 6 6 6" {...line} />)
+
 export const Open = ({ size = 18 }: Props): JSX.Element =>
   icon(
     size,

@@ -3,31 +3,24 @@ import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
-import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
 import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
 import type { Mark } from '../copies.ts'
+import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
-import type { ListedPin } from '../pin-list.ts'
 import { CONNECTING, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
-import { AddButtons } from './add-buttons.tsx'
-import { Finder } from './finder.tsx'
 import { Logo, StateMark } from './icons.tsx'
-import { PinDetails } from './pin-details.tsx'
-import { Pins } from './pins.tsx'
 import { showFiles, Tabs, useTab } from './tabs.tsx'
 import { Toast } from './toast.tsx'
-import { UploadList } from './uploads.tsx'
 import { withCode } from './with-code.tsx'
 
 export function Page(): JSX.Element {
-  const { cluster, session } = useApp()
+  const { cluster, session, place } = useApp()
   const tab = useTab()
-  const [opened, setOpened] = useState<ListedPin | null>(null)
   return (
     <>
       <header class="top">
@@ -38,33 +31,15 @@ export function Page(): JSX.Element {
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
-        <Headline />
+        {(place.value === null || cluster.contact.value !== 'live') && <Headline />}
         {tab === 'machines' && <Machines />}
         {tab === 'users' && <Users />}
-        {tab === 'files' && cluster.status.value !== null && <Overview onOpen={setOpened} />}
+        {tab === 'files' && cluster.status.value !== null && place.value === null && <MachineBar />}
+        {tab === 'files' && cluster.status.value !== null && <Files />}
       </main>
       <DropArea />
       <Toast />
-      {opened !== null && <PinDetails key={opened.cid.toString()} pin={opened} onClose={() => setOpened(null)} />}
       {cluster.contact.value !== 'lost' && session.isLocked.value && <Login />}
-    </>
-  )
-}
-
-function Overview({ onOpen }: { readonly onOpen: (pin: ListedPin) => void }): JSX.Element {
-  const { pins } = useApp()
-  const isEmpty = pins.isEmpty.value
-  const isNothingFound = pins.pins.value.length === 0 && pins.filter.value.kind !== 'everything'
-  return (
-    <>
-      <MachineBar />
-      <section class="files" aria-label="Files and folders">
-        {isEmpty && <Nothing />}
-        <Finder isFirst={isEmpty} />
-        <UploadList />
-        {!isEmpty && !isNothingFound && <Pins onOpen={onOpen} />}
-        <NothingFound />
-      </section>
     </>
   )
 }
@@ -163,46 +138,6 @@ function useSummary(): Summary {
   }
   if (status === null) return CONNECTING
   return summaryOf({ status, peers: cluster.peers.value, copies: cluster.copies.value })
-}
-
-function Nothing(): JSX.Element {
-  const { cluster, session } = useApp()
-  const status = cluster.status.value
-  if (!session.mayPin.value)
-    return (
-      <div class="nothing">
-        <h2>Nothing is pinned yet</h2>
-        <p>You can look at everything here, but not add files.</p>
-      </div>
-    )
-  return (
-    <div class="nothing">
-      <h2>Add the first file or folder</h2>
-      <p class="for-mouse">You can also drop it anywhere on this page.</p>
-      {status !== null && status.members.length > 1 && (
-        <p>It is kept on {homeText(status)}, so you still have it if a disk breaks.</p>
-      )}
-      <AddButtons />
-    </div>
-  )
-}
-
-function NothingFound(): JSX.Element | null {
-  const { pins } = useApp()
-  const filter = pins.filter.value
-  if (pins.error.value !== '')
-    return (
-      <p class="error" role="alert">
-        {pins.error.value}{' '}
-        <button type="button" class="link" onClick={() => void pins.load()}>
-          Try again
-        </button>
-      </p>
-    )
-  if (pins.state.value === 'loading') return <p class="soft late">Reading the list…</p>
-  if (pins.state.value !== 'complete' || pins.pins.value.length > 0 || filter.kind === 'everything') return null
-  if (filter.kind === 'incomplete') return <p class="soft">Every pin is complete.</p>
-  return ipfsAddressIn(filter.text) === null ? <p class="soft">No pin has “{filter.text}” in its name.</p> : null
 }
 
 function DropArea(): JSX.Element | null {

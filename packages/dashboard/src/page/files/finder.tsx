@@ -5,9 +5,9 @@ import { useEffect, useState } from 'preact/hooks'
 import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
 import { chosenFromInput } from '../chosen-files.ts'
+import { AddButtons } from '../parts/add-buttons.tsx'
+import { Close, Search } from '../parts/icons.tsx'
 import { homeText, shortId } from '../text.ts'
-import { AddButtons } from './add-buttons.tsx'
-import { Close, Search } from './icons.tsx'
 
 /** The list is read after this pause in typing. */
 const TYPING_MS = 200
@@ -18,7 +18,8 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
   const [text, setText] = usePastedText()
   const wanted = text.trim()
   useEffect(() => {
-    if (wanted === '' && pins.filter.value.kind !== 'text') return
+    const filter = pins.filter.value
+    if (wanted === (filter.kind === 'text' ? filter.text : '')) return
     const timer = setTimeout(
       () => pins.find(wanted === '' ? { kind: 'everything' } : { kind: 'text', text: wanted }),
       TYPING_MS,
@@ -57,8 +58,9 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
 
 /** The text of the search field. A person can also paste an address or a picture anywhere on the page. */
 function usePastedText(): [string, (text: string) => void] {
-  const { uploads, session } = useApp()
-  const [text, setText] = useState('')
+  const { uploads, session, pins } = useApp()
+  const filter = pins.filter.value
+  const [text, setText] = useState(filter.kind === 'text' ? filter.text : '')
   useEffect(() => {
     const paste = ({ clipboardData, target }: ClipboardEvent): void => {
       if (clipboardData === null || target instanceof HTMLInputElement) return
@@ -79,9 +81,9 @@ interface PinAddressProps {
 function PinAddress({ address, onDone }: PinAddressProps): JSX.Element | null {
   const app = useApp()
   const [name, setName] = useState('')
-  const filter = app.pins.filter.value
-  const isKnown = filter.kind !== 'text' || app.pins.state.value !== 'complete' || app.pins.pins.value.length > 0
-  if (address === null || isKnown) return null
+  const page = app.pins.page.value
+  const isNew = page?.filter.kind === 'text' && ipfsAddressIn(page.filter.text) === address && page.rows.length === 0
+  if (address === null || !isNew) return null
   if (!app.session.mayPin.value) return <p class="soft">{shortId(address)} is not pinned.</p>
   const status = app.cluster.status.value
   return (

@@ -1,0 +1,220 @@
+/** The folders and files of one version. */
+import type { ListedRequest } from '@pinset/client'
+import { type IpfsLink, NotFoundError } from '@pinset/interface'
+import { bytesText } from '@pinset/model'
+import type { ComponentChildren, JSX } from 'preact'
+import { useEffect, useRef, useState } from 'preact/hooks'
+
+import { useApp } from '../../app.ts'
+import type { Copies } from '../../copies.ts'
+import { Download, Open } from '../../parts/icons.tsx'
+import { readable, titleOf } from '../../text.ts'
+import { type Content, downloadLinkTo, pageLinkTo } from '../links.ts'
+import { isAddressable, type Place, placeToHash } from '../place.ts'
+import { FolderTable } from './folder-table.tsx'
+import { type Listing, useListing } from './listing.ts'
+import { Preview } from './preview.tsx'
+import { Message, Unreadable } from './unreadable.tsx'
+
+/** https://github.com/multiformats/multicodec */
+const RAW = 0x55
+const DAG_PB = 0x70
+
+interface Props {
+  readonly place: Place
+  readonly pin: ListedRequest
+  readonly copies: Copies
+}
+
+/** @param isDirect - the cluster keeps only the first block. */
+export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
+  const { session } = useApp()
+  const { cid, name } = props.pin
+  const root = { cid, path: '', name: name || cid.toString() }
+  return (
+    <section class="browser" aria-label="Content">
+      {!session.mayRead.value ? (
+        <Message title="You cannot open files">
+          Your token can only add. Ask an administrator for the scope “pin”.
+        </Message>
+      ) : isDirect && cid.code !== RAW ? (
+        <Message title="Only the first block is kept">
+          This is a direct pin. To keep and browse all of its files, pin the CID again with the mode “recursive”.
+        </Message>
+      ) : cid.code !== RAW && cid.code !== DAG_PB ? (
+        <Message title="This is not a file or a folder" action={<DownloadButton content={root} format="car" />}>
+          It is other IPFS data. A CAR file has all of its blocks.
+        </Message>
+      ) : (
+        <Tree {...props} />
+      )}
+    </section>
+  )
+}
+
+function Tree({ place, pin, copies }: Props): JSX.Element {
+  const { session } = useApp()
+  const { cid } = pin
+  const [clicks, setClicks] = useState(0)
+  const attempt = `${clicks} ${copies.complete}`
+  const listing = useListing(cid, place.path, attempt)
+  const { entries, state } = listing
+  const folder = { cid, path: place.path, name: place.path.split('/').at(-1) || pin.name || cid.toString() }
+  // The API lists a file as its own only entry.
+  const isFilePin = place.path === '' && entries[0]?.cid.equals(cid) === true
+  const file = isFilePin ? entries[0] : entries.find((entry) => entry.name === place.file && isFile(entry))
+  const content = file === undefined || isFilePin ? folder : inFolder(folder, file)
+  const unreadable = (error: unknown): JSX.Element => (
+    <Unreadable error={error} copies={copies} onRetry={() => setClicks(clicks + 1)} />
+  )
+  const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
+  return (
+    <>
+      <div class="browser-bar">
+        <Breadcrumbs place={isFilePin ? { ...place, file: '' } : place} title={titleOf(pin)} />
+        {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
+        <div class="actions">
+          {isFolder && entries.some(({ name }) => name === 'index.html') && (
+            <a class="button small" href={pageLinkTo(session, folder)} target="_blank" rel="noopener noreferrer">
+              <Open /> Open the site
+            </a>
+          )}
+          {(isFolder || file !== undefined) && (
+            <DownloadButton content={content} format={isFolder ? 'tar' : undefined} />
+          )}
+        </div>
+      </div>
+      {file !== undefined && <Neighbours place={place} entries={entries} file={file} />}
+      {file !== undefined && (
+        <Preview
+          key={`${file.cid.toString()} ${content.path}`}
+          content={content}
+          bytes={file.contentBytes}
+          attempt={attempt}
+          unreadable={unreadable}
+        />
+      )}
+      {(isFolder || (file !== undefined && !isFilePin)) && (
+        // The table keeps its filter and its page while a file is open.
+        <FolderTable key={place.path} place={place} folder={folder} listing={listing} isHidden={!isFolder} />
+      )}
+      {file === undefined && <Absent place={place} listing={listing} isFolder={isFolder} unreadable={unreadable} />}
+    </>
+  )
+}
+
+interface AbsentProps {
+  readonly place: Place
+  readonly listing: Listing
+  readonly isFolder: boolean
+  readonly unreadable: (error: unknown) => JSX.Element
+}
+
+/** Says why the folder or the file is not shown, or not all of it. */
+function Absent({ place, listing: { state, error }, isFolder, unreadable }: AbsentProps): JSX.Element | null {
+  const isBelow = place.path !== '' || place.file !== ''
+  if (state === 'failed' && !(isBelow && error instanceof NotFoundError)) return unreadable(error)
+  if (isFolder) return null
+  if (state === 'reading') return unreadable(undefined)
+  return (
+    <Message title="Not in this version">
+      This version has no “{readable(place.file || place.path)}”.{' '}
+      <a href={placeToHash({ ...place, path: '', file: '' })}>Show what it has</a>
+    </Message>
+  )
+}
+
+function isFile({ kind, name }: IpfsLink): boolean {
+  return kind === 'file' && isAddressable(name)
+}
+
+function inFolder({ cid, path }: Content, { name }: IpfsLink): Content {
+  return { cid, name, path: path === '' ? name : `${path}/${name}` }
+}
+
+function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: string }): JSX.Element {
+  const folders = place.path.split('/').filter((name) => name !== '')
+  const names = [title, ...folders, ...(place.file === '' ? [] : [place.file])]
+  const current = useRef<HTMLElement>(null)
+  // The link that had the focus is gone.
+  useEffect(() => {
+    if (document.activeElement === document.body || document.activeElement?.checkVisibility() === false)
+      current.current?.focus()
+  }, [place.path, place.file])
+  return (
+    <nav class="breadcrumbs" aria-label="Folders">
+      <ol>
+        {names.map((name, depth) => (
+          <li key={depth}>
+            {depth === names.length - 1 ? (
+              <strong ref={current} tabIndex={-1} aria-current="page" dir="auto">
+                {readable(name)}
+              </strong>
+            ) : (
+              <a href={placeToHash({ ...place, path: folders.slice(0, depth).join('/'), file: '' })} dir="auto">
+                {readable(name)}
+              </a>
+            )}
+          </li>
+        ))}
+      </ol>
+    </nav>
+  )
+}
+
+function DownloadButton({
+  content,
+  format,
+}: {
+  readonly content: Content
+  readonly format: 'tar' | 'car' | undefined
+}): JSX.Element {
+  const { session } = useApp()
+  return (
+    <a class="button small primary" href={downloadLinkTo(session, content, format)} download="">
+      <Download /> Download{format !== undefined && ` as .${format}`}
+    </a>
+  )
+}
+
+interface NeighboursProps {
+  readonly place: Place
+  readonly entries: readonly IpfsLink[]
+  readonly file: IpfsLink
+}
+
+/** Links to the previous and the next file of the folder. The arrow keys follow them. */
+function Neighbours({ place, entries, file }: NeighboursProps): JSX.Element | null {
+  const files = entries.filter(isFile)
+  const at = files.indexOf(file)
+  const hashAt = (step: number): string | undefined => {
+    const name = files[at + step]?.name
+    return name === undefined ? name : placeToHash({ ...place, file: name })
+  }
+  const [previous, next] = [hashAt(-1), hashAt(1)]
+  useEffect(() => {
+    const press = ({ key, target, altKey, metaKey, ctrlKey, shiftKey }: KeyboardEvent): void => {
+      const hash = { ArrowLeft: previous, ArrowRight: next }[key]
+      const isTaken = (target as Element).closest('input, select, audio, video, dialog, pre') !== null
+      if (hash !== undefined && !isTaken && !(altKey || metaKey || ctrlKey || shiftKey)) location.assign(hash)
+    }
+    addEventListener('keydown', press)
+    return () => removeEventListener('keydown', press)
+  }, [previous, next])
+  if (files.length < 2) return null
+  const link = (hash: string | undefined, children: ComponentChildren): JSX.Element | false =>
+    hash !== undefined && (
+      <a class="button small" href={hash}>
+        {children}
+      </a>
+    )
+  return (
+    <nav class="pager" aria-label="Files of this folder">
+      <span class="soft">
+        {at + 1} of {files.length}
+      </span>
+      {link(previous, 'Previous file')}
+      {link(next, 'Next file')}
+    </nav>
+  )
+}

@@ -1,0 +1,68 @@
+/** Reads the entries of a folder. A large folder is shown while it arrives. */
+import type { PinsetClient } from '@pinset/client'
+import type { IpfsLink, Pin } from '@pinset/interface'
+import { useEffect, useState } from 'preact/hooks'
+
+import { useApp } from '../../app.ts'
+import { compareNames } from '../../text.ts'
+
+/** Each entry needs about 1 kB of memory, and the peer reads one block for it. */
+export const MAX_ENTRIES = 100_000
+const SHOW_MS = 500
+
+export interface Listing {
+  /** Folders first, then by name. */
+  readonly entries: readonly IpfsLink[]
+  /** `limited`: there are more than `MAX_ENTRIES`. */
+  readonly state: 'reading' | 'complete' | 'limited' | 'failed'
+  readonly error?: unknown
+}
+
+const READING: Listing = { entries: [], state: 'reading' }
+
+/** @param attempt - a listing that has failed is read again when this changes. */
+export function useListing(cid: Pin['cid'], path: string, attempt: string): Listing {
+  const { client } = useApp().session
+  const key = `${cid.toString()}/${path}`
+  const [found, setFound] = useState({ key, listing: READING })
+  const [repeats, setRepeats] = useState(0)
+  useEffect(() => {
+    if (found.listing.state === 'failed') setRepeats(repeats + 1)
+  }, [attempt])
+  useEffect(() => {
+    const wanted = new AbortController()
+    const show = (listing: Listing): void => {
+      if (!wanted.signal.aborted) setFound({ key, listing })
+    }
+    show(READING)
+    void read(client, cid, { path, signal: wanted.signal }, show)
+    return () => wanted.abort()
+  }, [key, repeats])
+  return found.key === key ? found.listing : READING
+}
+
+async function read(
+  client: PinsetClient,
+  cid: Pin['cid'],
+  options: { readonly path: string; readonly signal: AbortSignal },
+  show: (listing: Listing) => void,
+): Promise<void> {
+  const entries: IpfsLink[] = []
+  const sorted = (): IpfsLink[] => [
+    ...entries.sort(
+      (a, b) => Number(b.kind === 'directory') - Number(a.kind === 'directory') || compareNames(a.name, b.name),
+    ),
+  ]
+  const timer = setInterval(() => entries.length > 0 && show({ entries: sorted(), state: 'reading' }), SHOW_MS)
+  try {
+    for await (const entry of client.list(cid, options)) {
+      if (entries.length === MAX_ENTRIES) return show({ entries: sorted(), state: 'limited' })
+      entries.push(entry)
+    }
+    show({ entries: sorted(), state: 'complete' })
+  } catch (error) {
+    show({ entries: sorted(), state: 'failed', error })
+  } finally {
+    clearInterval(timer)
+  }
+}

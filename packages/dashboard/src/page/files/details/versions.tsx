@@ -1,0 +1,189 @@
+/** The versions of a name, and the buttons that roll back and remove them. */
+import { ApiError, type ListedRequest } from '@pinset/client'
+import { NotFoundError } from '@pinset/interface'
+import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+
+import { useApp } from '../../app.ts'
+import { FormDialog } from '../../parts/forms.tsx'
+import { allOf, titleOf } from '../../text.ts'
+import { Pager, Time } from '../controls.tsx'
+import { type Place, placeToHash } from '../place.ts'
+
+/** The page reads the newest versions up to this number. */
+export const MAX_VERSIONS = 1000
+const PAGE_VERSIONS = 6
+
+interface Props {
+  readonly place: Place
+  readonly shown: ListedRequest
+  /** The newest first. Pins without a name are the requests of several owners for one CID. */
+  readonly versions: readonly ListedRequest[]
+}
+
+/** @param others - other requests for the CID of `shown`. */
+export function Versions(props: Props & { readonly others: readonly ListedRequest[] }): JSX.Element | null {
+  const { place, shown, versions, others } = props
+  const { session } = useApp()
+  const [turned, setTurned] = useState({ id: '', page: 0 })
+  const wanted = turned.id === shown.id ? turned.page : Math.floor(versions.indexOf(shown) / PAGE_VERSIONS)
+  const page = Math.min(wanted, Math.ceil(versions.length / PAGE_VERSIONS) - 1)
+  const rows = versions.slice(page * PAGE_VERSIONS, (page + 1) * PAGE_VERSIONS)
+  const isNamed = shown.name !== ''
+  const keep = versions[0]?.keep ?? 0
+  const otherNames = others.filter(({ name, owner }) => name !== shown.name || (isNamed && owner !== shown.owner))
+  const hashOf = (each: ListedRequest): string =>
+    placeToHash(
+      isNamed
+        ? { ...place, cid: '', version: each === versions[0] ? 0 : each.version }
+        : { ...place, owner: ownerToName(each.owner) },
+    )
+  return (
+    <section class="panel" aria-labelledby="versions-title">
+      <h2 id="versions-title">{isNamed ? 'Versions' : 'Pins without a name'}</h2>
+      <ol class="version-list">
+        {rows.map((each) => (
+          <li key={each.id}>
+            <a href={hashOf(each)} aria-current={each === shown}>
+              <strong>{isNamed ? `Version ${each.version}` : ownerToName(each.owner)}</strong>{' '}
+              <span>
+                {each.createdMs > 0 && <Time ms={each.createdMs} />}
+                {each.isPartial && ', partial'}
+                {each.successor !== null && ', being replaced'}
+              </span>{' '}
+              <span>{each.bytes !== null && bytesText(each.bytes)}</span>
+            </a>
+          </li>
+        ))}
+      </ol>
+      <Pager
+        label="versions"
+        first={page * PAGE_VERSIONS}
+        count={rows.length}
+        total={versions.length}
+        onTurn={(step) => setTurned({ id: shown.id, page: page + step })}
+      />
+      {versions.length === MAX_VERSIONS && (
+        <p class="soft">
+          These are the newest {numberText(MAX_VERSIONS)}. <code>pinset versions</code> lists all.
+        </p>
+      )}
+      {keep > 0 && <p class="soft">The cluster keeps only the newest {countText(keep, 'version')}.</p>}
+      {otherNames.length > 0 && (
+        <p class="soft">The same content is also pinned as {allOf(otherNames.map(labelOf))}.</p>
+      )}
+      {session.mayRemove.value && <RemoveButtons {...props} isShared={others.length > 0} />}
+    </section>
+  )
+}
+
+function labelOf({ name, version, owner }: ListedRequest): string {
+  const label = name === '' ? 'a pin without a name' : `${titleOf({ name, cid: '' })}@${version}`
+  return owner === '' ? label : `${label} of ${owner}`
+}
+
+/** One version has an undo. All versions, and the last version of a published name, need a confirmation. */
+function RemoveButtons({ place, shown, versions, isShared }: Props & { readonly isShared: boolean }): JSX.Element {
+  const { session, removals, pins, notices } = useApp()
+  // Only the versions that the person has seen are removed.
+  const [asked, setAsked] = useState<readonly ListedRequest[] | null>(null)
+  const { name, owner, version } = shown
+  const title = titleOf(shown)
+  const domains = pins.domains.value.filter((each) => each.name === name && each.owner === owner)
+  const isLast = versions.length === 1
+  const removeOne = ({ detail: clicks }: MouseEvent): void => {
+    // The second click of a double click would remove the next version, and end the undo of this one.
+    if (clicks > 1) return
+    if (isLast && domains.length > 0) return setAsked(versions)
+    const remark = isShared ? '. Another pin keeps the content' : ''
+    removals.remove(shown, isLast || name === '' ? title : `version ${version} of ${title}`, remark)
+    location.replace(
+      isLast ? '#' : placeToHash(name === '' ? { ...place, owner: '' } : { ...place, cid: '', version: 0 }),
+    )
+  }
+  const removeAll = async (): Promise<void> => {
+    // The oldest first, so that the newest stays after a failure.
+    for (const { id } of asked?.toReversed() ?? [])
+      await session.client.rmRequest(id).catch((error: unknown) => {
+        if (!(error instanceof NotFoundError)) throw error
+      })
+    notices.show(`${title} was removed`)
+    location.replace('#')
+  }
+  return (
+    <div class="actions">
+      <button type="button" class="button small danger" onClick={removeOne}>
+        {isLast ? 'Remove from all machines' : name === '' ? 'Remove this pin' : `Remove version ${version}`}
+      </button>
+      {!isLast && name !== '' && versions.length < MAX_VERSIONS && (
+        <button type="button" class="button small danger" onClick={() => setAsked(versions)}>
+          Remove all
+        </button>
+      )}
+      {asked !== null && (
+        <FormDialog
+          title={`Remove ${title}?`}
+          action={{ label: `Remove ${countText(asked.length, 'version')}`, isDangerous: true, run: removeAll }}
+          onClose={() => setAsked(null)}
+        >
+          <p>All machines delete the content, unless another pin keeps it. You cannot undo this.</p>
+          {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
+        </FormDialog>
+      )}
+    </div>
+  )
+}
+
+/** Says that the shown version is not the newest one, and offers a rollback. */
+export function OldVersion({ place, shown, versions }: Props): JSX.Element | null {
+  const { session, notices, pins } = useApp()
+  // The rollback fails if the newest version is no longer the one that the person has seen.
+  const [asked, setAsked] = useState<ListedRequest | null>(null)
+  const [newest] = versions
+  const { name, owner, version } = shown
+  if (newest === undefined || newest === shown || name === '') return null
+  const newestHash = placeToHash({ ...place, cid: '', version: 0 })
+  const rollBack = async (): Promise<void> => {
+    try {
+      const { request } = await session.client.rollback(name, { owner, version, ifNewest: asked?.cid })
+      notices.show(`Version ${request.version} has the content of version ${version}`)
+      setAsked(null)
+      pins.refresh()
+      location.assign(newestHash)
+    } catch (error) {
+      if (!(error instanceof ApiError && error.code === 'ERR_CONFLICT')) throw error
+      throw new Error('the newest version has changed in the meantime, so nothing was rolled back. Look at it first.', {
+        cause: error,
+      })
+    }
+  }
+  const isSame = newest.cid.equals(shown.cid)
+  return (
+    <div class="note old-version">
+      <p>
+        This is an old version. <a href={newestHash}>Version {newest.version}</a> is the newest
+        {isSame ? ', and has the same content.' : '.'}
+      </p>
+      {session.mayRemove.value && !isSame && (
+        <button type="button" class="button small" onClick={() => setAsked(newest)}>
+          Roll back to version {version}
+        </button>
+      )}
+      {asked !== null && (
+        <FormDialog
+          title={`Roll back to version ${version}?`}
+          action={{ label: 'Roll back', run: rollBack }}
+          onClose={() => setAsked(null)}
+        >
+          <p>
+            This adds a new version with the content of version {version}.{' '}
+            {asked.keep === 0
+              ? `Version ${asked.version} stays, so you can return to it.`
+              : `The cluster then keeps only the newest ${countText(asked.keep, 'version')}.`}
+          </p>
+        </FormDialog>
+      )}
+    </div>
+  )
+}

@@ -1,0 +1,108 @@
+/** The files of the cluster: the list of names, or one open name. */
+import type { JSX } from 'preact'
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+
+import { ipfsAddressIn } from '../address.ts'
+import { useApp } from '../app.ts'
+import { AddButtons } from '../parts/add-buttons.tsx'
+import { UploadList } from '../parts/uploads.tsx'
+import { homeText } from '../text.ts'
+import { Pager } from './controls.tsx'
+import { NamePage } from './details/name-page.tsx'
+import { Finder } from './finder.tsx'
+import { NameTable } from './name-table.tsx'
+import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from './pin-list.ts'
+import { type Place, placeToHash } from './place.ts'
+
+/** For domains, and for pins that become complete. Neither changes the pinset. */
+const REFRESH_MS = 10_000
+
+export function Files(): JSX.Element {
+  const { pins, place } = useApp()
+  const last = useRef<Place | null>(null)
+  useEffect(() => {
+    const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
+    const timer = setInterval(() => document.hidden || refresh(), REFRESH_MS)
+    return () => clearInterval(timer)
+  }, [])
+  if (place.value === null) return <Names closed={last.current} />
+  const { name, owner, cid } = (last.current = place.value)
+  return <NamePage key={name === '' ? cid : `${owner}/${name}`} place={place.value} />
+}
+
+/** @param closed - the name that was open before. Its row gets the focus. */
+function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
+  const { pins, removals } = useApp()
+  useEffect(() => pins.show(), [])
+  const page = pins.page.value
+  useLayoutEffect(() => {
+    const hash = closed && placeToHash({ ...closed, version: 0, path: '', file: '' })
+    for (const link of document.querySelectorAll<HTMLAnchorElement>('.row-link')) if (link.hash === hash) link.focus()
+  }, [page === null])
+  const names = page?.rows.filter(({ id, versions }) => versions > 1 || !removals.has(id)) ?? []
+  const isEmpty = page?.filter.kind === 'everything' && page.number === 0 && names.length === 0
+  const wasEmpty = useRef(false)
+  // The invitation stays while the person pastes the first CID.
+  if (page?.filter.kind === 'everything' || names.length > 0) wasEmpty.current = isEmpty
+  return (
+    <section class="files" aria-label="Files and folders">
+      {wasEmpty.current && <Nothing />}
+      <Finder isFirst={wasEmpty.current} />
+      <UploadList />
+      {pins.error.value !== '' && (
+        <p class="error" role="alert">
+          {pins.error.value}{' '}
+          <button type="button" class="link" onClick={() => pins.refresh()}>
+            Try again
+          </button>
+        </p>
+      )}
+      {page === null && pins.error.value === '' && <p class="soft late">Reading the list…</p>}
+      {page !== null && names.length === 0 && <NothingFound filter={page.filter} />}
+      {page !== null && names.length > 0 && <NameTable names={names} isByCid={page.isByCid} />}
+      {page !== null && (
+        <Pager
+          label="pins"
+          first={page.number * PAGE_ROWS}
+          count={page.rows.length}
+          total={page.total}
+          hasNext={page.hasNext}
+          onTurn={(step) => pins.turn(step)}
+        />
+      )}
+      {page?.filter.kind === 'incomplete' && (page.total ?? 0) >= MAX_INCOMPLETE && (
+        <p class="soft">
+          There may be more. <code>pinset status</code> lists them.
+        </p>
+      )}
+    </section>
+  )
+}
+
+function Nothing(): JSX.Element {
+  const { cluster, session } = useApp()
+  const status = cluster.status.value
+  if (!session.mayPin.value)
+    return (
+      <div class="nothing">
+        <h2>Nothing is pinned yet</h2>
+        <p>You can look at everything here, but not add files.</p>
+      </div>
+    )
+  return (
+    <div class="nothing">
+      <h2>Add the first file or folder</h2>
+      <p class="for-mouse">You can also drop it anywhere on this page.</p>
+      {status !== null && status.members.length > 1 && (
+        <p>It is kept on {homeText(status)}, so you still have it if a disk breaks.</p>
+      )}
+      <AddButtons />
+    </div>
+  )
+}
+
+function NothingFound({ filter }: { readonly filter: Filter }): JSX.Element | null {
+  if (filter.kind === 'everything') return null
+  if (filter.kind === 'incomplete') return <p class="soft">Every pin is complete.</p>
+  return ipfsAddressIn(filter.text) === null ? <p class="soft">No pin has “{filter.text}” in its name.</p> : null
+}

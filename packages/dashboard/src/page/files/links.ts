@@ -1,0 +1,45 @@
+/** URLs of pinned content. A new tab, a picture or a download cannot send the token, so the URL has a signature instead. */
+import { createClient } from '@pinset/client'
+import type { Pin } from '@pinset/interface'
+
+import type { Session } from '../session.ts'
+import { DAY_MS } from '../text.ts'
+
+/** A file or a folder in a pin. */
+export interface Content {
+  /** The CID of the pin. */
+  readonly cid: Pin['cid']
+  /** Below the CID. Empty: the root. */
+  readonly path: string
+  /** The browser saves the content with this name. */
+  readonly name: string
+}
+
+/** A URL that opens only this file or folder. */
+export function linkTo(session: Session, { cid, path, name }: Content, expireAtMs = endOfTomorrow()): string {
+  const url = signed(session, cid, path, expireAtMs)
+  return path === '' ? `${url}?filename=${encodeURIComponent(name)}` : url
+}
+
+/** A URL for a web page. Its relative links may lead anywhere in the pin, so the signature is for the whole pin. */
+export function pageLinkTo(session: Session, content: Content): string {
+  const { cid, path } = content
+  if (path === '') return linkTo(session, content)
+  return `${signed(session, cid, '', endOfTomorrow())}/${path.split('/').map(encodeURIComponent).join('/')}`
+}
+
+/** A URL that the browser saves. @param format - of an archive. */
+export function downloadLinkTo(session: Session, { cid, path, name }: Content, format?: 'tar' | 'car'): string {
+  const query = format === undefined ? 'download=true' : `format=${format}`
+  const filename = encodeURIComponent(format === undefined ? name : `${name}.${format}`)
+  return `${signed(session, cid, path, endOfTomorrow())}?${query}&filename=${filename}`
+}
+
+function signed({ client, credentials }: Session, cid: Pin['cid'], path: string, expireAtMs: number): string {
+  return createClient({ url: client.url, token: credentials.value?.token ?? '' }).link(cid, { expireAtMs, path })
+}
+
+/** The same for a whole day, so that the browser can keep what it has loaded. */
+function endOfTomorrow(): number {
+  return (Math.floor(Date.now() / DAY_MS) + 2) * DAY_MS
+}

@@ -1,0 +1,177 @@
+/**
+ * The page of names that the person sees. It is read again after each change of the pinset, so the work does not grow with the pinset.
+ *
+ * A short list begins with the newest pin. A long list has the order of the API, which is by name.
+ */
+import type { ListedName, PinsetClient } from '@pinset/client'
+import type { ClusterEvent, DomainStatus } from '@pinset/interface'
+import { type ReadonlySignal, signal } from '@preact/signals'
+
+import { ipfsAddressIn } from '../address.ts'
+import { reasonOf } from '../text.ts'
+import { together } from '../together.ts'
+
+export type Filter =
+  | { readonly kind: 'everything' }
+  | { readonly kind: 'incomplete'; readonly onlyWithoutCopy?: boolean }
+  /** Names with this text, or with this CID. */
+  | { readonly kind: 'text'; readonly text: string }
+
+export interface NamePage {
+  readonly filter: Filter
+  readonly rows: readonly ListedName[]
+  /** From 0. */
+  readonly number: number
+  readonly hasNext: boolean
+  /** The number of rows on all pages. Null: the list is long. */
+  readonly total: number | null
+  /** The rows have the selected CIDs, which need not be the newest versions. */
+  readonly isByCid: boolean
+}
+
+export const PAGE_ROWS = 50
+const MAX_SHORT_ROWS = 500
+/** The address of a request must stay short. */
+export const MAX_INCOMPLETE = 100
+/** Changes are shown together after this time, because many pins can arrive within a moment. */
+const CHANGES_MS = 250
+
+export class PinList {
+  readonly #client: PinsetClient
+  readonly #filter = signal<Filter>({ kind: 'everything' })
+  readonly #page = signal<NamePage | null>(null)
+  readonly #error = signal('')
+  readonly #domains = signal<readonly DomainStatus[]>([])
+  readonly #changes = signal(0)
+  /** The last row of each page before the wanted one. */
+  #before: readonly ListedName[] = []
+  #isLong = false
+  #isShown = false
+  #reading = new AbortController()
+  readonly #readSoon = together(0, (limit) => this.#read(limit))
+  readonly #changeSoon = together(CHANGES_MS, async () => this.refresh())
+
+  /** Domains have no events. */
+  readonly refreshDomains = together(CHANGES_MS, async (signal) => {
+    this.#domains.value = await all(this.#client.domains({ signal }))
+  })
+
+  constructor(client: PinsetClient) {
+    this.#client = client
+  }
+
+  get filter(): ReadonlySignal<Filter> {
+    return this.#filter
+  }
+
+  /** Null: not read yet. After `find`, the old page stays until the new one has arrived. */
+  get page(): ReadonlySignal<NamePage | null> {
+    return this.#page
+  }
+
+  get error(): ReadonlySignal<string> {
+    return this.#error
+  }
+
+  get domains(): ReadonlySignal<readonly DomainStatus[]> {
+    return this.#domains
+  }
+
+  /** Grows when the pinset may have changed. */
+  get changes(): ReadonlySignal<number> {
+    return this.#changes
+  }
+
+  find(filter: Filter): void {
+    this.#filter.value = filter
+    this.#isLong = false
+    this.#begin([])
+  }
+
+  turn(step: 1 | -1): void {
+    const page = this.#page.value
+    if (page === null || page.filter !== this.#filter.value) return
+    const before = this.#before.slice(0, page.number)
+    this.#begin(step === -1 ? before.slice(0, -1) : [...before, ...page.rows.slice(-1)])
+  }
+
+  /** Keeps the page up to date until the returned function is called. */
+  show(): () => void {
+    this.#isShown = true
+    this.#readSoon()
+    return () => (this.#isShown = false)
+  }
+
+  refresh(): void {
+    this.#changes.value += 1
+    this.refreshDomains()
+    if (this.#isShown) this.#readSoon()
+  }
+
+  handle({ kind }: ClusterEvent): void {
+    if (kind === 'begin' || kind === 'pin' || kind === 'unpin') this.#changeSoon()
+  }
+
+  #begin(before: readonly ListedName[]): void {
+    this.#before = before
+    this.#reading.abort()
+    this.#reading = new AbortController()
+    this.#readSoon()
+  }
+
+  async #read(limit: AbortSignal): Promise<void> {
+    const wanted = this.#reading.signal
+    try {
+      const page = await this.#readPage(AbortSignal.any([wanted, limit]))
+      if (wanted.aborted) return
+      if (page.rows.length === 0 && page.number > 0) return this.#begin(this.#before.slice(0, -1))
+      this.#isLong = page.total === null && (page.hasNext || page.number > 0)
+      this.#page.value = page
+      this.#error.value = ''
+    } catch (error) {
+      if (!wanted.aborted) this.#error.value = reasonOf(error)
+    }
+  }
+
+  async #readPage(signal: AbortSignal): Promise<NamePage> {
+    const filter = this.#filter.value
+    const number = this.#before.length
+    const cids = await this.#cidsOf(filter, signal)
+    const search = filter.kind === 'text' ? filter.text : undefined
+    const page = (rows: readonly ListedName[], total: number | null): NamePage => {
+      const hasNext = rows.length > PAGE_ROWS
+      return { filter, number, total, hasNext, rows: rows.slice(0, PAGE_ROWS), isByCid: cids !== null }
+    }
+    if (!this.#isLong) {
+      const selection = cids === null ? { search } : { cids }
+      const rows = await all(this.#client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
+      if (rows.length <= MAX_SHORT_ROWS || cids !== null)
+        return page(rows.sort((a, b) => b.createdMs - a.createdMs).slice(number * PAGE_ROWS), rows.length)
+      // The list was short until now, so the earlier pages had another order.
+      if (!signal.aborted) this.#before = []
+      return { ...page(rows, null), number: 0 }
+    }
+    const after = this.#before.at(-1)
+    return page(await all(this.#client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
+  }
+
+  /** Null: the filter selects by name. */
+  async #cidsOf(filter: Filter, signal: AbortSignal): Promise<readonly string[] | null> {
+    if (filter.kind !== 'incomplete') {
+      const address = filter.kind === 'text' ? ipfsAddressIn(filter.text) : null
+      return address === null ? null : address.startsWith('/') ? [] : [address]
+    }
+    const cids = []
+    for await (const { cid, peers } of this.#client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
+      if (filter.onlyWithoutCopy === true && peers.some(({ status }) => status === 'pinned')) continue
+      if (cids.push(cid.toString()) === MAX_INCOMPLETE) break
+    }
+    return cids
+  }
+}
+
+export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+  const list = []
+  for await (const item of items) list.push(item)
+  return list
+}

@@ -1,0 +1,71 @@
+/** Removes a request only when the person can no longer take this back. So the request and its content are untouched after "Undo". */
+import type { ListedRequest, PinsetClient } from '@pinset/client'
+import type { ClusterEvent } from '@pinset/interface'
+import { signal } from '@preact/signals'
+
+import type { Notices } from '../notices.ts'
+import { reasonOf } from '../text.ts'
+
+interface Removal {
+  readonly cid: string
+  /** The revisions at which this CID was pinned again or changed, since the person has asked for the removal. */
+  readonly changes: number[]
+  /** Null: not removed yet. */
+  revision: number | null
+}
+
+export class Removals {
+  readonly #client: PinsetClient
+  readonly #notices: Notices
+  /** By request id. A removed request stays here, because a list may be older than its removal. */
+  readonly #all = signal<ReadonlyMap<string, Removal>>(new Map())
+
+  constructor(client: PinsetClient, notices: Notices) {
+    this.#client = client
+    this.#notices = notices
+  }
+
+  /** Whether lists leave this request out. */
+  has(id: string): boolean {
+    return this.#all.value.has(id)
+  }
+
+  /** @param remark - follows the title in the message. */
+  remove({ id, cid }: ListedRequest, title: string, remark = ''): void {
+    const removal: Removal = { cid: cid.toString(), changes: [], revision: null }
+    const onEnd = (): void => {
+      if (this.has(id)) void this.#finish(id, removal, title)
+    }
+    this.#notices.show(`Removing ${title}${remark}`, { action: { label: 'Undo', run: () => this.cancel(id) }, onEnd })
+    this.#all.value = new Map([...this.#all.value, [id, removal]])
+  }
+
+  cancel(id: string): void {
+    this.#all.value = new Map([...this.#all.value].filter(([other]) => other !== id))
+  }
+
+  handle(event: ClusterEvent): void {
+    if (event.kind !== 'pin') return
+    for (const [id, { cid, changes, revision }] of this.#all.value) {
+      if (cid !== event.pin.cid.toString()) continue
+      if (revision === null) changes.push(event.revision)
+      // An import can bring a request back with its id.
+      else if (event.revision > revision) this.cancel(id)
+    }
+  }
+
+  async #finish(id: string, removal: Removal, title: string): Promise<void> {
+    const own = new Set(Array.from(this.#all.value.values(), ({ revision }) => revision))
+    try {
+      if (removal.changes.some((revision) => !own.has(revision))) {
+        // The message that has ended this removal is shown first.
+        await Promise.resolve()
+        throw new Error('its pin has changed in the meantime; remove it again if you do not need it')
+      }
+      removal.revision = (await this.#client.rmRequest(id)).revision
+    } catch (error) {
+      this.cancel(id)
+      this.#notices.show(`${title} was not removed. ${reasonOf(error)}`, { isError: true })
+    }
+  }
+}

@@ -1,0 +1,56 @@
+/** The status of the pins that are on the screen. */
+import type { PinsetClient } from '@pinset/client'
+import type { ClusterEvent, GlobalPinInfo } from '@pinset/interface'
+import { type ReadonlySignal, signal } from '@preact/signals'
+
+import { together } from '../together.ts'
+
+const ASK_MS = 100
+/** Sizes, checks and "nothing has come yet" have no events. */
+const REFRESH_MS = 5000
+
+export class Statuses {
+  readonly #client: PinsetClient
+  readonly #all = signal<ReadonlyMap<string, GlobalPinInfo>>(new Map())
+  #cids: readonly string[] = []
+  readonly #askSoon = together(ASK_MS, (signal) => this.#ask(signal))
+
+  constructor(client: PinsetClient) {
+    this.#client = client
+  }
+
+  /** By CID. */
+  get all(): ReadonlySignal<ReadonlyMap<string, GlobalPinInfo>> {
+    return this.#all
+  }
+
+  /** Follows only these CIDs, until the returned function is called. */
+  show(cids: readonly string[]): () => void {
+    this.#cids = [...new Set(cids)]
+    this.#askSoon()
+    const timer = setInterval(() => document.hidden || this.#askSoon(), REFRESH_MS)
+    return () => {
+      this.#cids = []
+      clearInterval(timer)
+    }
+  }
+
+  handle(event: ClusterEvent): void {
+    if (event.kind === 'missed' || event.kind === 'members') this.#askSoon()
+    if (event.kind !== 'status' || !this.#cids.includes(event.cid.toString())) return
+    const { cid, peerId, ...change } = event
+    const info = this.#all.value.get(cid.toString())
+    if (info === undefined || change.status !== 'pinning') return this.#askSoon()
+    // Progress comes twice a second from each machine.
+    const peers = info.peers.map((peer) => (peer.peerId === peerId ? { ...peer, ...change } : peer))
+    this.#all.value = new Map([...this.#all.value, [cid.toString(), { ...info, peers }]])
+  }
+
+  async #ask(signal: AbortSignal): Promise<void> {
+    if (this.#cids.length === 0) return
+    const statuses = new Map<string, GlobalPinInfo>()
+    for await (const info of this.#client.statusAll({ cids: this.#cids, signal }))
+      statuses.set(info.cid.toString(), info)
+    this.#all.value = statuses
+  }
+}
