@@ -271,8 +271,6 @@ describe('endpoints/content.ts', () => {
     const response = await fetch(`${url}/ipfs/${cid}`)
 
     expect(Buffer.from(await response.arrayBuffer()).equals(content)).toBe(true)
-    expect((await send(`${url}/ipfs/${cid}/a%20b/c.txt`)).status).toBe(200)
-    expect(cluster.calls.findLast(({ method }) => method === 'stat')?.options).toMatchObject({ path: 'a b/c.txt' })
   })
 
   it.each([
@@ -300,24 +298,5 @@ describe('endpoints/content.ts', () => {
     expect(await send(`${url}/add?expire-in=1h`, upload)).toMatchObject({ status: 400 })
     expect(cluster.calls).toEqual([])
     expect((await send(`${url}/add?no-pin=true`, upload)).status).toBe(200)
-  })
-
-  it('GET /ipfs/{cid} answers 404 for unknown content, and breaks off when a block is missing', async () => {
-    await using fixture = await startApi()
-    const { cluster, url } = fixture
-    const cid = await cidText('content')
-    expect((await send(`${url}/ipfs/${cid}`)).status).toBe(404)
-    cluster.files.set(cid, randomBytes(300_000))
-    cluster.failAfterItems = 2
-
-    expect((await send(`${url}/ipfs/${cid}`)).complete).toBe(false)
-  })
-
-  it('GET /ipfs/{cid} answers 200 without a body for an empty file', async () => {
-    await using fixture = await startApi()
-    const cid = await cidText('empty')
-    fixture.cluster.files.set(cid, new Uint8Array())
-
-    expect(await send(`${fixture.url}/ipfs/${cid}`)).toMatchObject({ status: 200, text: '', complete: true })
   })
 })

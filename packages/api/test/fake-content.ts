@@ -5,7 +5,6 @@ import {
   type AddOptions,
   type AddSource,
   type BlocksOptions,
-  type CatOptions,
   type IpfsContent,
   NotFoundError,
   NotStoredError,
@@ -40,19 +39,11 @@ export class FakeContent {
       }
       return { getBlock, [Symbol.dispose]() {} }
     },
-    stat: async (cid, options) => {
-      await this.enter('stat', { cid, ...options }, options?.signal)
-      const { length } = this.#file(cid)
-      return { cid, kind: 'file', contentBytes: length, dagBytes: length }
-    },
-    cat: (cid, options) => this.#cat(cid, options),
-    get: (cid, options) => this.#cat(cid, options),
     has: async (cids, options) => {
       await this.enter('has', options, options?.signal)
       return cids.map((cid) => this.files.has(cid.toString()))
     },
     blocks: (cids, options) => this.#blocks(cids, options),
-    list: async function* () {},
     resolve: async (path, options) => {
       await this.enter('resolve', { path, ...options }, options?.signal)
       const cid = this.paths.get(path)
@@ -97,16 +88,6 @@ export class FakeContent {
     await new Promise((_resolve, reject) => {
       signal?.addEventListener('abort', () => reject(signal.reason as Error))
     })
-  }
-
-  async *#cat(cid: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    await this.enter('cat', { cid, ...options }, options.signal)
-    const { offset = 0, length = Number.POSITIVE_INFINITY } = options
-    const content = this.#file(cid).subarray(offset, offset + length)
-    for (let at = 0, chunks = 0; at < content.length; at += 65_536, chunks += 1) {
-      if (chunks >= this.failAfterItems) throw new Error('the block is not to be found')
-      yield content.subarray(at, at + 65_536)
-    }
   }
 
   async *#blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {

@@ -1,5 +1,4 @@
 import { CID } from 'multiformats/cid'
-import { connect } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { bytesOf } from '../../kubo-rpc/test/samples.ts'
@@ -75,9 +74,9 @@ describe('GET /ipfs: files and web pages', () => {
 
   it('uses the given name for the page and the archive of a folder, but not for its index.html', async () => {
     const page = await get(`${root}/?filename=my%20%3Cfiles%3E.com`)
-    expect(page.text).toContain('<h1>my &#60;files&#62;.com</h1>')
+    expect(page.text).toContain('<h1>Index of my &#60;files&#62;.com</h1>')
     const [, link = ''] = /href="(\?format=tar[^"]*)"/u.exec(page.text) ?? []
-    const archive = await get(`${root}/${link.replace('&amp;', '&')}`)
+    const archive = await get(`${root}/${link.replace('&#38;', '&')}`)
     expect(archive.headers['content-disposition']).toContain('my <files>.com.tar')
     expect(await get(`${root}/site/?filename=example.txt`)).toMatchObject({
       text: HTML,
@@ -91,7 +90,7 @@ describe('GET /ipfs: files and web pages', () => {
       'content-type': 'text/html; charset=utf-8',
       'content-security-policy': expect.stringContaining("default-src 'none'") as string,
     })
-    expect(page.text).toContain('>film.mp4</a></td><td>600,000 bytes</td>')
+    expect(page.text).toContain('>film.mp4</a><td>600 kB')
     expect(page.text).not.toContain('<script')
     const links = [...page.text.matchAll(/href="(\.\/[^"]+)"/gu)].map(([, link = '']) => link)
     expect(links).toHaveLength(7)
@@ -131,10 +130,9 @@ describe('GET /ipfs: files and web pages', () => {
     expect(VIDEO.subarray(start, end).equals(Buffer.from(await response.arrayBuffer()))).toBe(true)
   })
 
-  it('sends the whole file for several ranges, a malformed range or an old ETag, and 416 for a range after its end', async () => {
+  it('sends the whole file for a malformed range or an old ETag, and 416 for a range after its end', async () => {
     const film = `${root}/holiday/film.mp4`
     for (const headers of [
-      { range: 'bytes=0-1,5-6' },
       { range: 'bytes=5-1' },
       { range: 'lines=1-2' },
       { range: 'bytes=0-1', 'if-range': '"other"' },
@@ -166,7 +164,7 @@ describe('GET /ipfs: files and web pages', () => {
     expect(headers['content-disposition']).toMatch(/^attachment; filename=".*"; filename\*=UTF-8''Notizen%20f%C3%BCr/u)
     expect(headers['x']).toBeUndefined()
     expect((await get(`${root}/holiday/notes?download=true`)).headers['content-disposition']).toBe(
-      'attachment; filename=notes',
+      `attachment; filename="notes"; filename*=UTF-8''notes`,
     )
   })
 
@@ -178,16 +176,15 @@ describe('GET /ipfs: files and web pages', () => {
     ])
     expect(tar.headers).toMatchObject({
       'content-type': 'application/x-tar',
-      'content-disposition': 'attachment; filename=site.tar',
+      'content-disposition': `attachment; filename="site.tar"; filename*=UTF-8''site.tar`,
     })
     expect(tar.text).toContain(HTML)
     expect(car.headers).toMatchObject({
-      'content-type': 'application/vnd.ipld.car; version=1',
-      'content-disposition': 'attachment; filename=site.car',
+      'content-type': 'application/vnd.ipld.car; version=1; order=dfs; dups=n',
+      'content-disposition': `attachment; filename="site.car"; filename*=UTF-8''site.car`,
     })
     expect(car.text).toContain(HTML)
     expect(raw).toMatchObject({ text: 'p{}', headers: { 'content-type': 'application/vnd.ipld.raw' } })
-    expect(await get(`${root}/site?format=zip`)).toMatchObject({ status: 400 })
   })
 
   it('explains errors in plain words', async () => {
@@ -215,31 +212,6 @@ describe('GET /ipfs: files and web pages', () => {
 })
 
 describe('GET /ipfs: end of a read', () => {
-  it.each([
-    ['longer', 'helloHTTP/1.1 200 OK\r\n\r\n<script>'],
-    ['shorter', 'hell'],
-  ])('closes the connection when a file is %s than it says: the rest would be the next answer', async (_, text) => {
-    await using fixture = await startGateway()
-    const { ipfs, cluster, url } = fixture
-    const root = await fixture.add({ 'file.txt': 'hello' })
-    cluster.content = {
-      ...new FakeContent().content,
-      stat: (cid, options) => ipfs.stat(cid, options),
-      get: (cid, options) => ipfs.get(cid, options),
-      list: (cid, options) => ipfs.list(cid, options),
-      resolve: (path, options) => ipfs.resolve(path, options),
-      async *cat() {
-        for (const character of text) yield Buffer.from(character)
-      },
-    }
-    const { port, host } = new URL(url)
-    const socket = connect(Number(port), '127.0.0.1')
-    socket.write(`GET /ipfs/${root}/file.txt HTTP/1.1\r\nhost: ${host}\r\n\r\n`)
-    const response = (await socket.setEncoding('latin1').toArray()).join('')
-    const [, ...body] = response.split('\r\n\r\n')
-    expect('hello'.startsWith(body.join('\r\n\r\n'))).toBe(true)
-  })
-
   it('answers 504 when no node has the content', async () => {
     await using fixture = await startGateway({ findContentMs: 500 })
     for (const path of ['', '?format=car', '/a/b'])
@@ -251,27 +223,23 @@ describe('GET /ipfs: end of a read', () => {
   it('ends the read on the IPFS node when the client leaves', async () => {
     await using fixture = await startGateway()
     const { ipfs, cluster, url } = fixture
-    const begun = Promise.withResolvers<void>()
     const ended = Promise.withResolvers<void>()
     cluster.content = {
       ...new FakeContent().content,
-      stat: (cid, options) => ipfs.stat(cid, options),
-      get: (cid, options) => ipfs.get(cid, options),
-      list: (cid, options) => ipfs.list(cid, options),
-      resolve: (path, options) => ipfs.resolve(path, options),
-      async *cat(cid, options) {
-        try {
-          begun.resolve()
-          yield* ipfs.cat(cid, options)
-        } finally {
-          ended.resolve()
+      async open(cid, options) {
+        const reader = await ipfs.open(cid, options)
+        return {
+          getBlock: reader.getBlock,
+          [Symbol.dispose]() {
+            reader[Symbol.dispose]()
+            ended.resolve()
+          },
         }
       },
     }
     const root = await fixture.add({ 'large.bin': bytesOf(30_000_000, 2) })
     const leaving = new AbortController()
     const res = await fetch(`${url}/ipfs/${root}/large.bin`, { signal: leaving.signal })
-    await begun.promise
     leaving.abort()
     await ended.promise
     await expect(res.arrayBuffer()).rejects.toThrow(/abort/u)

@@ -46,6 +46,16 @@ describe('GET /signed: what a link shows', () => {
     for (const path of [...outside, ...shortened]) expect((await get(path)).status, path).toBe(403)
   })
 
+  it('tells nothing about the folders above its path, also not in a CAR file', async () => {
+    const site = signedPath('token-of-anna', root, Date.now() + MINUTE_MS, 'site')
+    expect((await get(`${link(root)}?format=car`)).text).toContain('cat.svg\u0018')
+    const car = await get(`${site}?format=car`)
+    expect(car.text).toContain('index.html')
+    // In a directory block, this byte follows each name.
+    expect(car.text).not.toContain('cat.svg\u0018')
+    expect((await get(`${site}/index.html`)).headers['x-ipfs-roots']).toBeUndefined()
+  })
+
   it('stays in a sandbox, even at the name localhost, where a web site would lose the signature', async () => {
     const host = `localhost:${new URL(fixture.url).port}`
     const page = await get(`${link(root)}/site/`, { host, accept: 'text/html' })

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, relative } from 'node:path'
 import { afterAll, afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { read } from '../../kubo-rpc/test/reading.ts'
 import { collect } from '../../kubo-rpc/test/samples.ts'
 import { startApiWithNode } from './add-fixture.ts'
 import { type Ran, runCommand, type RunOptions } from './cli-fixture.ts'
@@ -73,7 +74,7 @@ async function expectStored({ cid, code }: { readonly cid: string; readonly code
   for (const entry of fs.readdirSync(tree, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue
     const path = join(entry.parentPath, entry.name)
-    const stored = Buffer.concat(await collect(ipfs.cat(CID.parse(cid), { path: relative(tree, path) })))
+    const stored = await read(ipfs, CID.parse(cid), relative(tree, path))
     expect(stored.equals(fs.readFileSync(path)), path).toBe(true)
   }
 }

@@ -5,7 +5,6 @@ import type {
   AddSource,
   ClusterEvent,
   ClusterStatus,
-  ContentOptions,
   CreatedInvitation,
   ExportedRequest,
   GlobalPinInfo,
@@ -42,6 +41,7 @@ import type {
 import type { Operation } from './operation.ts'
 import type {
   ArchiveOptions,
+  ContentOptions,
   CidInput,
   ClientAddOptions,
   ClientPinOptions,

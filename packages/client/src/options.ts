@@ -3,7 +3,6 @@ import type { StatusWord } from '@pinset/endpoints'
 import type {
   AbortOptions,
   AddOptions,
-  ContentOptions,
   PeerId,
   Pin,
   PinOptions,
@@ -127,6 +126,12 @@ export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
   /** Import the files without pinning them. @default false */
   readonly noPin?: boolean
+}
+
+/** The options for reading content. */
+export interface ContentOptions extends AbortOptions {
+  /** Leads from the CID to an entry below it, such as `album/one.jpg`. @default the CID itself */
+  readonly path?: string
 }
 
 /** The options of `archive`. */

@@ -376,12 +376,11 @@ describe('create-client.ts', () => {
   it('cat() closes its connection when its reader stops', async () => {
     const cid = await cidOf('large')
     cluster.files.set(cid.toString(), randomBytes(50_000_000))
-    for await (const chunk of client.cat(cid, { path: 'x/y z' })) {
+    for await (const chunk of client.cat(cid)) {
       expect(chunk.length).toBeGreaterThan(0)
       break
     }
 
-    expect(cluster.calls[0]?.options).toMatchObject({ path: 'x/y z' })
     const { signal } = (cluster.calls[0]?.options ?? {}) as { signal: AbortSignal }
     if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
   })

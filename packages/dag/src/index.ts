@@ -1,8 +1,7 @@
-/** IPLD blocks: their hashes and links, CAR files, and checks that an archive of a DAG is complete. */
+/** IPLD blocks: their hashes and links, and CAR files. */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar } from './car.ts'
 export { CidSet, multihashKey } from './cid-set.ts'
-export { checkCarIsComplete } from './complete-archive.ts'
 export { DagMembers } from './dag-members.ts'
 export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { exportDag } from './export-dag.ts'

@@ -5,9 +5,6 @@ import {
   type AddEntry,
   type AddOptions,
   type BlocksOptions,
-  type CatOptions,
-  type ContentOptions,
-  type GetOptions,
   type HasOptions,
   type IpfsAccess,
   type IpfsResponse,
@@ -16,7 +13,6 @@ import {
   IpfsError,
   type IpfsGarbage,
   type IpfsIdentity,
-  type IpfsLink,
   type IpfsPin,
   type IpfsPinOptions,
   type IpfsPinState,
@@ -261,24 +257,12 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#content.cache.clear()
   }
 
-  async stat(cid: CID, options?: ContentOptions): Promise<IpfsStat> {
+  async stat(cid: CID, options?: AbortOptions): Promise<IpfsStat> {
     return await this.#content.stat(cid, options)
-  }
-
-  cat(cid: CID, options?: CatOptions): AsyncGenerator<Uint8Array> {
-    return this.#content.cat(cid, options)
-  }
-
-  get(cid: CID, options?: GetOptions): AsyncGenerator<Uint8Array> {
-    return this.#content.get(cid, options)
   }
 
   blocks(cids: readonly CID[], options?: BlocksOptions): AsyncGenerator<Uint8Array> {
     return this.#content.blocks(cids, options)
-  }
-
-  list(cid: CID, options?: ContentOptions): AsyncGenerator<IpfsLink> {
-    return this.#content.list(cid, options)
   }
 
   async resolve(path: string, options: AbortOptions = {}): Promise<CID> {

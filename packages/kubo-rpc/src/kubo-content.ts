@@ -4,30 +4,17 @@
  * Kubo does not check the hashes of its own blocks, so its `cat`, `get` and `ls` return wrong bytes from a bad disk.
  * Here each block is checked before it is used.
  */
+import { createBlockReader, DagMembers, isBlockOf, multihashKey, writeBlockStream } from '@pinset/dag'
 import {
-  checkCarIsComplete,
-  createBlockReader,
-  DagMembers,
-  type GetBlock,
-  isBlockOf,
-  multihashKey,
-  writeBlockStream,
-} from '@pinset/dag'
-import {
+  type AbortOptions,
   type BlocksOptions,
-  type CatOptions,
-  type ContentOptions,
   type DagReader,
-  type GetOptions,
-  InvalidRequestError,
   IpfsError,
-  type IpfsLink,
   type IpfsStat,
-  NotFoundError,
   NotStoredError,
   type OpenOptions,
 } from '@pinset/interface'
-import { describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError, writeTar } from '@pinset/unixfs'
+import { readNode, UnixfsError } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
@@ -37,7 +24,7 @@ import { NOT_FOUND } from './kubo-pins.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 export interface KuboContentInit {
-  readonly isBuiltIn: (options: ContentOptions) => Promise<boolean>
+  readonly isBuiltIn: (options: AbortOptions) => Promise<boolean>
   /** See `KuboConnectorInit`. */
   readonly onDamage: (block: CID, pin: CID | undefined) => void
   readonly responseTimeoutMs: number
@@ -92,7 +79,7 @@ export class KuboContent {
   }
 
   /** Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss. */
-  open(root: CID, options: OpenOptions & Pick<ContentOptions, 'pin'> = {}): DagReader {
+  open(root: CID, options: OpenOptions = {}): DagReader {
     options.signal?.throwIfAborted()
     let node: DagReader | undefined
     let isDisposed = false
@@ -109,41 +96,10 @@ export class KuboContent {
     }
   }
 
-  async stat(root: CID, options: ContentOptions = {}): Promise<IpfsStat> {
+  async stat(root: CID, options: AbortOptions = {}): Promise<IpfsStat> {
     using reader = this.open(root, options)
-    const cid = await resolve(reader, root, options)
-    const node = await readNode(reader.getBlock, cid).catch(rethrow)
-    const kind = node.kind === 'directory' ? 'directory' : 'file'
-    return { cid, kind, contentBytes: node.kind === 'file' ? node.bytes : 0, dagBytes: node.dagBytes }
-  }
-
-  cat(root: CID, options: CatOptions = {}): AsyncGenerator<Uint8Array> {
-    const { offset: start = 0, length = Infinity } = options
-    return this.#read(root, options, async function* (getBlock, cid) {
-      const node = await readNode(getBlock, cid)
-      if (node.kind === 'directory') throw new InvalidRequestError('this is a directory; give the path of a file in it')
-      if (node.kind === 'symlink') throw new InvalidRequestError('this is a symbolic link; give the path of its target')
-      yield* readFile(getBlock, node, { start, end: start + length })
-    })
-  }
-
-  get(root: CID, options: GetOptions = {}): AsyncGenerator<Uint8Array> {
-    const { format = 'tar', path = '' } = options
-    const exportDag = (cid: CID): AsyncIterable<Uint8Array> => this.#exportDag(cid, { pin: root, ...options })
-    return this.#read(root, options, async function* (getBlock, cid) {
-      if (format === 'raw') yield await getBlock(cid)
-      else if (format === 'car') yield* exportDag(cid)
-      else yield* writeTar(getBlock, cid, path.split('/').at(-1) || root.toString())
-    })
-  }
-
-  list(root: CID, options: ContentOptions = {}): AsyncGenerator<IpfsLink> {
-    return this.#read(root, options, async function* (getBlock, cid) {
-      const node = await readNode(getBlock, cid)
-      if (node.kind !== 'directory') return
-      for await (const links of readEntries(getBlock, { cid, node }))
-        yield* await Promise.all(links.map((link) => describeLink(getBlock, link)))
-    })
+    const { dagBytes } = await readNode(reader.getBlock, root).catch(rethrow)
+    return { dagBytes }
   }
 
   async *#blocksWithin(
@@ -162,32 +118,8 @@ export class KuboContent {
     yield* writeBlockStream(cids, await this.#members.reader(root, cids, read), options)
   }
 
-  /** The node walks the DAG, because Kubo may know more codecs. */
-  #exportDag(cid: CID, { pin, signal }: ContentOptions): AsyncGenerator<Uint8Array> {
-    const call = { query: { arg: cid.toString() }, idleTimeoutMs: this.#init.stallMs, idleHint: NOT_FOUND, signal }
-    let damaged: CID | undefined
-    return checkCarIsComplete(
-      this.#rpc.bytes('dag/export', call),
-      (cause) => (damaged === undefined ? this.#rpc.incomplete('dag/export', cause) : damageError(damaged)),
-      (block) => this.#init.onDamage((damaged = block), pin),
-    )
-  }
-
-  async *#read<Item>(
-    root: CID,
-    options: ContentOptions,
-    read: (getBlock: GetBlock, cid: CID) => AsyncIterable<Item>,
-  ): AsyncGenerator<Item> {
-    using reader = this.open(root, options)
-    try {
-      yield* read(reader.getBlock, await resolve(reader, root, options))
-    } catch (err) {
-      rethrow(err)
-    }
-  }
-
   /** Disposing of the reader ends the requests that read ahead. */
-  #readFromNode(root: CID, { pin = root, offline = false, signal: outer }: ContentOptions & OpenOptions): DagReader {
+  #readFromNode(root: CID, { offline = false, signal: outer }: OpenOptions): DagReader {
     const controller = new AbortController()
     setMaxListeners(0, controller.signal)
     const abort = (): void => controller.abort(outer?.reason ?? null)
@@ -195,7 +127,7 @@ export class KuboContent {
     const damaged = new Set<string>()
     const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
     const getBlock = createBlockReader({
-      request: (cids) => this.blocks(cids, { pin, offline, signal: controller.signal }, onDamaged),
+      request: (cids) => this.blocks(cids, { pin: root, offline, signal: controller.signal }, onDamaged),
       unreadable: (cid) =>
         damaged.has(multihashKey(cid.multihash))
           ? damageError(cid)
@@ -213,13 +145,6 @@ export class KuboContent {
       },
     }
   }
-}
-
-function resolve({ getBlock }: DagReader, root: CID, { path = '' }: ContentOptions): Promise<CID> {
-  const names = path.split('/').filter((name) => name !== '')
-  const missing = (name: string): Error =>
-    new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
-  return resolvePath(getBlock, root, names, missing).catch(rethrow)
 }
 
 function damageError(cid: CID): IpfsError {

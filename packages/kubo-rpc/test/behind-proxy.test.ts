@@ -10,6 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { KuboConnector } from '../src/index.ts'
+import { read } from './reading.ts'
 import { bytesOf, collect, file, must, streamOf } from './samples.ts'
 
 describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('%s behind a proxy', (kind) => {
@@ -60,23 +61,12 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     body.length - 1,
   ]
   const lineStarts = (body: Buffer) => [...body.keys()].filter((at) => at === 0 || body[at - 1] === 0x0a)
-  /** Each section of a CAR file begins with its length. */
-  const sectionStarts = (body: Buffer) => {
-    const starts = []
-    for (let at = 0; at < body.length;) {
-      starts.push(at, at + 3)
-      const low = must(body[at])
-      at += low < 128 ? 1 + low : 2 + (low - 128) + must(body[at + 1]) * 128
-    }
-    return starts
-  }
   const verify = () =>
     ipfs.verify({ cid: folder, mode: 'recursive', name: '' }, { sinceMs: Date.now(), repairTimeoutMs: 1 })
   const blocks = kind === 'Kubo' ? 'block/get' : 'pinset/blocks'
   const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
-    ['dag/export', () => collect(ipfs.get(folder, { format: 'car' })), sectionStarts],
-    [blocks, () => collect(ipfs.get(folder, { format: 'raw' })), everyStep(100)],
-    [blocks, () => collect(ipfs.cat(folder, { path: 'z' })), everyStep(4)],
+    [blocks, () => read(ipfs, folder, '', 'raw'), everyStep(100)],
+    [blocks, () => read(ipfs, folder, 'z'), everyStep(4)],
     [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
     ...(kind === 'Kubo' ? [] : [['pinset/verify', verify, lineStarts] as (typeof cases)[number]]),
   ]
@@ -95,7 +85,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
   })
 
   it('tells pinned from unpinned CIDs in one request', async () => {
-    const { cid } = await ipfs.stat(folder, { path: 'a' })
+    const cid = await ipfs.resolve(`/ipfs/${folder.toString()}/a`)
     const states = await ipfs.statuses([folder, cid, folder])
     expect(states.map((state) => state.kind)).toEqual(['pinned', 'unpinned', 'pinned'])
   })

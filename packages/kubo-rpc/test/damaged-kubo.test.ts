@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
+import { read } from './reading.ts'
 import { bytesOf, collect, file, must, streamOf } from './samples.ts'
 
 describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo', () => {
@@ -41,11 +42,11 @@ describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo
     await ipfs.pin(root, { mode: 'recursive' })
     flip(FILM.subarray(800_000, 800_032))
 
-    for (const chunks of [ipfs.cat(root, { path: 'film' }), ipfs.get(root), ipfs.get(root, { format: 'car' })]) {
-      await expect(collect(chunks)).rejects.toThrow(/is damaged in the IPFS node/u)
+    for (const format of ['file', 'tar', 'car'] as const) {
+      await expect(read(ipfs, root, 'film', format)).rejects.toThrow(/is damaged in the IPFS node/u)
       expect(reported.splice(0)).toEqual([root.toString()])
     }
-    expect(String(await collect(ipfs.cat(root, { path: 'good' })))).toBe('good')
+    expect(String(await read(ipfs, root, 'good'))).toBe('good')
   })
 
   it('notices that Kubo has lost its pins between two health checks', async () => {
@@ -64,7 +65,6 @@ describe.skipIf(!hasKubo)('KuboConnector with a flipped bit in the store of Kubo
     const root = must((await collect(ipfs.add(streamOf([file('d/b-name', 'b'), file('d/c-name', 'c')])))).at(-1)).cid
     await ipfs.pin(root, { mode: 'recursive' })
     flip(Buffer.from('b-name'))
-    await expect(collect(ipfs.cat(root, { path: 'c-name' }))).rejects.toThrow(/is damaged/u)
-    await expect(collect(ipfs.list(root))).rejects.toThrow(/is damaged/u)
+    await expect(read(ipfs, root, 'c-name')).rejects.toThrow(/is damaged/u)
   })
 })

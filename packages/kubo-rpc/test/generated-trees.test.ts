@@ -5,13 +5,13 @@
  */
 import { CarBlockIterator } from '@ipld/car'
 import { type AddEntry, type AddOptions, type FileAttributes, silentLogger } from '@pinset/interface'
-import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { entryOfPart, KuboConnector, multipartParts, parsePartHead } from '../src/index.ts'
 import { GeneratedTree, type TreeEntry } from './generated-trees.ts'
+import { read } from './reading.ts'
 import { collect, must, streamOf } from './samples.ts'
 
 const RUNS = Number(process.env['PINSET_RUNS'] ?? 30)
@@ -118,7 +118,7 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       // Files and links are reported in the order of the upload.
       for (const [at, { kind, bytes }] of entries.filter((entry) => entry.kind !== 'directory').entries()) {
         if (kind !== 'file') continue
-        expect((await buffer(ipfs.cat(must(added[at]).cid))).equals(bytes), `file ${at}`).toBe(true)
+        expect((await read(ipfs, must(added[at]).cid)).equals(bytes), `file ${at}`).toBe(true)
       }
     },
   )

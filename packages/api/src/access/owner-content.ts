@@ -4,7 +4,7 @@
  * Public pins of others are not readable, because the response would tell that the cluster pins them. Content of the IPFS network is not readable
  * either, because the peer would store it outside of every quota. The owner can pin such content first.
  */
-import { type AbortOptions, type ContentOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
+import { type AbortOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
@@ -14,11 +14,9 @@ import { findOwn, type Owned } from './owner-view.ts'
 /** Like `Cluster.content`, for one request. */
 export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
   const { content } = owned.cluster
-  /** Results of `stat`. They are below a pin of the owner, so the handler may go on with them. */
-  const found = new Set<string>()
-  const check = async (cid: CID, options: ContentOptions = {}, isOneBlock = false): Promise<void> => {
+  const check = async (cid: CID, options: AbortOptions = {}, isOneBlock = false): Promise<void> => {
     if (!mayRead) throw onlyAdds('read content')
-    if (!found.has(cid.toString()) && !(await isReadable(owned, cid, { ...options, isOneBlock }))) throw notOwn(cid)
+    if (!(await isReadable(owned, cid, { ...options, isOneBlock }))) throw notOwn(cid)
   }
   return {
     async open(root, options) {
@@ -31,24 +29,6 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
         getBlock: (cid) => (cid.toV1().equals(root.toV1()) ? reader.getBlock(cid) : Promise.reject(notOwn(cid))),
         [Symbol.dispose]: () => reader[Symbol.dispose](),
       }
-    },
-    async stat(cid, options) {
-      await check(cid, options)
-      const stat = await content.stat(cid, options)
-      found.add(stat.cid.toString())
-      return stat
-    },
-    async *cat(cid, options) {
-      await check(cid, options)
-      yield* content.cat(cid, options)
-    },
-    async *get(cid, options) {
-      await check(cid, options, options?.format === 'raw' && !options.path)
-      yield* content.get(cid, options)
-    },
-    async *list(cid, options) {
-      await check(cid, options)
-      yield* content.list(cid, options)
     },
     async *blocks(cids, options = {}) {
       const { pin } = options

@@ -7,13 +7,12 @@
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
  */
 import { DAG_PB, type GetBlock, RAW } from '@pinset/dag'
-import { type DagReader, InvalidRequestError, type IpfsContent, IpfsError, NotFoundError } from '@pinset/interface'
+import { type DagReader, InvalidRequestError, type IpfsContent } from '@pinset/interface'
 import {
   type DirectoryNode,
   type FileNode,
   readFile,
   readNode,
-  UnixfsError,
   type UnixfsNode,
   type WalkedPath,
   walkPath,
@@ -26,6 +25,7 @@ import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
 import { belowRoot, searchOf, type Target } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
+import { noSuchName, toHttpError } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
 import { blockPage, directoryPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
 import { applyRedirects } from './redirects-file.ts'
@@ -98,7 +98,7 @@ export async function serve(
   } catch (error) {
     if (offline && (error as { readonly code?: unknown }).code === 'ERR_NOT_FOUND')
       return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
-    throw withStatus(error)
+    throw toHttpError(error)
   } finally {
     reader?.[Symbol.dispose]()
   }
@@ -128,13 +128,13 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
   if (outcome?.kind === 'page') {
     const { names, status } = outcome
     const { kind, cid, cids } = await walkPath(getBlock, target.cid, names)
-    const found = { cid, cids, name: names.at(-1) ?? '', status }
+    const found = { cid, cids: status === 200 ? cids : [], name: names.at(-1) ?? '', status }
     const node = kind === 'block' ? await readNode(getBlock, cid) : undefined
     if (node?.kind === 'file') return await file(exchange, found, node)
     const index = node?.kind === 'directory' ? await indexOf(getBlock, cid) : undefined
     if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
   }
-  throw new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
+  throw noSuchName(name)
 }
 
 /** A file, a directory, or a block of JSON or CBOR. */
@@ -262,7 +262,7 @@ function headersOf(
   }
   if (origin !== 'site') headers['vary'] = 'accept'
   // Proxies refuse long headers. A signed link must not tell the CIDs of the folders above it.
-  if (origin !== 'signed' && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
+  if (origin !== 'signed' && cids.length > 0 && cids.length <= MAX_ROOTS) headers['x-ipfs-roots'] = cids.join(',')
   return headers
 }
 
@@ -331,7 +331,8 @@ async function recentType(getBlock: GetBlock, node: FileNode, { cid }: Found): P
 
 /** Looks only at the first block, so that a range of the file needs no other blocks. */
 async function sniffed(getBlock: GetBlock, node: FileNode): Promise<string> {
-  for await (const chunk of readFile(getBlock, node, { start: 0, end: SAMPLE_BYTES })) return await typeOfContent(chunk)
+  const end = Math.min(SAMPLE_BYTES, node.data.length || (node.parts[0]?.bytes ?? 0))
+  for await (const chunk of readFile(getBlock, node, { start: 0, end })) return await typeOfContent(chunk)
   return await typeOfContent(new Uint8Array())
 }
 
@@ -354,14 +355,8 @@ async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): A
   try {
     yield* chunks
   } catch (error) {
-    throw withStatus(error)
+    throw toHttpError(error)
   } finally {
     reader[Symbol.dispose]()
   }
-}
-
-function withStatus(error: unknown): unknown {
-  return error instanceof UnixfsError
-    ? new IpfsError(`The content cannot be read: ${error.message}`, { cause: error })
-    : error
 }

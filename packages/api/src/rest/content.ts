@@ -7,8 +7,6 @@ import {
   CAR_TYPE,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
-  type IpfsContent,
-  type IpfsLink,
   type PeerGarbage,
   type PeerVerification,
 } from '@pinset/interface'
@@ -17,7 +15,7 @@ import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
-import type { ContentPath } from '../gateway/content-path.ts'
+import { entriesAt } from '../gateway/entries.ts'
 import { file, signedFile } from '../gateway/handlers.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
@@ -133,16 +131,6 @@ export async function* addedFrom(
 /** The body is one CAR file, without multipart around it. */
 function isBareCar({ headers }: Pick<Call, 'headers'>): boolean {
   return headers['content-type']?.split(';')[0]?.trim().toLowerCase() === CAR_TYPE
-}
-
-async function* entriesAt(
-  content: IpfsContent,
-  { cid: root, path }: ContentPath,
-  signal: AbortSignal,
-): AsyncGenerator<IpfsLink> {
-  const { kind, cid, contentBytes } = await content.stat(root, { path, signal })
-  if (kind === 'directory') yield* content.list(cid, { pin: root, signal })
-  else yield { name: path.split('/').at(-1) || cid.toString(), cid, kind, contentBytes }
 }
 
 function isRoot(entry: AddedEntry, options: AddOptions): boolean {

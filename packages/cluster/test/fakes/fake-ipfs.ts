@@ -4,7 +4,6 @@ import type {
   IpfsConnector,
   IpfsGarbage,
   IpfsIdentity,
-  IpfsLink,
   IpfsPin,
   IpfsPinOptions,
   IpfsPinState,
@@ -119,10 +118,7 @@ export class FakeIpfs implements IpfsConnector {
   async stop(): Promise<void> {}
 
   async *add(): AsyncIterable<AddedEntry> {}
-  async *cat(): AsyncIterable<Uint8Array> {}
-  async *get(): AsyncIterable<Uint8Array> {}
   async *blocks(): AsyncIterable<Uint8Array> {}
-  async *list(): AsyncIterable<IpfsLink> {}
   async connect(): Promise<void> {}
 
   async neighbours(): Promise<readonly string[]> {

@@ -164,13 +164,6 @@ export interface AddedEntry {
   readonly dagBytes: number
 }
 
-/** `path` leads from the CID to an entry below it, such as `album/one.jpg`. Without `path`, the CID itself is used. */
-export interface ContentOptions extends AbortOptions {
-  readonly path?: string
-  /** The pin that contains the content. The peer checks this pin if a block is damaged. @default the CID */
-  readonly pin?: CID | undefined
-}
-
 /** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */
 export interface OpenOptions extends AbortOptions {
   /** Read only blocks that the IPFS node stores, and never ask other nodes. @default false */
@@ -191,7 +184,9 @@ export interface DagReader extends Disposable {
 }
 
 /** The options of `IpfsContent.blocks`. */
-export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
+export interface BlocksOptions extends AbortOptions {
+  /** The pin that contains the blocks. The peer checks this pin if a block is damaged. */
+  readonly pin?: CID | undefined
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
   /** Only blocks of the DAG of this CID are read. Other blocks look like missing ones. */
@@ -200,22 +195,6 @@ export interface BlocksOptions extends Omit<ContentOptions, 'path'> {
 
 /** The limit for the CIDs in one request for blocks. */
 export const MAX_BLOCKS_ASKED = 128
-
-/** The range of bytes to read. The default is the whole file. */
-export interface CatOptions extends ContentOptions {
-  readonly offset?: number
-  readonly length?: number
-}
-
-/** The options for reading content as an archive or a block. */
-export interface GetOptions extends ContentOptions {
-  /**
-   * `tar`: files and directories. `car`: all blocks, with their CIDs. `raw`: the first block only.
-   *
-   * @default 'tar'
-   */
-  readonly format?: 'tar' | 'car' | 'raw'
-}
 
 /** The options of `IpfsContent.has`. */
 export interface HasOptions extends AbortOptions {
@@ -226,13 +205,9 @@ export interface HasOptions extends AbortOptions {
 /** The limit for the CIDs in one request that asks which content is stored. */
 export const MAX_CIDS_ASKED = 500
 
-/** The kind and the size of a UnixFS file or directory. */
+/** The size of a UnixFS file or directory, as its first block tells it. */
 export interface IpfsStat {
-  readonly cid: CID
-  readonly kind: 'file' | 'directory'
-  /** The size of the file. 0 for a directory. */
-  readonly contentBytes: number
-  /** Bytes of all blocks of the entry. */
+  /** Bytes of all its blocks. Nothing proves this number. */
   readonly dagBytes: number
 }
 
@@ -279,29 +254,21 @@ export interface IpfsStorage {
   readonly limit?: string
 }
 
-/** Reads content, checks its hashes, and fetches missing blocks from other nodes. Every method throws `NotFoundError` if `path` does not exist. */
+/** Reads content, checks its hashes, and fetches missing blocks from other nodes. */
 export interface IpfsContent {
   /** Checks that the caller may read the DAG of `root`. Reads no block yet. @throws {NotFoundError} when the caller may not read it. */
   open(root: CID, options?: OpenOptions): Promise<DagReader>
-  /** @throws {IpfsError} when the content is neither a file nor a directory. */
-  stat(cid: CID, options?: ContentOptions): Promise<IpfsStat>
-  /** The bytes of a file. @throws {InvalidRequestError} when the content is not a file. */
-  cat(cid: CID, options?: CatOptions): AsyncIterable<Uint8Array>
-  /** A file or a whole directory as one archive. */
-  get(cid: CID, options?: GetOptions): AsyncIterable<Uint8Array>
   /**
    * One frame for each CID, in order: a length of four bytes (big-endian), and the block. The frame of a missing or
    * damaged block is empty.
    */
   blocks(cids: readonly CID[], options?: BlocksOptions): AsyncIterable<Uint8Array>
-  /** The entries of a directory. Empty for a file. */
-  list(cid: CID, options?: ContentOptions): AsyncIterable<IpfsLink>
   /**
    * For each CID, in order: whether the node stores its whole DAG. A block with known damage counts as missing. Fetches
    * nothing. Garbage collection may delete unpinned blocks right afterwards.
    */
   has(cids: readonly CID[], options?: HasOptions): Promise<readonly boolean[]>
-  /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. */
+  /** The CID at a path such as `/ipfs/CID/album` or `/ipns/NAME`. @throws {NotFoundError} when the path does not exist. */
   resolve(path: string, options?: AbortOptions): Promise<CID>
 }
 
@@ -342,6 +309,8 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
+  /** Reads only the first block. @throws {IpfsError} when the content is neither a file nor a directory. */
+  stat(cid: CID, options?: AbortOptions): Promise<IpfsStat>
 
   /**
    * Resolves when all blocks are on the node, verified and pinned (for `direct`, only the first block). Repairs known damage.

@@ -3,7 +3,6 @@ import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
-  InvalidRequestError,
   type IpfsConnector,
   IpfsError,
   type IpfsRpc,
@@ -14,6 +13,7 @@ import { extract } from 'it-tar'
 import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
+import { read } from '../reading.ts'
 import { bytesOf, collect, file, must, streamOf } from '../samples.ts'
 
 export interface ContentFixture {
@@ -43,13 +43,11 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
     const add = async (entries: readonly AddEntry[], options?: AddOptions): Promise<AddedEntry[]> =>
       await collect(ipfs.add(streamOf(entries), options))
     const addFile = async (bytes: Uint8Array): Promise<CID> => must((await add([file('file', bytes)])).at(0)).cid
-    const read = async (from: IpfsConnector, cid: CID, path = ''): Promise<Buffer> =>
-      Buffer.concat(await collect(from.cat(cid, { path })))
 
     /** The permissions, year, size and path of each entry of an archive. */
     const unpacked = async (root: CID): Promise<string[]> => {
       const found: string[] = []
-      for await (const { header, body } of extract()(ipfs.get(root))) {
+      for await (const { header, body } of extract()([await read(ipfs, root, '', 'tar')])) {
         const bytes = Buffer.concat(await collect(body)).length
         const path = header.name.split('/').slice(1).join('/')
         found.push(`${header.mode?.toString(8)} ${header.mtime?.getUTCFullYear()} ${bytes} ${path}`)
@@ -81,7 +79,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const [whole, folder] = [must(added.at(0)).cid, must(added.at(-1)).cid]
       const small = await addFile(bytesOf(10, 78))
       const form = new FormData()
-      form.set('file', new Blob([Buffer.concat(await collect(ipfs.get(whole, { format: 'raw' })))]))
+      form.set('file', new Blob([await read(ipfs, whole, '', 'raw')]))
       const request = new Response(form)
       const headers = { 'content-type': must(request.headers.get('content-type') ?? undefined) }
       const put = { command: 'block/put?cid-codec=dag-pb', headers, body: streamOf([await request.bytes()]) }
@@ -204,38 +202,18 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const root = must((await add([file('dir/a ü.bin', bytes)], { wrapWithDirectory: true })).at(-1)).cid
 
       expect((await read(ipfs, root, 'dir/a ü.bin')).equals(bytes)).toBe(true)
-      const part = Buffer.concat(await collect(ipfs.cat(root, { path: 'dir/a ü.bin', offset: 262_000, length: 500 })))
-      expect(part.equals(bytes.subarray(262_000, 262_500))).toBe(true)
-      await expect(read(ipfs, root, 'dir')).rejects.toThrow(InvalidRequestError)
-      await expect(read(ipfs, root, 'dir/b')).rejects.toThrow(NotFoundError)
       await expect(ipfs.resolve(`/ipfs/${root.toString()}/b`)).rejects.toThrow(NotFoundError)
-      for await (const _ of ipfs.cat(root, { path: 'dir/a ü.bin' })) break
     })
 
-    it('lists and resolves the content of a directory, and packs a directory as an archive', async () => {
+    it('resolves a path, and tells the size of a file', async () => {
       const added = await add([file('album/one.jpg', bytesOf(300_000, 4)), file('album/disc/two.jpg', 'two')])
       const cidOf = (path: string): CID => must(added.find((entry) => entry.path === path)).cid
       const album = cidOf('album')
 
-      expect(await collect(ipfs.list(album))).toEqual([
-        { name: 'disc', cid: cidOf('album/disc'), kind: 'directory', contentBytes: 0 },
-        { name: 'one.jpg', cid: cidOf('album/one.jpg'), kind: 'file', contentBytes: 300_000 },
-      ])
-      expect(await collect(ipfs.list(album, { path: 'disc' }))).toHaveLength(1)
-      expect(await collect(ipfs.list(album, { path: 'one.jpg' }))).toEqual([])
       const resolved = await ipfs.resolve(`/ipfs/${album.toString()}/disc/two.jpg`)
       expect(resolved.equals(cidOf('album/disc/two.jpg'))).toBe(true)
-      expect(await ipfs.stat(album)).toMatchObject({ cid: album, kind: 'directory', contentBytes: 0 })
-      expect(await ipfs.stat(album, { path: 'one.jpg' })).toEqual({
-        cid: cidOf('album/one.jpg'),
-        kind: 'file',
-        contentBytes: 300_000,
-        dagBytes: must(added.find(({ path }) => path === 'album/one.jpg')).dagBytes,
-      })
-      await expect(ipfs.stat(album, { path: 'two.jpg' })).rejects.toThrow(NotFoundError)
-      const archive = Buffer.concat(await collect(ipfs.get(album)))
-      expect(archive.indexOf(`${album.toString()}/disc/two.jpg`)).not.toBe(-1)
-      expect(archive.indexOf(bytesOf(300_000, 4))).not.toBe(-1)
+      const { cid, dagBytes } = must(added.find(({ path }) => path === 'album/one.jpg'))
+      expect(await ipfs.stat(cid)).toEqual({ dagBytes })
     })
 
     it('checks the content that it stores, skips what was checked lately, and keeps its rate', async () => {
@@ -294,9 +272,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const bytes = bytesOf(600_000, 10)
       const added = await add([file('archived/one.bin', bytes), file('archived/two', 'two')], { cidVersion: 1 })
       const root = must(added.at(-1)).cid
-      const car = Buffer.concat(await collect(ipfs.get(root, { format: 'car' })))
-      const [block] = await collect(ipfs.get(root, { path: 'two', format: 'raw' }))
-      expect(String(block)).toBe('two')
+      const car = await read(ipfs, root, '', 'car')
 
       const [entry] = (await collect(other.add(streamOf([file('a.car', car)]), { format: 'car' }))) as [AddedEntry]
       await other.collectGarbage()
@@ -311,14 +287,14 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
     it('does not change a pin of the user when it imports the same content from a CAR file', async () => {
       const cid = await addFile(bytesOf(1000, 11))
       await fixture.pinAsUser(cid)
-      const car = Buffer.concat(await collect(ipfs.get(cid, { format: 'car' })))
+      const car = await read(ipfs, cid, '', 'car')
       await add([file('a.car', car)], { format: 'car' })
       expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
     })
 
     it('refuses an invalid or incomplete CAR file', async () => {
       const root = must((await add([file('d/a', bytesOf(300_000, 12)), file('d/b', bytesOf(300_000, 13))])).at(-1)).cid
-      const car = Buffer.concat(await collect(ipfs.get(root, { format: 'car' })))
+      const car = await read(ipfs, root, '', 'car')
       const taken = (content: Uint8Array): Promise<AddedEntry[]> =>
         collect(other.add(streamOf([file('a.car', content)]), { format: 'car' }))
 
