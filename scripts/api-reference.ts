@@ -9,7 +9,7 @@ const ofPins = new Set<unknown>(Object.values(PIN_OPTIONS))
 
 /** Clients of IPFS Cluster send such options, and nobody else should. */
 function isForOldClients(description = ''): boolean {
-  return /^(?:Has no effect|Refused)/u.test(description)
+  return /^(?:For clients of IPFS Cluster|Refused)/u.test(description)
 }
 
 function endpointRow({ method, path, scope, summary, query }: RouteDefinition): string {

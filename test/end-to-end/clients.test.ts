@@ -61,6 +61,37 @@ describe('@nftstorage/ipfs-cluster', () => {
   })
 })
 
+describe('the calls of ipfs-cluster-ctl', () => {
+  const add = async (query: string, content: Blob): Promise<unknown> => {
+    const body = new FormData()
+    body.append('file', content, 'entry')
+    return await (await cluster.peer(1).fetch(`/add?no-pin=true&${query}`, { method: 'POST', body })).json()
+  }
+
+  it('add a symbolic link, and get the sum of the blocks of a CAR file', async () => {
+    // The CID and the size are those of `ipfs add` for a link to `bar`.
+    const link = { name: 'entry', cid: 'QmUNgr2CveqHsxAMZXZWKpHa3reeEvznmwnasypm6mMat3', size: 9 }
+    expect(await add('', new Blob(['bar'], { type: 'application/symlink' }))).toEqual(link)
+    const block = { cid: CID.parse(cidOf('a block')), bytes: Buffer.from('a block') }
+    const car = new Blob([new Uint8Array(carOf([block], [block]))])
+    expect(await add('format=car', car)).toEqual({ name: 'entry', cid: cidOf('a block'), bytes: 7, size: 7 })
+  })
+
+  it('get the length of the pin queue of each peer', async () => {
+    const metric = { name: 'pinqueue', valid: true, value: expect.stringMatching(/^\d+$/u) as string }
+    expect(await (await cluster.peer(1).fetch('/monitor/metrics/pinqueue')).json()).toMatchObject([
+      metric,
+      metric,
+      metric,
+    ])
+  })
+
+  it('get the status 501 for a name of IPNS', async () => {
+    for (const method of ['POST', 'DELETE'])
+      expect((await cluster.peer(1).fetch('/pins/ipns/example.org', { method })).status).toBe(501)
+  })
+})
+
 describe.skipIf(!hasKubo)('ipfs --api', () => {
   const HELLO = 'QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN'
 

@@ -43,7 +43,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await ask('identify', `?address=${other.runFile.addresses[0]}`)
   await ask('setReplication', '?min=1&max=2')
   await ask('setVisibility', `${cid}?visibility=public`)
-  for (const metric of ['ping', 'freespace']) await ask('monitorMetric', metric)
+  for (const metric of ['ping', 'freespace', 'pinqueue']) await ask('monitorMetric', metric)
   for (const [name, { method, path, response }] of Object.entries<RouteDefinition>(REST))
     if (method === 'GET' && !/[:*]/u.test(path) && response.kind !== 'events' && !checked.has(name))
       await ask(name as keyof typeof REST)

@@ -1,7 +1,7 @@
 /**
  * Turns errors into HTTP responses: a status, a stable code and one sentence, never a stack trace.
  *
- * After 4xx, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
+ * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
 import { messageOf } from '@pinset/interface'
@@ -34,6 +34,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
   ERR_TOO_LARGE: 413,
   ERR_INCOMPLETE_DAG: 422,
   ERR_TOO_MANY_REQUESTS: 429,
+  ERR_NOT_IMPLEMENTED: 501,
   ERR_PEER_UNREACHABLE: 502,
   ERR_IPFS: 502,
   ERR_NO_LEADER: 503,

@@ -1,5 +1,14 @@
 /** Turns the outcomes of writes that have changed nothing into errors. */
-import { NotFoundError, RefusedError, type UnpinOutcome, type VersionOutcome, type PinOutcome } from '@pinset/interface'
+import {
+  type AbortOptions,
+  type Cluster,
+  NotFoundError,
+  RefusedError,
+  type UnpinOutcome,
+  type VersionOutcome,
+  type PinOutcome,
+} from '@pinset/interface'
+import { otherVersionOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ConflictError, IdempotencyExpiredError, NOT_PINNED, NotNewestError } from './failure.ts'
@@ -20,6 +29,18 @@ export function pinnedOrThrow<Given extends PinOutcome | VersionOutcome>(
 export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
   if (outcome.kind !== 'unpinned') throw errorOf(outcome, cid)
   return outcome
+}
+
+/** The error for a CID without a pin. It names the other version of the CID, if the caller sees a pin of that version. */
+export async function notPinned(
+  cluster: Cluster,
+  cid: CID,
+  { signal }: AbortOptions,
+  message = NOT_PINNED,
+): Promise<NotFoundError> {
+  const other = otherVersionOf(cid)
+  const isPinned = other !== undefined && (await cluster.find([other], { signal })).records[0] !== undefined
+  return new NotFoundError(isPinned ? `${message}; the same content is pinned as ${other.toString()}` : message)
 }
 
 function errorOf(outcome: Exclude<Outcome, { readonly kind: 'pinned' | 'unpinned' }>, subject: CID | string): Error {

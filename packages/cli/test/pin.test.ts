@@ -1,3 +1,4 @@
+import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
 import { startSharedApi } from '../../api/test/api-fixture.ts'
@@ -199,6 +200,17 @@ describe('commands/pin.ts', () => {
       stderr: `pinset: ${other} is not pinned; nothing was removed\n`,
     })
     expect((await pinset(['rm', 'photos', `${other}/x`])).stderr).toContain('nothing was removed')
+    expect(cluster.records.size).toBe(1)
+  })
+
+  it('names the pinned version of a CID that is given in its other version', async () => {
+    const pinned = 'QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN'
+    const other = CID.parse(pinned).toV1().toString()
+    await pinset(['pin', 'add', pinned])
+
+    for (const words of [['status'], ['rm'], ['rm', other], ['pin', 'set', '--expire-in', '1d']])
+      expect((await pinset([...words, other])).stderr).toContain(`the same content is pinned as ${pinned}`)
+    expect((await pinset(['status', pinned])).stderr).toBe('')
     expect(cluster.records.size).toBe(1)
   })
 

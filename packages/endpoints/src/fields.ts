@@ -7,8 +7,20 @@ import * as z from 'zod/mini'
 import { convert, fallback } from './format.ts'
 import { cidFromText, peerIdFromText, timeFromText, timeToText } from './values.ts'
 
-export const CID_DOCS = { type: 'string', examples: ['bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'] }
-export const PEER_ID_DOCS = { type: 'string', examples: ['12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'] }
+/** The forms that a peer reads and writes: version 0, and version 1 in base32, base36 or base58. */
+const BASE58 = '[1-9A-HJ-NP-Za-km-z]'
+const CID_FORMS = `Qm${BASE58}{44}|b[a-z2-7]{7,}|k[0-9a-z]{5,}|z${BASE58}{5,}`
+
+export const CID_DOCS = {
+  type: 'string',
+  pattern: `^(${CID_FORMS})$`,
+  examples: ['bafkreifjjcie6lypi6ny7amxnfftagclbuxndqonfipmb64f2km2devei4'],
+}
+export const PEER_ID_DOCS = {
+  type: 'string',
+  pattern: `^(1${BASE58}{2,}|${CID_FORMS})$`,
+  examples: ['12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
+}
 export const TIME_DOCS = { type: 'string', format: 'date-time' }
 
 export const text = z.string()

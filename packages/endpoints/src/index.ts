@@ -1,5 +1,5 @@
 /** The endpoints of the HTTP API: their paths, options and formats. Server, client and documentation use the same declarations. */
-export { UNIXFS_OPTIONS, unixfsOptionsFromQuery } from './options/add-options.ts'
+export { REFUSED_ADD_OPTIONS, UNIXFS_OPTIONS, unixfsOptionsFromQuery } from './options/add-options.ts'
 export * from './declare.ts'
 export { type Format, type Json } from './format.ts'
 export * from './formats.ts'

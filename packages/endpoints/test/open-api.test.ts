@@ -12,6 +12,18 @@ describe('open-api.ts', () => {
     expect(Object.values(paths).flatMap(Object.keys)).toHaveLength(Object.keys(REST).length)
   })
 
+  it.each([
+    ['/allocations/{cid}', 'get', 'bafkqaaa QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN'],
+    ['/peers/{peer}', 'delete', '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'],
+  ])('has a pattern for the id in %s', (path, method, ids) => {
+    const { paths } = openApi(REST, { title: 'Pinset', version: '1.0.0' })
+    type Paths = Record<string, Record<string, { parameters: { schema: { pattern: string } }[] }>>
+    const pattern = new RegExp((paths as Paths)[path]?.[method]?.parameters[0]?.schema.pattern ?? '', 'u')
+
+    for (const id of ids.split(' ')) expect(id).toMatch(pattern)
+    for (const text of ['', 'photos', 'Qm', 'bafkqaaa/a']) expect(text).not.toMatch(pattern)
+  })
+
   it('tells generators how to upload, and what the options mean', () => {
     const { paths } = openApi(REST, { title: 'Pinset', version: '1.0.0' })
     const at = (path: string, ...keys: string[]): string[] => [path, 'post', ...keys]

@@ -139,6 +139,12 @@ export class IpfsError extends PinsetError {
   readonly code = 'ERR_IPFS'
 }
 
+/** The request is valid, but this peer does not have the feature, such as IPNS with the built-in node. Repeating it does not help. */
+export class NotImplementedError extends PinsetError {
+  override readonly name = 'NotImplementedError'
+  readonly code = 'ERR_NOT_IMPLEMENTED'
+}
+
 /** Fields that some errors have besides their message. */
 export interface ErrorFields {
   /** For `RevisionTimeoutError`. @default 0 */
@@ -169,6 +175,7 @@ const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => Pi
     ERR_LOCKED: (message: string) => new LockedError(message),
     ERR_NO_SPACE: (message: string) => new NoSpaceError(message),
     ERR_INCOMPLETE_DAG: (message: string) => new IncompleteDagError(message),
+    ERR_NOT_IMPLEMENTED: (message: string) => new NotImplementedError(message),
     ERR_IPFS: (message: string) => new IpfsError(message),
   }),
 )

@@ -385,8 +385,8 @@ it('pins and keeps nothing if the client disconnects during an upload', async ()
 
 it('refuses unknown options instead of ignoring them', async () => {
   const node = await nodes.start()
-  const res = await node.request('add?inline=true', { files: [{ path: 'f', content: 'a' }] })
-  expect([res.status, await res.text()]).toEqual([400, 'unrecognized option "inline"\n'])
+  const res = await node.request('add?inlined=true', { files: [{ path: 'f', content: 'a' }] })
+  expect([res.status, await res.text()]).toEqual([400, 'unrecognized option "inlined"\n'])
 })
 
 it('refuses to pack a folder whose paths are too long to unpack', async () => {

@@ -13,6 +13,7 @@ import {
   isErrorCode,
   NoSpaceError,
   NotFoundError,
+  NotImplementedError,
   StoppedError,
 } from '@pinset/interface'
 import { hidePassword, readLines } from '@pinset/model'
@@ -264,6 +265,7 @@ function toError(message: string): Error {
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
   if (/is a directory/.test(message))
     return new InvalidRequestError('this is a directory; give the path of a file in it')
+  if (/has no IPNS/.test(message)) return new NotImplementedError(message)
   const [, limit] = /no space left below (the storage limit of [^;]+)/.exec(message) ?? []
   if (limit !== undefined)
     return new NoSpaceError(

@@ -2,6 +2,7 @@ import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { Digest } from 'multiformats/hashes/digest'
 
+const DAG_PB = 0x70
 const SHA2_256 = 0x12
 /** Small, because one CID that is kept also keeps the whole buffer in memory. */
 const SHARED_BYTES = 1024
@@ -22,6 +23,12 @@ export function parseCid(text: string): CID {
 /** The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text. */
 export function cidText(cid: CID): string {
   return cid.version === 1 ? base32.encode(cid.bytes) : cid.toString()
+}
+
+/** Version 1 of a CID of version 0, and the reverse. Both name the same block, but have separate pins. Undefined if there is no version 0. */
+export function otherVersionOf(cid: CID): CID | undefined {
+  if (cid.version === 0) return cid.toV1()
+  return cid.code === DAG_PB && cid.multihash.code === SHA2_256 && cid.multihash.size === 32 ? cid.toV0() : undefined
 }
 
 /**

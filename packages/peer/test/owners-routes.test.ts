@@ -30,7 +30,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   ipfsProxy: {
     hides: `
       pinRm pinUpdate pinLs repoStat id version name/resolve
-      block/get block/stat cat dag/export dag/get dag/resolve dag/stat get ls refs resolve`,
+      block/get block/stat cat dag/export dag/get dag/resolve dag/stat files/stat get ls refs resolve`,
     pins: 'pinAdd add blockPut dagPut dagImport',
   },
 }
@@ -72,6 +72,7 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   const values: Readonly<Record<string, string>> = { cid, id, signature, name: 'ping', '*': cid }
   const path = route.path.replaceAll(/:([a-z]+)|\*/gu, (_part, name?: string) => values[name ?? '*'] ?? '')
   const query = new URLSearchParams(api === 'ipfsProxy' && route.path !== '/api/v0/id' ? { arg: cid } : {})
+  if (route.path.endsWith('/files/stat')) query.set('arg', `/ipfs/${cid}`)
   if (route.path.endsWith('/update')) query.append('arg', cid)
   if (route.path === '/events') query.set('after', String(firstRevision))
   if (route.path.startsWith('/names/')) query.set('name', cid === file ? 'hush-file' : 'nothing')
@@ -117,6 +118,24 @@ describe('the routes for users who see only their own pins', () => {
   it('differ from those for the scope read, which walk through all pins and show them', async () => {
     expect((await ask('reader', 'GET /allocations')).text).toContain('hush')
     expect(scans.splice(0)).toHaveLength(1)
+  })
+
+  it('include files/stat for a CID, but not for the files of MFS', async () => {
+    for (const user of ['bob', 'reader'] as const) {
+      expect((await ask(user, `POST /api/v0/files/stat?arg=/ipfs/${folder}/hush.txt`)).text).toContain(file)
+      for (const path of ['/', folder])
+        expect((await ask(user, `POST /api/v0/files/stat?arg=${path}`)).status).toBe(403)
+      expect((await ask(user, `POST /api/v0/files/stat?arg=/ipfs/${folder}/..`)).status).toBe(400)
+    }
+  })
+
+  it('name the other version of a CID only to its owner', async () => {
+    const older = CID.parse(folder).toV0().toString()
+    const lines = ['GET /allocations/', 'DELETE /pins/', 'POST /api/v0/pin/ls?arg=', 'POST /api/v0/pin/rm?arg=']
+    for (const line of lines) {
+      expect((await ask('bob', line + older)).text).toContain(`the same content is pinned as ${folder}`)
+      expect((await ask('alice', line + older)).text).not.toContain(folder)
+    }
   })
 
   it.each(ROUTES)(

@@ -132,8 +132,10 @@ describe('content', () => {
       expect([status >= 400, text.includes('only bob')]).toEqual([true, false])
     }
     const inBody = multipart([{ path: 'stdin', content: fileOfBob }])
-    expect((await ask('alice', 'POST /api/v0/cat', inBody)).status).toBe(400)
-    expect((await ask('alice', `POST /api/v0/cat?arg=${shared}/both.txt`, inBody)).text).toBe('both')
+    for (const query of ['', `arg=${shared}/both.txt`])
+      expect((await ask('alice', `POST /api/v0/cat?${query}`, inBody)).text).toContain('you may read only your own')
+    const own = multipart([{ path: 'stdin', content: `${shared}/both.txt` }])
+    expect((await ask('alice', `POST /api/v0/cat?arg=${shared}/both.txt`, own)).text).toBe('bothboth')
   })
 
   it('is only the first block for a direct pin', async () => {

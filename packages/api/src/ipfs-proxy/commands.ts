@@ -1,6 +1,6 @@
 /**
  * The commands of Kubo's RPC API that the IPFS proxy takes. `NODE_COMMANDS` are passed on to the IPFS node of the peer. All commands that are not
- * here are refused, because they control the node or its machine.
+ * here are refused, because they control the node or its machine. `effectiveOptions` has the options that are refused, or that only clients use.
  */
 import {
   bytes,
@@ -16,7 +16,7 @@ import {
 } from '@pinset/endpoints'
 import type { Permission } from '@pinset/interface'
 
-export const API_PATH = '/api/v0/'
+import { API_PATH, GLOBAL_OPTIONS } from './options.ts'
 
 /**
  * `arg` may come several times, so the handlers read it from the URL. The first argument may be in the URL and the others in the body, if they come
@@ -30,21 +30,22 @@ export const PIN_COMMANDS = {
     path: '/api/v0/pin/add',
     summary: 'Pin in the cluster',
     scope: 'add',
-    query: { recursive: FLAG, name: TEXT },
+    // The command does not wait for the content, so it has no progress before its result.
+    query: { ...GLOBAL_OPTIONS, recursive: FLAG, name: TEXT, progress: FLAG },
   }),
   pinRm: post({
     ...PATHS,
     path: '/api/v0/pin/rm',
     summary: 'Unpin in the cluster',
     scope: 'pin',
-    query: { recursive: FLAG },
+    query: { ...GLOBAL_OPTIONS, recursive: FLAG },
   }),
   pinUpdate: post({
     ...PATHS,
     path: '/api/v0/pin/update',
     summary: 'Pin a new version with the options of the old one, and unpin the old one',
     scope: 'pin',
-    query: { unpin: FLAG },
+    query: { ...GLOBAL_OPTIONS, unpin: FLAG },
   }),
   pinLs: post({
     ...PATHS,
@@ -53,23 +54,18 @@ export const PIN_COMMANDS = {
     scope: 'list',
     deadline: 'none',
     stream: 'list',
-    query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
+    query: {
+      ...GLOBAL_OPTIONS,
+      type: word(['all', 'recursive', 'direct', 'indirect']),
+      name: TEXT,
+      names: FLAG,
+      stream: FLAG,
+    },
     response: lines(KUBO_JSON),
   }),
 }
 
 const UPLOAD = { scope: 'add', deadline: 'none', stream: 'upload', body: 'upload', response: lines(KUBO_JSON) } as const
-
-/** Options of `add` that the cluster refuses, with the reason. */
-export const REFUSED_ADD_OPTIONS: Readonly<Record<string, string>> = {
-  nocopy: 'the peers keep copies of the content, not references to files on your disk',
-  'to-files': 'the files of MFS belong to one IPFS node; use `ipfs files cp /ipfs/CID PATH` after adding',
-  inline: 'content inside of a CID has no block that the peers could pin',
-  mode: 'use --preserve-mode to keep the permissions of the files',
-  mtime: 'use --preserve-mtime to keep the dates of the files',
-  'mtime-nsecs': 'use --preserve-mtime to keep the dates of the files',
-  fscache: 'the peers keep copies of the content, not references to files on your disk',
-}
 
 export const UPLOAD_COMMANDS = {
   add: post({
@@ -77,7 +73,9 @@ export const UPLOAD_COMMANDS = {
     path: '/api/v0/add',
     summary: 'Add files and directories, and pin them in the cluster',
     query: {
+      ...GLOBAL_OPTIONS,
       ...UNIXFS_OPTIONS,
+      silent: FLAG,
       trickle: FLAG,
       progress: FLAG,
       pin: FLAG,
@@ -89,19 +87,19 @@ export const UPLOAD_COMMANDS = {
     ...UPLOAD,
     path: '/api/v0/block/put',
     summary: 'Store a block; with `pin=true`, pin it in the cluster',
-    query: { pin: FLAG },
+    query: { ...GLOBAL_OPTIONS, pin: FLAG },
   }),
   dagPut: post({
     ...UPLOAD,
     path: '/api/v0/dag/put',
     summary: 'Store an IPLD node; with `pin=true`, pin it in the cluster',
-    query: { pin: FLAG },
+    query: { ...GLOBAL_OPTIONS, pin: FLAG },
   }),
   dagImport: post({
     ...UPLOAD,
     path: '/api/v0/dag/import',
     summary: 'Import CAR files, and pin their roots in the cluster unless `pin-roots=false`',
-    query: { 'pin-roots': FLAG, 'local-only': FLAG, 'allow-big-block': FLAG, stats: FLAG, silent: FLAG },
+    query: { ...GLOBAL_OPTIONS, 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG },
   }),
 }
 
@@ -110,6 +108,7 @@ export const REPO_COMMANDS = {
     path: '/api/v0/repo/stat',
     summary: 'The storage of all IPFS nodes together',
     scope: 'list',
+    query: { ...GLOBAL_OPTIONS, 'size-only': FLAG },
     response: json(KUBO_JSON),
   }),
   repoGc: post({
@@ -117,7 +116,8 @@ export const REPO_COMMANDS = {
     summary: 'Delete what no pin needs from all IPFS nodes',
     scope: 'admin',
     deadline: 'none',
-    query: { quiet: FLAG, silent: FLAG },
+    // The errors of the peers are always in the stream.
+    query: { ...GLOBAL_OPTIONS, silent: FLAG, 'stream-errors': FLAG },
     response: lines(KUBO_JSON),
   }),
 }
@@ -133,6 +133,7 @@ const READ_COMMANDS = [
   'dag/get',
   'dag/resolve',
   'dag/stat',
+  'files/stat',
   'get',
   'ls',
   'refs',

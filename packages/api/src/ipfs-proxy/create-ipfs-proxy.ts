@@ -6,45 +6,42 @@ import type { IncomingMessage } from 'node:http'
 import { unescape } from 'node:querystring'
 
 import type { ApiInit } from '../api-init.ts'
-import { type Call, type Endpoint, type EndpointContext, endpointsOf, type ApiDefinition } from '../endpoint.ts'
-import { type Failure, ForbiddenError } from '../failure.ts'
+import { type Endpoint, endpointsOf, type ApiDefinition } from '../endpoint.ts'
+import type { Failure } from '../failure.ts'
 import { type Api, type ApiComponents, createServer } from '../server/create-server.ts'
+import { refusedCommand } from './absent-commands.ts'
 import { NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
-import { toResponse, askNode, readOwnFromNode } from './pass-on.ts'
+import { withKuboOptions } from './options.ts'
+import { passOn } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
 import { REPO_HANDLERS } from './repo.ts'
 import { uploadHandlers } from './uploads.ts'
 
 export function createIpfsProxy(components: ApiComponents & { readonly ipfs: IpfsRpc }, init?: ApiInit): Api {
   const { ipfs } = components
-  const endpoints: readonly Endpoint[] = [
+  const inCluster = [
     ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
     ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
-    ...NODE_COMMANDS.map((route) => ({
+  ]
+  const puts: readonly unknown[] = [UPLOAD_COMMANDS.blockPut, UPLOAD_COMMANDS.dagPut]
+  const endpoints: readonly Endpoint[] = [
+    ...inCluster.map((endpoint) => withKuboOptions(endpoint, puts.includes(endpoint.route))),
+    ...NODE_COMMANDS.map((route): Endpoint => ({
       route,
-      async handle(call: Call, context: EndpointContext) {
-        const { onlyOwner: owner } = call
-        if (owner === undefined || route.scope === 'list') return toResponse(await askNode(ipfs, call, context))
-        return toResponse(await readOwnFromNode(ipfs, call, { cluster: context.cluster, owner }))
-      },
+      handle: (call, context) => passOn(ipfs, route, call, context),
     })),
-    { route: REFUSED, handle: ({ params }) => refuse(String(params['*' as never])) },
+    { route: REFUSED, handle: ({ params }) => Promise.reject(refusedCommand(String(params['*' as never]))) },
   ]
   const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',
     endpoints,
+    // `withKuboOptions` or the IPFS node checks them.
     ignoresUnknownOptions: true,
     rewriteUrl: commandUrl(endpoints),
     failure: kuboError,
   }
   return createServer(definition, components, init)
-}
-
-function refuse(command: string): never {
-  throw new ForbiddenError(
-    `the IPFS proxy of Pinset does not take the command ${JSON.stringify(command.slice(0, 80))}. Run it on the machine of the peer, with the API of the IPFS node itself`,
-  )
 }
 
 /** Kubo also takes the last part of the path as an argument: `pin/add/CID`. This function moves it to the query. */

@@ -1,17 +1,21 @@
 /** Passes commands on to the IPFS node of the peer, as streams in both directions. */
-import { cidFromText } from '@pinset/endpoints'
+import { cidFromText, type RouteDefinition } from '@pinset/endpoints'
 import { InvalidRequestError, type IpfsResponse, type IpfsRpc } from '@pinset/interface'
 import { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 
 import { isReadable, notOwn } from '../access/owner-content.ts'
-import type { Owned } from '../access/owner-view.ts'
 import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
+import { ForbiddenError } from '../failure.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { createQuotaMeter } from '../upload/quota.ts'
-import { API_PATH } from './commands.ts'
+import { absentCommand } from './absent-commands.ts'
+import { API_PATH, argumentsOf, commandOf, searchOf } from './options.ts'
 
 type NodeCall = Pick<Call, 'raw' | 'headers' | 'onlyOwner' | 'signal'>
 
+/** The header `Server` of the built-in node. */
+const BUILT_IN = 'pinset-ipfs-node'
 /** The node needs them to read the request, and to refuse web pages. It must not see the credentials of the cluster. */
 const BODY_HEADERS = ['content-type', 'content-length', 'content-disposition']
 const CLIENT_HEADERS = ['origin', 'referer', 'user-agent']
@@ -24,6 +28,21 @@ const DROPPED_HEADERS = new Set([
   'upgrade',
   'proxy-authenticate',
 ])
+
+/** Runs one of `NODE_COMMANDS`, if the caller may read its paths. @throws {NotImplementedError} when the built-in node does not have it. */
+export async function passOn(
+  ipfs: IpfsRpc,
+  route: RouteDefinition,
+  call: Call,
+  context: EndpointContext,
+): Promise<ApiResponse> {
+  const isMfs = commandOf(route) === 'files/stat' && call.scope !== 'admin'
+  const isChecked = route.scope === 'read' && (isMfs || call.onlyOwner !== undefined)
+  const response = await (isChecked ? readChecked(ipfs, route, call, context) : askNode(ipfs, call, context))
+  if (response.status !== 404 || response.headers['server'] !== BUILT_IN) return toResponse(response)
+  await text(response.bytes)
+  throw absentCommand((call.raw.url ?? '').slice(API_PATH.length).split('?')[0] ?? '')
+}
 
 /**
  * Sends the request to the node. Only plain paths pass, which the router and the node read alike. So a request cannot reach another command
@@ -46,27 +65,33 @@ export async function askNode(
 }
 
 /**
- * Sends a command that reads content to the node, if each argument is a path in a pin of the owner. The node gets only the arguments that were
- * checked, and no body, because a body may have more of them.
+ * Sends a command that reads content to the node, if the caller may read each path. The node gets only the arguments that were checked, and no body.
  *
- * @throws {NotFoundError} for a path outside of the pins.
+ * @throws {NotFoundError} for a path outside of the pins of `onlyOwner`.
+ * @throws {ForbiddenError} for a path of MFS, which has the private files of the node's operator.
  */
-export async function readOwnFromNode(
+async function readChecked(
   ipfs: IpfsRpc,
-  { raw, headers, signal }: NodeCall,
-  owned: Owned,
+  route: RouteDefinition,
+  call: Call,
+  context: EndpointContext,
 ): Promise<IpfsResponse> {
+  const { raw, headers, onlyOwner: owner, signal } = call
   checkCommandPath(raw.url)
-  const [name = '', ...rest] = (raw.url ?? '').slice(API_PATH.length).split('?')
-  const query = new URLSearchParams(rest.join('?'))
-  if (!query.has('arg')) throw new InvalidRequestError('give the paths as arguments, and not on the standard input')
-  for (const path of query.getAll('arg')) {
+  const name = commandOf(route)
+  const query = searchOf(call)
+  query.delete('arg')
+  for (const path of await argumentsOf(call, context)) {
+    if (name === 'files/stat' && !path.startsWith('/ipfs/'))
+      throw new ForbiddenError('only an administrator may read the files of MFS; give a path such as /ipfs/CID/photos')
     const [root = '', ...names] = path.replace(/^\/ip(?:fs|ld)\//u, '').split('/')
     if (root === '' || names.includes('..'))
-      throw new InvalidRequestError('you may read only your own pins; give a path such as /ipfs/CID/photos')
+      throw new InvalidRequestError('you may read only paths below a CID; give a path such as /ipfs/CID/photos')
     const cid = cidFromText(root)
     const isOneBlock = name.startsWith('block/') && names.length === 0
-    if (!(await isReadable(owned, cid, { isOneBlock, signal }))) throw notOwn(cid)
+    if (owner !== undefined && !(await isReadable({ cluster: context.cluster, owner }, cid, { isOneBlock, signal })))
+      throw notOwn(cid)
+    query.append('arg', path)
   }
   const command = `${name}?${query.toString()}`
   return await ipfs.call({ command, headers: pick(headers, CLIENT_HEADERS), body: Readable.from([]), signal })

@@ -3,24 +3,23 @@ import {
   type Cluster,
   DEFAULT_PIN_OPTIONS,
   InvalidRequestError,
-  NotFoundError,
   type Pin,
   type PinRecord,
   RefusedError,
 } from '@pinset/interface'
-import { boundaryOf, multipartParts } from '@pinset/kubo-rpc'
+import type { FormatCid } from '@pinset/kubo-rpc'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
-import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
+import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { cidAtPath } from '../rest/pins.ts'
-import { bodyChunks } from '../upload/body-chunks.ts'
 import type { PIN_COMMANDS } from './commands.ts'
+import { argumentsOf, cidFormatOf, type GLOBAL_OPTIONS } from './options.ts'
+
+type PinCall = Call<string, typeof GLOBAL_OPTIONS>
 
 const CHUNKED = { 'x-chunked-output': '1' }
-/** About 16,000 CIDs. `pinset state import` takes any number. */
-const MAX_ARGUMENT_BYTES = 1024 * 1024
 const PIECE_CHARACTERS = 65_536
 
 export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
@@ -29,7 +28,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     const mode = recursive ? 'recursive' : 'direct'
     const cids = required(await cidsOf(call, context))
     for (const cid of cids) await keepPin(context.cluster, cid, { mode, name }, call)
-    return changed(cids)
+    return changed(call, cids)
   },
 
   async pinRm(call, context) {
@@ -40,10 +39,10 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
       const record = await recordOf(cluster, cid, owner, signal)
       if (call.query.recursive === false && record?.pin.mode === 'recursive')
         throw new RefusedError(`${cid.toString()} is pinned recursively`)
-      if (record === undefined) throw new NotFoundError('not pinned or pinned indirectly')
+      if (record === undefined) throw await notPinned(cluster, cid, call, 'not pinned or pinned indirectly')
       unpinnedOrThrow((await cluster.unpin(cid, { actor, owner, signal })).outcome, cid)
     }
-    return changed(cids)
+    return changed(call, cids)
   },
 
   async pinUpdate(call, context) {
@@ -60,7 +59,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     for (const old of isReplaced ? ((await recordOf(cluster, from, owner, signal))?.requests ?? []) : [])
       if (old.successor === undefined && [next.name, ''].includes(old.name))
         await cluster.rmRequest(requestIdOf(old), { successor: requestIdOf(next), actor, signal })
-    return changed(cids)
+    return changed(call, cids)
   },
 
   async pinLs(call, context) {
@@ -80,12 +79,14 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     const pins =
       cids.length > 0 ? await found(cluster, cids, listed, call.signal) : pinsOf(cluster, listed, call.signal)
     return stream
-      ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, names) }
-      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names) }
+      ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, names, cidFormatOf(call)) }
+      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names, cidFormatOf(call)) }
   },
 }
 
-const changed = (cids: readonly CID[]): ApiResponse => ({ kind: 'json', value: { Pins: cids.map(String) } })
+function changed(call: PinCall, cids: readonly CID[]): ApiResponse {
+  return { kind: 'json', value: { Pins: cids.map(cidFormatOf(call)) } }
+}
 
 function required(cids: readonly CID[]): readonly CID[] {
   if (cids.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
@@ -93,29 +94,11 @@ function required(cids: readonly CID[]): readonly CID[] {
 }
 
 /** The CIDs of all arguments. */
-async function cidsOf(
-  call: Pick<Call, 'headers' | 'raw' | 'signal'>,
-  context: EndpointContext,
-): Promise<readonly CID[]> {
-  const url = call.raw.url ?? ''
-  const paths = new URLSearchParams(url.slice(url.indexOf('?'))).getAll('arg')
-  if (call.headers['content-type']?.startsWith('multipart/') === true) paths.push(...(await linesOf(call, context)))
-  return await Promise.all(
-    paths.map((path) => cidAtPath(path.startsWith('/') ? path : `/ipfs/${path}`, call.signal, context)),
-  )
-}
-
-/** The arguments in the body, one in a line. */
-async function linesOf(
-  { headers, raw, signal }: Pick<Call, 'headers' | 'raw' | 'signal'>,
-  { limits }: EndpointContext,
-): Promise<readonly string[]> {
-  const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: MAX_ARGUMENT_BYTES })
-  const chunks: Uint8Array[] = []
-  for await (const part of multipartParts(body, boundaryOf(headers['content-type']), { maxParts: 1 }))
-    for await (const chunk of part.body) chunks.push(chunk)
-  const lines = Buffer.concat(chunks).toString().split('\n')
-  return lines.map((line) => line.trim()).filter((line) => line !== '')
+async function cidsOf(call: PinCall, context: EndpointContext): Promise<readonly CID[]> {
+  const paths = (await argumentsOf(call, context)).map((path) => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/'))
+  if (call.query.offline === true && paths.some((path) => !/^\/ip(?:fs|ld)\/[^/]+\/*$/u.test(path)))
+    throw new InvalidRequestError('option offline is not supported with a path below a CID; give the CID of the pin')
+  return await Promise.all(paths.map((path) => cidAtPath(path, call.signal, context)))
 }
 
 /** @param owner - undefined: the requests of all owners. */
@@ -159,12 +142,10 @@ async function found(
   signal: AbortSignal,
 ): Promise<readonly Pin[]> {
   const { records } = await cluster.find(cids, { signal })
-  return cids.map((cid, at) => {
-    const record = records[at]
-    const pin = record && listed(record)
-    if (pin === undefined) throw new NotFoundError(`path '${cid.toString()}' is not pinned`)
-    return pin
-  })
+  const pins = records.map((record) => record && listed(record))
+  const cid = cids[pins.indexOf(undefined)]
+  if (cid !== undefined) throw await notPinned(cluster, cid, { signal }, `path '${cid.toString()}' is not pinned`)
+  return pins.filter((pin) => pin !== undefined)
 }
 
 async function* pinsOf(cluster: Cluster, listed: Listing, signal: AbortSignal): AsyncGenerator<Pin> {
@@ -177,17 +158,17 @@ async function* pinsOf(cluster: Cluster, listed: Listing, signal: AbortSignal): 
 
 type Pins = AsyncIterable<Pin> | Iterable<Pin>
 
-async function* lines(pins: Pins, names: boolean): AsyncGenerator {
+async function* lines(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator {
   for await (const pin of pins)
-    yield { Cid: pin.cid.toString(), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
+    yield { Cid: format(pin.cid), ...(names && pin.name !== '' ? { Name: pin.name } : {}), Type: pin.mode }
 }
 
 /** All pins in one JSON object. It is sent in pieces, because the pinset may be large. */
-async function* keys(pins: Pins, names: boolean): AsyncGenerator<Uint8Array> {
+async function* keys(pins: Pins, names: boolean, format: FormatCid): AsyncGenerator<Uint8Array> {
   let text = '{"Keys":{'
   let separator = ''
   for await (const pin of pins) {
-    text += `${separator}"${pin.cid.toString()}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : '' })}`
+    text += `${separator}"${format(pin.cid)}":${JSON.stringify({ Type: pin.mode, Name: names ? pin.name : '' })}`
     separator = ','
     if (text.length < PIECE_CHARACTERS) continue
     yield Buffer.from(text)

@@ -5,14 +5,14 @@ import type { Handlers } from '../endpoint.ts'
 import type { REPO_COMMANDS } from './commands.ts'
 
 export const REPO_HANDLERS: Handlers<typeof REPO_COMMANDS> = {
-  async repoStat({ signal }, { cluster }) {
+  async repoStat({ query, signal }, { cluster }) {
     const peers: PeerInfo[] = []
     for await (const peer of cluster.peers({ signal })) peers.push(peer)
     const storages = peers.flatMap(({ storage }) => storage ?? [])
     const usedBytes = storages.reduce((sum, storage) => sum + storage.usedBytes, 0)
     const freeBytes = storages.reduce((sum, storage) => sum + storage.freeBytes, 0)
     // Kubo has fields for one repository. So the path tells whose sizes these are.
-    const RepoPath = `${storages.length} of ${peers.length} peers`
+    const RepoPath = query['size-only'] === true ? '' : `${storages.length} of ${peers.length} peers`
     return {
       kind: 'json',
       value: { RepoSize: usedBytes, StorageMax: usedBytes + freeBytes, NumObjects: 0, RepoPath, Version: '' },

@@ -9,8 +9,8 @@ import {
   type IpfsResponse,
   type IpfsRpc,
 } from '@pinset/interface'
+import { parseAnyCid } from '@pinset/kubo-rpc'
 import { versionsIn } from '@pinset/model'
-import { CID } from 'multiformats/cid'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 
@@ -19,24 +19,22 @@ import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
-import { API_PATH, REFUSED_ADD_OPTIONS, type UPLOAD_COMMANDS } from './commands.ts'
+import type { UPLOAD_COMMANDS } from './commands.ts'
+import { API_PATH, cidFormatOf, searchOf } from './options.ts'
 import { toResponse, askNode } from './pass-on.ts'
 import { withProgress } from './progress.ts'
 
 type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
 
-/** The path of a file from the standard input of `ipfs`. Its name in the response is its CID. */
-const UNNAMED = '(standard input)'
+/** Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response is their CID. */
+const UNNAMED = /^unnamed file \(\d+\)$/u
 const STREAM = { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat: true } as const
 
 export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> {
   return {
     add(call, context) {
-      const search = searchOf(call)
-      for (const [name, reason] of Object.entries(REFUSED_ADD_OPTIONS)) {
-        if (!['', 'false', '0'].includes(search.get(name) ?? ''))
-          throw new InvalidRequestError(`option ${name} is not supported in a cluster: ${reason}`)
-      }
+      if (call.query['pin-name'] !== undefined && (call.query.pin === false || call.query['only-hash'] === true))
+        throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
       if (call.query.pin !== false && call.query['only-hash'] !== true) checkCanPinFiles(context.cluster)
       const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
       return { ...STREAM, items: call.query.progress === true ? withProgress(add) : add() }
@@ -46,11 +44,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
     dagPut: (call, context) => put(ipfs, call, context),
 
     dagImport(call, context) {
-      const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats, silent } = call.query
-      if (call.query['allow-big-block'] === true)
-        throw new InvalidRequestError(
-          'option allow-big-block is not supported in a cluster: other peers cannot fetch blocks of more than 2 MiB',
-        )
+      const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats } = call.query
       if (isLocal && isPinned)
         throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
       if (!isPinned) return askNode(ipfs, call, context).then(toResponse)
@@ -67,18 +61,13 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
           nameUnnamed,
         )) {
           await pinRoot({ cid, owner: call.owner })
-          if (silent !== true) yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
+          yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
         }
         if (stats === true) yield { Stats }
       }
       return { ...STREAM, items: roots() }
     },
   }
-}
-
-function searchOf({ raw }: Pick<Call, 'raw'>): URLSearchParams {
-  const { url = '' } = raw
-  return new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '')
 }
 
 /** The command of the request with other options. */
@@ -88,8 +77,12 @@ function commandWith(call: Pick<Call, 'raw'>, options: Readonly<Record<string, s
   return `${(call.raw.url ?? '').slice(API_PATH.length).split('?')[0]}?${search.toString()}`
 }
 
-const nameUnnamed = (parts: Parameters<typeof entriesFromParts>[0]): AsyncIterable<AddEntry> =>
-  entriesFromParts(parts, UNNAMED)
+type Parts = Parameters<typeof entriesFromParts>[0]
+
+const nameUnnamed = (parts: Parts): AsyncIterable<AddEntry> =>
+  entriesFromParts(parts, (number) => `unnamed file (${number})`)
+/** In a directory, the builder names such a file after its CID. */
+const keepUnnamed = (parts: Parts): AsyncIterable<AddEntry> => entriesFromParts(parts, () => '')
 
 async function* added(call: AddCall, context: EndpointContext, onProgress: AddOptions['onProgress']): AsyncGenerator {
   const { query, signal } = call
@@ -104,21 +97,25 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
     ...unixfsOptionsFromQuery({ ...query, layout }),
     onlyHash,
     signal,
-    ...(onProgress && { onProgress }),
+    ...(onProgress && {
+      onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
+    }),
   }
   const pinRoot = createRootPinner(context.cluster, call)
-  const entries = addedFrom(call, context, options, wrapWithDirectory ? entriesFromParts : nameUnnamed)
+  const entries = addedFrom(call, context, options, wrapWithDirectory ? keepUnnamed : nameUnnamed)
+  const format = cidFormatOf(call)
   for await (const { path, cid, dagBytes, isRoot } of entries) {
     if (pin && isRoot && !onlyHash)
       await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) })
-    yield { Name: path === UNNAMED ? cid.toString() : path, Hash: cid.toString(), Size: String(dagBytes) }
+    if (query.silent !== true)
+      yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: format(cid), Size: String(dagBytes) }
   }
   await pinRoot.finish()
 }
 
 /** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */
 async function nameFromPath(cluster: Cluster, path: string, { owner, signal }: AddCall): Promise<string> {
-  if (path === UNNAMED || path === '') return ''
+  if (UNNAMED.test(path) || path === '') return ''
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })
   for await (const { request } of versionsIn(view, { owner, name }, { signal }))
@@ -139,7 +136,7 @@ async function put(
   const pinRoot = createRootPinner(context.cluster, call)
   const stored = async function* (): AsyncGenerator {
     for await (const value of valuesOf(response)) {
-      const cid = CID.parse(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
+      const cid = parseAnyCid(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
       await ipfs.keep(cid, { signal })
       await pinRoot({ cid, owner: call.owner })
       yield value

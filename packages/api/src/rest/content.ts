@@ -1,5 +1,11 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
-import { type AddedRoot, type CONTENT, type QueryOf, unixfsOptionsFromQuery } from '@pinset/endpoints'
+import {
+  type AddedRoot,
+  type CONTENT,
+  type QueryOf,
+  REFUSED_ADD_OPTIONS,
+  unixfsOptionsFromQuery,
+} from '@pinset/endpoints'
 import {
   type AddedEntry,
   type AddEntry,
@@ -46,7 +52,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       for await (const entry of addedFrom(call, context, options)) {
         const isPinned = !noPin && entry.isRoot
         const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }) : null
-        yield { ...entry, allocations: [], ...pinned }
+        // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
+        const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
+        yield { ...entry, contentBytes, allocations: [], ...pinned }
       }
       await pinRoot.finish()
     }
@@ -139,8 +147,9 @@ function isRoot(entry: AddedEntry, options: AddOptions): boolean {
 
 /** Refuses options that this peer does not support, or that exclude each other. */
 function addOptionsFromQuery(query: QueryOf<(typeof CONTENT)['add']['query']>): AddOptions {
-  for (const name of ['shard', 'nocopy'] as const) {
-    if (query[name] === true) throw new InvalidRequestError(`option ${name} is not supported`)
+  for (const [name, reason] of Object.entries(REFUSED_ADD_OPTIONS)) {
+    if (query[name as keyof typeof REFUSED_ADD_OPTIONS] === true)
+      throw new InvalidRequestError(`option ${name} is not supported: ${reason}`)
   }
   const options = unixfsOptionsFromQuery(query)
   resolveOptions(options)

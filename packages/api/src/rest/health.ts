@@ -7,6 +7,7 @@ import type { Handlers } from '../endpoint.ts'
 /** How each metric is read from a peer. Null: the peer does not tell. */
 const METRICS: Readonly<Record<string, (info: PeerInfo) => number | null>> = {
   freespace: ({ storage }) => storage?.freeBytes ?? null,
+  pinqueue: ({ pins }) => pins && (pins.byStatus.pin_queued ?? 0),
   ping: ({ error }) => (error === '' ? 1 : null),
 }
 /** Clients treat a metric as old after this time. */
@@ -49,7 +50,7 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   async monitorMetric({ params, signal }, { cluster }) {
     const { name } = params
     const read = Object.hasOwn(METRICS, name) ? METRICS[name] : undefined
-    if (read === undefined) throw new NotFoundError(`the metrics are ${Object.keys(METRICS).join(' and ')}`)
+    if (read === undefined) throw new NotFoundError(`the metrics are ${Object.keys(METRICS).join(', ')}`)
     return { kind: 'json', value: await metrics(cluster, name, read, signal) }
   },
 }
@@ -68,5 +69,7 @@ async function metrics(
 function metricOf(name: string, peer: PeerId, value: number | null, receivedMs: number): MonitorMetric {
   const valid = value !== null
   const expireMs = receivedMs + (valid ? VALID_MS : 0)
-  return { name, peer, value: valid ? String(value) : '', expireMs, valid, weight: value ?? 0, receivedMs }
+  // As in IPFS Cluster, a higher weight is better.
+  const weight = name === 'pinqueue' ? 0 - (value ?? 0) : (value ?? 0)
+  return { name, peer, value: valid ? String(value) : '', expireMs, valid, weight, receivedMs }
 }

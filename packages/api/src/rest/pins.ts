@@ -14,8 +14,8 @@ import { ownedBy, requestIdOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
-import { ForbiddenError, NOT_PINNED } from '../failure.ts'
-import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
+import { ForbiddenError } from '../failure.ts'
+import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { pinList } from '../upload/pin-list.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
@@ -43,7 +43,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     for (;;) {
       const [found] = (await cluster.find([call.params.cid], { consistency: 'linearizable', signal })).records
       const record = onlyOwner === undefined ? found : ownedBy(found, onlyOwner)
-      if (record === undefined) throw new NotFoundError(NOT_PINNED)
+      if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
       const others = record.requests.filter((request) => visibilityOf(request) !== visibility)
       if (others.length === 0) return { kind: 'json', value: record.pin }
       for (const request of others)
@@ -106,7 +106,7 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
   async getPin(call, { cluster }) {
     const found = await cluster.find([call.params.cid], readOptions(call))
     const [record] = found.records
-    if (record === undefined) throw new NotFoundError(NOT_PINNED)
+    if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
     return {
       kind: 'json',
       headers: { ...revisionHeader(found), 'x-pinset-modified-index': String(record.modifiedIndex) },
@@ -149,6 +149,7 @@ async function pin(cid: CID, call: PinCall, { cluster }: EndpointContext): Promi
 async function unpin(cid: CID, call: UnpinCall, { cluster }: EndpointContext): Promise<ApiResponse<Pin>> {
   const { owner, successor } = call.query
   const committed = await cluster.unpin(cid, { ...writeOptions(call), owner: selectedOwner(call, owner), successor })
+  if (committed.outcome.kind === 'not-pinned') throw await notPinned(cluster, cid, call)
   return { kind: 'json', headers: revisionHeader(committed), value: unpinnedOrThrow(committed.outcome, cid).pin }
 }
 

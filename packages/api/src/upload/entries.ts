@@ -10,14 +10,18 @@ import { entryOfPart, type Part, parsePartHead } from '@pinset/kubo-rpc'
 const MAX_PATH_BYTES = 4096
 const MAX_DIRECTORIES = 1_000_000
 
-/** @param unnamed - the path of a part without a name. Undefined: such a part is refused. */
-export async function* entriesFromParts(parts: AsyncIterable<Part>, unnamed?: string): AsyncGenerator<AddEntry> {
+/** @param unnamed - the path for the first, second, … part without a name. Undefined: such a part is refused. */
+export async function* entriesFromParts(
+  parts: AsyncIterable<Part>,
+  unnamed?: (number: number) => string,
+): AsyncGenerator<AddEntry> {
   const directories = new Set<string>()
   const files = new Set<string>()
+  let unnamedCount = 0
   for await (const { headers, body: content } of parts) {
     const head = parsePartHead(headers)
     const { fileName, type, attributes } = head
-    const path = pathOf(fileName, unnamed)
+    const path = !fileName && unnamed !== undefined ? unnamed((unnamedCount += 1)) : pathOf(fileName)
     const isDirectory = type === 'application/x-directory'
     for (const directory of directoriesOf(path, isDirectory)) {
       if (directories.has(directory)) continue
@@ -28,7 +32,7 @@ export async function* entriesFromParts(parts: AsyncIterable<Part>, unnamed?: st
     }
     if (isDirectory) continue
     if (directories.has(path)) throw new InvalidRequestError(`${path} is a file and a directory in this upload`)
-    if (!path.includes('/')) {
+    if (path !== '' && !path.includes('/')) {
       if (files.has(path)) throw new InvalidRequestError(`two files of this upload are named ${path}; rename one`)
       files.add(path)
     }
@@ -42,11 +46,10 @@ function directoriesOf(path: string, itself: boolean): string[] {
   return Array.from({ length: count }, (_, index) => segments.slice(0, index + 1).join('/'))
 }
 
-function pathOf(written: string | undefined, unnamed: string | undefined): string {
+function pathOf(written: string | undefined): string {
   if (written === undefined) {
     throw new InvalidRequestError('a part of the upload has no filename; send each file with its name')
   }
-  if (written === '' && unnamed !== undefined) return unnamed
   const path = written.replace(/^\/+/u, '').replace(/\/+$/u, '')
   const segments = path.split('/')
   if (

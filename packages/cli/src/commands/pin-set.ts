@@ -75,7 +75,8 @@ async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Pr
   if (request !== undefined) return flags.all === true ? versions : [request]
   const own = await names.ownRequests(cid)
   if (own.length > 0) return own
-  throw new CommandError(`${cid.toString()} is not pinned; \`pinset pin add\` pins it`, { exitCode: EXIT.refused })
+  const hint = (await names.otherVersionHint(cid)) ?? '`pinset pin add` pins it'
+  throw new CommandError(`${cid.toString()} is not pinned; ${hint}`, { exitCode: EXIT.refused })
 }
 
 /** For example `site@3 is public: every IPFS node that knows the CID can get it`. */

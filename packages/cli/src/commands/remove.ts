@@ -129,7 +129,10 @@ class Remover {
     const { owner } = this.#context.options
     const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
     if (requests.length > 0 || !isOneOfMany) return [{ kind: 'content', content: cid, requests }]
-    throw new CommandError(`${cid.toString()} is not pinned; nothing was removed`, { exitCode: EXIT.refused })
+    const hint = await this.#names.otherVersionHint(cid)
+    throw new CommandError(`${cid.toString()} is not pinned; nothing was removed${hint ? `; ${hint}` : ''}`, {
+      exitCode: EXIT.refused,
+    })
   }
 
   /** A forgotten `--old` must not remove the backups of a year. */

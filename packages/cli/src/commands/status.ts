@@ -61,6 +61,8 @@ async function status(context: Context, wanted: readonly string[], flags: Status
       const info = await client.status(cid, { signal, ...local })
       // The CID may have other names too.
       await printStatus(context, { ...info, name: request?.name ?? info.name })
+      const hint = request === undefined ? await names.otherVersionHint(cid) : undefined
+      if (hint !== undefined) context.note(hint)
     }
     return
   }

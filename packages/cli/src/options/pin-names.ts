@@ -6,7 +6,7 @@
  */
 import type { IpfsPath, ListedRequest, PinsetClient, RequestFilters } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
-import { ownerToName } from '@pinset/model'
+import { otherVersionOf, ownerToName } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { posix } from 'node:path'
 
@@ -137,6 +137,13 @@ export class PinNames {
     const own = all.filter((request) => request.owner === owner)
     if (own.length === 0 && all.length > 0) throw ownedByOthers(cid.toString(), all, true)
     return own
+  }
+
+  /** A sentence if the CID has no pin, but its other version has one. Otherwise undefined. */
+  async otherVersionHint(cid: CID): Promise<string | undefined> {
+    const other = otherVersionOf(cid)
+    if (other === undefined || (await this.requests({ cid: other })).length === 0) return undefined
+    return (await this.requests({ cid })).length > 0 ? undefined : `the same content is pinned as ${other.toString()}`
   }
 
   async #findName(text: string, { isChange = false }: FindOptions): Promise<FoundName | undefined> {

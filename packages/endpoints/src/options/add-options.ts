@@ -40,20 +40,41 @@ export function unixfsOptionsFromQuery(query: QueryOf<typeof UNIXFS_OPTIONS>): A
   }
 }
 
-/** Clients of IPFS Cluster send these options, but they change nothing. */
-const IGNORED = about('Has no effect; for clients of IPFS Cluster', FLAG)
+const FILESTORE = 'the peers keep copies of the content, not references to files on your disk'
+
+/** Flags that clients of IPFS Cluster send, each with the reason why it must be `false`. */
+export const REFUSED_ADD_OPTIONS = {
+  shard: 'Pinset does not spread one file over several peers',
+  nocopy: FILESTORE,
+  'no-copy': FILESTORE,
+  wrap: 'use wrap-with-directory',
+  progress: 'the response has only finished entries; count the bytes that you send',
+}
+
+const refused = (name: keyof typeof REFUSED_ADD_OPTIONS): typeof FLAG =>
+  about(`Refused if \`true\`: ${REFUSED_ADD_OPTIONS[name]}`, FLAG)
+const FOR_CLIENT = about(
+  'For clients of IPFS Cluster, which use it to choose the files to send. The peer adds all files that it gets',
+  FLAG,
+)
 
 export const ADD_OPTIONS = {
   ...UNIXFS_OPTIONS,
-  format: about('`car`: the files are CAR archives', word(['unixfs', 'car'])),
+  format: about(
+    '`car`: the files are CAR archives. Their blocks keep their CIDs, whatever the options above say',
+    word(['unixfs', 'car']),
+  ),
   'stream-channels': about('`false`: respond with one JSON array at the end', FLAG),
   'no-pin': about('Add the files without a pin', FLAG),
-  shard: about('Refused: Pinset does not spread one file over several peers', FLAG),
-  nocopy: about('Refused: the files are on another machine', FLAG),
-  local: IGNORED,
-  recursive: IGNORED,
-  hidden: IGNORED,
-  progress: IGNORED,
-  wrap: IGNORED,
-  'no-copy': IGNORED,
+  local: about(
+    'For clients of IPFS Cluster. This peer always stores the blocks first, and the allocated peers fetch them',
+    FLAG,
+  ),
+  recursive: FOR_CLIENT,
+  hidden: FOR_CLIENT,
+  shard: refused('shard'),
+  nocopy: refused('nocopy'),
+  'no-copy': refused('no-copy'),
+  wrap: refused('wrap'),
+  progress: refused('progress'),
 }

@@ -36,7 +36,10 @@ export const PIN_OPTIONS = {
     'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
     VISIBILITY,
   ),
-  'shard-size': about('Has no effect; for clients of IPFS Cluster', number(0, Number.MAX_SAFE_INTEGER)),
+  'shard-size': about(
+    'For clients of IPFS Cluster, which always send it. It applies only to `shard=true`, which is refused',
+    number(0, Number.MAX_SAFE_INTEGER),
+  ),
   'pin-update': about(
     'An older version of the content. The new version gets its name and options, except the expiry',
     CID_TEXT,

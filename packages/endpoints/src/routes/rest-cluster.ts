@@ -207,7 +207,7 @@ export const HEALTH = {
   }),
   monitorMetric: get({
     path: '/monitor/metrics/:name',
-    summary: 'One metric of all peers: `ping` or `freespace`',
+    summary: 'One metric of all peers: `ping`, `freespace` or `pinqueue`',
     scope: 'list',
     response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
   }),

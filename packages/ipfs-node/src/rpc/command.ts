@@ -1,8 +1,11 @@
 /** The type of a command of the RPC API, and the parser for its options. */
+import { createCidFormat, effectiveOptions, type FormatCid } from '@pinset/kubo-rpc'
 import { parseDuration } from '@pinset/model'
 import type { Readable } from 'node:stream'
 
 import { BadCallError } from '../errors.ts'
+import type { IpfsNode } from '../node.ts'
+import { Reader } from '../unixfs/reader.ts'
 
 export type OptionType = 'bool' | 'int' | 'string'
 
@@ -10,7 +13,7 @@ export interface CommandSpec {
   /** The name of the argument for messages, and the allowed number of arguments. */
   readonly argument?: { readonly name: string; readonly count: 'one' | 'some' | 'any' }
   readonly options?: Readonly<Record<string, OptionType>>
-  /** Options that the command line of Kubo always sends. Only this value is accepted. */
+  /** Options of Kubo of which this node supports only one value. */
   readonly fixed?: Readonly<Record<string, string>>
 }
 
@@ -29,6 +32,8 @@ export type RpcResponse =
 export interface Call {
   readonly args: readonly string[]
   readonly options: Options
+  /** Writes a CID as the option `cid-base` says. */
+  readonly formatCid: FormatCid
   /** The body of the request, for commands that need one. */
   readonly body: Readable
   readonly contentType: string
@@ -40,11 +45,17 @@ export interface Command extends CommandSpec {
   readonly run: (call: Call) => Promise<RpcResponse> | RpcResponse
 }
 
-/** Options that every command accepts. */
+/** Options that every command accepts, besides those that `effectiveOptions` removes. */
 const GLOBAL: Readonly<Record<string, OptionType>> = {
-  encoding: 'string',
-  'stream-channels': 'bool',
+  'cid-base': 'string',
+  offline: 'bool',
   timeout: 'string',
+  'upgrade-cidv0-in-output': 'bool',
+}
+
+/** Reads the content for a call. With the option `offline`, it searches for no block. */
+export function readerOf(node: IpfsNode, { options, signal }: Call): Reader {
+  return new Reader(node, signal, options.bool('offline', false))
 }
 
 /** The options of one call. The command declares their types. */
@@ -78,11 +89,16 @@ export class Options {
   }
 }
 
-/** @throws {BadCallError} when an argument is missing, or an option is unknown or has a wrong value. */
+/**
+ * @param command - such as `pin/add`.
+ * @throws {BadCallError} when an argument is missing, or an option is unknown or has a wrong value.
+ * @throws {InvalidRequestError} for an option of Kubo that Pinset does not support.
+ */
 export function parseQuery(
+  command: string,
   spec: CommandSpec,
   query: URLSearchParams,
-): { readonly args: readonly string[]; readonly options: Options } {
+): Pick<Call, 'args' | 'options' | 'formatCid'> {
   const args = query.getAll('arg')
   const { argument } = spec
   if (argument !== undefined && argument.count !== 'any' && args.length === 0)
@@ -90,16 +106,18 @@ export function parseQuery(
   const most = argument === undefined ? 0 : argument.count === 'one' ? 1 : Number.POSITIVE_INFINITY
   if (args.length > most) throw new BadCallError(`too many arguments: ${args.length}, at most ${most}`)
   const values = new Map<string, boolean | number | string>()
-  for (const [name, text] of query) {
-    if (name === 'arg' || spec.fixed?.[name] === text) continue
+  for (const [name, text] of effectiveOptions(command, query)) {
+    const fixed = spec.fixed?.[name]
+    if (fixed === text) continue
+    if (fixed !== undefined)
+      throw new BadCallError(`option ${name} is not supported by the built-in IPFS node, except for ${fixed}`)
     const type = spec.options?.[name] ?? GLOBAL[name]
     if (type === undefined) throw new BadCallError(`unrecognized option "${name}"`)
     values.set(name, parseValue(name, text, type))
   }
   const options = new Options(values)
-  const encoding = options.string('encoding', 'json')
-  if (encoding !== 'json') throw new BadCallError(`encoding "${encoding}" is not supported; use json`)
-  return { args, options }
+  const upgrade = values.get('upgrade-cidv0-in-output') as boolean | undefined
+  return { args, options, formatCid: createCidFormat(options.string('cid-base', ''), upgrade) }
 }
 
 function parseValue(name: string, text: string, type: OptionType): boolean | number | string {

@@ -3,7 +3,7 @@
  *
  * An error before the first output has status 500 and a JSON body. A later error is in the trailer `X-Stream-Error`.
  */
-import { ResponseStream } from '@pinset/kubo-rpc'
+import { bodyArguments, ResponseStream } from '@pinset/kubo-rpc'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import { setMaxListeners } from 'node:events'
 import { createServer, type Server } from 'node:http'
@@ -54,13 +54,14 @@ export async function createRpcServer(commands: ReadonlyMap<string, Command>, st
     else reply.send(jsonLine(reply.code(500), { Message: toError(error).message, Code: 0, Type: 'error' }))
   })
   for (const [name, command] of commands)
-    app.post(`${PREFIX}${name}`, (request, reply) => run(command, request, reply, stopping))
+    app.post(`${PREFIX}${name}`, (request, reply) => run(name, command, request, reply, stopping))
   await app.ready()
   return app.server
 }
 
 /** Resolves with the body of the response. */
 async function run(
+  name: string,
   command: Command,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -69,9 +70,16 @@ async function run(
   request.raw.on('error', () => {}) // the reader of the body gets the error, and `close` follows
   // After an error, the client can use this connection again only if the rest of its body is read.
   reply.raw.once('finish', () => request.raw.resume())
-  const { args, options } = parseQuery(command, new URLSearchParams((request.query as { text?: string }).text))
-  const signal = signalOf(reply, stopping, options.duration('timeout'))
-  const call = { args, options, body: request.raw, contentType: request.headers['content-type'] ?? '', signal }
+  const { raw: body, headers } = request
+  const query = new URLSearchParams((request.query as { text?: string }).text)
+  const contentType = headers['content-type'] ?? ''
+  if (command.argument !== undefined) {
+    const bytes = { [Symbol.asyncIterator]: () => body.iterator({ destroyOnReturn: false }) }
+    for (const argument of await bodyArguments(bytes, contentType)) query.append('arg', argument)
+  }
+  const parsed = parseQuery(name, command, query)
+  const signal = signalOf(reply, stopping, parsed.options.duration('timeout'))
+  const call = { ...parsed, body, contentType, signal }
   const result = await raceSignal(Promise.resolve(command.run(call)), signal)
   return result.kind === 'value' ? jsonLine(reply, result.value) : await stream(reply, result, signal)
 }
@@ -84,7 +92,7 @@ function isFromBrowser({ headers }: FastifyRequest): boolean {
 }
 
 function refuse(reply: FastifyReply, status: number, text: string): void {
-  reply.code(status).send(`${text}\n`)
+  reply.code(status).header('server', SERVER_NAME).send(`${text}\n`)
 }
 
 /** Returns bytes, because Fastify would add a charset to the type of a string, unlike Kubo. */
@@ -144,6 +152,7 @@ function headersOf(result: Stream): Record<string, string> {
 /** The signal of one call. `AbortSignal.any` would keep each call in memory until a full garbage collection. */
 function signalOf(reply: FastifyReply, stopping: AbortSignal, timeoutMs: number | undefined): AbortSignal {
   stopping.throwIfAborted()
+  if (reply.raw.closed) throw new Error('the client has left')
   const controller = new AbortController()
   const stop = (): void => controller.abort(stopping.reason)
   const expire = (): void => controller.abort(new Error('context deadline exceeded'))

@@ -1,6 +1,7 @@
 /** Reads paths, files and directories for the calls `cat`, `get`, `ls` and `resolve`. */
-import { resolvePath } from '@pinset/unixfs'
-import { CID } from 'multiformats/cid'
+import { parseAnyCid } from '@pinset/kubo-rpc'
+import { walkPath } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
@@ -14,13 +15,20 @@ export class Reader {
   readonly #transfer: Transfer
   readonly #session = new Session()
   readonly #signal: AbortSignal
+  readonly #isOffline: boolean
 
-  constructor(components: { readonly bitswap: Bitswap; readonly store: BlockStore }, signal: AbortSignal) {
+  /** @param isOffline - a missing block is an error. */
+  constructor(
+    components: { readonly bitswap: Bitswap; readonly store: BlockStore },
+    signal: AbortSignal,
+    isOffline = false,
+  ) {
     signal.throwIfAborted()
     this.#bitswap = components.bitswap
     this.#store = components.store
     this.#transfer = components.store.begin()
     this.#signal = signal
+    this.#isOffline = isOffline
     signal.addEventListener('abort', () => this.#transfer.end(), { once: true })
   }
 
@@ -29,32 +37,48 @@ export class Reader {
   /** @param signal - ends only the wait for other nodes, so a slow disk does not look like a missing block. */
   readonly getBlockUntil = async (cid: CID, signal: AbortSignal): Promise<Uint8Array> => {
     this.#signal.throwIfAborted()
-    return (
-      (await this.#store.get(cid)) ??
-      (await this.#bitswap.get(cid, { transfer: this.#transfer, session: this.#session, signal }))
-    )
+    const stored = await this.#store.get(cid)
+    if (stored !== undefined) return stored
+    if (this.#isOffline) throw new NodeError(`block was not found locally (offline): ${cid.toString()}`)
+    return await this.#bitswap.get(cid, { transfer: this.#transfer, session: this.#session, signal })
   }
 
-  /** The CID of `CID/path`. The text may begin with `/ipfs/` or `/ipld/`. */
-  async resolve(path: string): Promise<CID> {
+  /** The last block of a path, and the names that lead to a value inside of this block. See `parsePath`. */
+  async locate(path: string): Promise<{ readonly cid: CID; readonly remainder: readonly string[] }> {
     const { root, names } = parsePath(path)
-    const missing = (name: string, parent: CID): Error =>
-      new NodeError(`no link named ${JSON.stringify(name)} under ${parent.toString()}`)
-    return await resolvePath(this.getBlock, root, names, missing)
+    const { kind, cid, cids } = await walkPath(this.getBlock, root, names)
+    if (kind === 'missing')
+      throw new NodeError(`no link named ${JSON.stringify(names[cids.length - 1])} under ${cid.toString()}`)
+    return { cid, remainder: names.slice(cids.indexOf(cid)) }
+  }
+
+  /** The CID at the end of a path. */
+  async resolve(path: string): Promise<CID> {
+    const { cid, remainder } = await this.locate(path)
+    if (remainder.length === 0) return cid
+    throw new NodeError(`${path} is a value inside of a block, which has no CID of its own; read it with dag get`)
   }
 }
 
-export function parsePath(path: string): { readonly root: CID; readonly names: readonly string[] } {
-  const parts = path.split('/')
-  if (path.startsWith('/')) parts.shift()
-  if (path.startsWith('/') && parts[0] !== 'ipfs' && parts[0] !== 'ipld')
+interface ParsedPath {
+  readonly namespace: string
+  readonly root: CID
+  /** The root as it was written. */
+  readonly rootText: string
+  readonly names: readonly string[]
+}
+
+/** Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`. */
+export function parsePath(path: string): ParsedPath {
+  const absolute = path.replace(/^(ipfs|ipns):\/\//u, '/$1/').replace(/^(?!\/)/u, '/ipfs/')
+  const [, namespace = '', root = '', ...names] = absolute.split('/')
+  // The peer looks for the words "has no IPNS".
+  if (namespace !== 'ipfs' && namespace !== 'ipld')
     throw new NodeError(
-      `the built-in IPFS node cannot read ${JSON.stringify(path)}, only paths that begin with /ipfs/; for names of IPNS, use Kubo`,
+      `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
     )
-  if (path.startsWith('/')) parts.shift()
-  const [root = '', ...names] = parts
   try {
-    return { root: CID.parse(root), names: names.filter((name) => name !== '') }
+    return { namespace, root: parseAnyCid(root), rootText: root, names: names.filter((name) => name !== '') }
   } catch (cause) {
     throw new NodeError(`invalid path ${JSON.stringify(path)}: ${JSON.stringify(root)} is not a CID`, { cause })
   }

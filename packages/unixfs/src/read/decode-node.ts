@@ -30,6 +30,8 @@ interface Common {
   readonly mode: number | undefined
   /** Unix seconds, with a fraction. Undefined if the block has no date. */
   readonly mtimeSeconds: number | undefined
+  /** The exact fraction of `mtimeSeconds`, which has too few digits for it. */
+  readonly mtimeNanoseconds?: number | undefined
   /** The bytes of this block and of all blocks below it, as its links tell them. */
   readonly dagBytes: number
   /** The size of this block. */
@@ -129,9 +131,10 @@ function decodeDagPb(block: Buffer): UnixfsNode {
   const [, type, content, , sizes = [], , width, permissions, time] = fieldsOf(bytesOf(message))
   const [, seconds, nanoseconds] = time === undefined ? [] : fieldsOf(bytesOf(time))
   const mode = numberOf(permissions)
-  const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (numberOf(nanoseconds) ?? 0) / 1e9
+  const mtimeNanoseconds = numberOf(nanoseconds)
+  const mtimeSeconds = time && (numberOf(seconds) ?? 0) + (mtimeNanoseconds ?? 0) / 1e9
   const dagBytes = links.reduce((sum, link) => sum + link.dagBytes, block.length)
-  const blockBytes = block.length
+  const common = { mode, mtimeSeconds, mtimeNanoseconds, dagBytes, blockBytes: block.length }
   switch (numberOf(type) ?? -1) {
     case TYPE.raw:
     case TYPE.file: {
@@ -141,10 +144,10 @@ function decodeDagPb(block: Buffer): UnixfsNode {
       if (lengths.length !== links.length || lengths.some((length) => length < 0) || !Number.isSafeInteger(bytes))
         throw new Error('it does not tell the size of each part')
       const parts = links.map(({ cid }, at) => ({ cid, bytes: lengths[at] as number }))
-      return { kind: 'file', data, parts, bytes, mode, mtimeSeconds, dagBytes, blockBytes }
+      return { kind: 'file', data, parts, bytes, ...common }
     }
     case TYPE.directory:
-      return { kind: 'directory', entries: links, shards: [], fanout: 0, mode, mtimeSeconds, dagBytes, blockBytes }
+      return { kind: 'directory', entries: links, shards: [], fanout: 0, ...common }
     case TYPE.shard: {
       const fanout = numberOf(width) ?? 0
       if (fanout < 2 || fanout > MAX_FANOUT || !Number.isInteger(Math.log2(fanout))) throw new Error('wrong fanout')
@@ -153,10 +156,10 @@ function decodeDagPb(block: Buffer): UnixfsNode {
       const entries = links
         .filter(({ name }) => name.length > digits)
         .map((link) => ({ ...link, name: link.name.subarray(digits) }))
-      return { kind: 'directory', entries, shards, fanout, mode, mtimeSeconds, dagBytes, blockBytes }
+      return { kind: 'directory', entries, shards, fanout, ...common }
     }
     case TYPE.symlink:
-      return { kind: 'symlink', target: bytesOf(content), mode, mtimeSeconds, dagBytes, blockBytes }
+      return { kind: 'symlink', target: bytesOf(content), ...common }
     default:
       throw new Error('it has no known type')
   }

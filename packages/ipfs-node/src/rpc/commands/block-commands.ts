@@ -1,22 +1,26 @@
-/** `block/*` and `dag/*`. */
-import { exportDag, MAX_BLOCK_BYTES, type Codec, cidOf, codecOf } from '@pinset/dag'
+/** `block/*` and `dag/put`. */
+import { type Block, MAX_BLOCK_BYTES, type Codec, cidOf, codecOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
 import { NodeError, toError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
-import { Reader } from '../../unixfs/reader.ts'
-import type { Call, Command } from '../command.ts'
+import { type Call, type Command, readerOf } from '../command.ts'
 import { uploadedParts } from '../uploaded-parts.ts'
 import { mapped, once, value, values } from './responses.ts'
 
 const JSON_CODEC = 'dag-json'
+/** Values of the option `format` that are not names of codecs. */
+const OLD_FORMATS = new Map([
+  ['v0', 'dag-pb'],
+  ['protobuf', 'dag-pb'],
+  ['cbor', 'dag-cbor'],
+])
 const CID_ARGUMENT = { name: 'cid', count: 'one' } as const
 
 export function blockCommands(node: IpfsNode): Record<string, Command> {
   return {
     'block/get': {
       argument: CID_ARGUMENT,
-      options: { offline: 'bool' },
       run: async (call) => {
         const { bytes } = await getBlock(node, call)
         return { kind: 'bytes', type: 'application/vnd.ipld.raw', bytes: once(bytes) }
@@ -24,62 +28,46 @@ export function blockCommands(node: IpfsNode): Record<string, Command> {
     },
     'block/stat': {
       argument: CID_ARGUMENT,
-      options: { offline: 'bool' },
       run: async (call) => {
         const { cid, bytes } = await getBlock(node, call)
-        return value({ Key: cid.toString(), Size: bytes.byteLength })
+        return value({ Key: call.formatCid(cid), Size: bytes.byteLength })
       },
     },
     'block/put': {
-      options: { 'cid-codec': 'string', mhtype: 'string', pin: 'bool' },
-      fixed: { 'allow-big-block': 'false', mhlen: '-1' },
+      options: { 'cid-codec': 'string', format: 'string', mhtype: 'string', pin: 'bool' },
+      fixed: { mhlen: '-1' },
       run: (call) => {
-        const codec = call.options.string('cid-codec', 'raw')
-        const stored = putBlocks(node, call, call.options.string('mhtype', 'sha2-256'), (bytes) => ({ codec, bytes }))
-        return values(mapped(stored, ({ cid, size }) => ({ Key: cid.toString(), Size: size })))
-      },
-    },
-    'dag/get': {
-      argument: { name: 'ref', count: 'one' },
-      options: { 'output-codec': 'string' },
-      run: async (call) => {
-        const output = codecOf(call.options.string('output-codec', JSON_CODEC))
-        const { cid, bytes } = await getBlock(node, call)
-        return { kind: 'bytes', type: 'text/plain', bytes: once(convert(bytes, codecOf(cid.code), output)) }
+        const { options } = call
+        const [format, given] = [options.string('format', ''), options.string('cid-codec', 'raw')]
+        if (format !== '' && given !== 'raw') throw new NodeError('format is an old name of cid-codec; give only one')
+        const codec = OLD_FORMATS.get(format) ?? (format || given)
+        const hash = options.string('mhtype', 'sha2-256')
+        const stored = putBlocks(node, call, (bytes) => ({
+          cid: cidOf(bytes, codec, hash, format === 'v0' ? 0 : 1),
+          bytes,
+        }))
+        return values(mapped(stored, ({ cid, size }) => ({ Key: call.formatCid(cid), Size: size })))
       },
     },
     'dag/put': {
       options: { 'store-codec': 'string', 'input-codec': 'string', hash: 'string', pin: 'bool' },
-      fixed: { 'allow-big-block': 'false' },
       run: (call) => {
         const input = codecOf(call.options.string('input-codec', JSON_CODEC))
         const store = codecOf(call.options.string('store-codec', 'dag-cbor'))
-        const blockOf = (bytes: Uint8Array): { codec: string; bytes: Uint8Array } => ({
-          codec: store.name,
-          bytes: convert(bytes, input, store),
+        const stored = putBlocks(node, call, (given) => {
+          const bytes = convert(given, input, store)
+          return { cid: cidOf(bytes, store.name, call.options.string('hash', 'sha2-256'), 1), bytes }
         })
-        const stored = putBlocks(node, call, call.options.string('hash', 'sha2-256'), blockOf)
         return values(mapped(stored, ({ cid }) => ({ Cid: { '/': cid.toString() } })))
       },
-    },
-    'dag/export': {
-      argument: { name: 'root', count: 'one' },
-      options: { progress: 'bool' },
-      run: (call) => ({ kind: 'bytes', type: 'application/vnd.ipld.car', bytes: exportPath(node, call) }),
     },
   }
 }
 
-async function getBlock(
-  node: IpfsNode,
-  { args: [path = ''], options, signal }: Call,
-): Promise<{ readonly cid: CID; readonly bytes: Uint8Array }> {
-  const reader = new Reader(node, signal)
-  const cid = await reader.resolve(path)
-  if (!options.bool('offline', false)) return { cid, bytes: await reader.getBlock(cid) }
-  const bytes = await node.store.get(cid)
-  if (bytes === undefined) throw new NodeError(`block was not found locally (offline): ${cid.toString()}`)
-  return { cid, bytes }
+async function getBlock(node: IpfsNode, call: Call): Promise<Block> {
+  const reader = readerOf(node, call)
+  const { cid } = await reader.locate(call.args[0] ?? '')
+  return { cid, bytes: await reader.getBlock(cid) }
 }
 
 async function readBlock(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
@@ -96,19 +84,17 @@ async function readBlock(content: AsyncIterable<Uint8Array>): Promise<Uint8Array
   return Buffer.concat(chunks)
 }
 
-/** Stores each part of the upload as one block. @param blockOf - the codec and the bytes of the block. */
+/** Stores each part of the upload as one block. */
 async function* putBlocks(
   node: IpfsNode,
   call: Call,
-  hash: string,
-  blockOf: (bytes: Uint8Array) => { readonly codec: string; readonly bytes: Uint8Array },
+  blockOf: (bytes: Uint8Array) => Block,
 ): AsyncGenerator<{ readonly cid: CID; readonly size: number }> {
   const { options, signal } = call
   const transfer = node.store.begin()
   try {
     for await (const { content } of uploadedParts(call)) {
-      const { codec, bytes } = blockOf(await readBlock(content))
-      const cid = cidOf(bytes, codec, hash, 1)
+      const { cid, bytes } = blockOf(await readBlock(content))
       await transfer.put(cid, bytes)
       await transfer.flush()
       await node.store.sync()
@@ -128,9 +114,4 @@ function convert(bytes: Uint8Array, from: Codec, to: Codec): Uint8Array {
       cause,
     })
   }
-}
-
-async function* exportPath(node: IpfsNode, { args: [path = ''], signal }: Call): AsyncGenerator<Uint8Array> {
-  const reader = new Reader(node, signal)
-  yield* exportDag(reader.getBlock, await reader.resolve(path))
 }

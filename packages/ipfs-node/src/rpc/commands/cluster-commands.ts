@@ -127,7 +127,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
     // A block stream of `@pinset/dag`. `wait` is its idle timeout. The argument has binary CIDs, in base64url.
     'pinset/blocks': {
       argument: { name: 'cids', count: 'one' },
-      options: { wait: 'string', offline: 'bool' },
+      options: { wait: 'string' },
       run: ({ args: [text = ''], options, signal }) => {
         const reader = new Reader(node, signal)
         const cids: CID[] = []

@@ -34,21 +34,13 @@ export function importCommands(node: IpfsNode): Record<string, Command> {
         'pin-name': 'string',
         progress: 'bool',
         'only-hash': 'bool',
-        // These options only control the command line of Kubo, so this node ignores them.
-        recursive: 'bool',
-        hidden: 'bool',
-        'dereference-symlinks': 'bool',
-        quiet: 'bool',
-        quieter: 'bool',
         silent: 'bool',
       },
-      fixed: { 'inline-limit': '32' },
       run: (call) => values(emitted((emit) => withTransfer(node, (transfer) => add(node, transfer, call, emit)))),
     },
     // The body is multipart, or one CAR file.
     'dag/import': {
-      options: { 'pin-roots': 'bool', 'local-only': 'bool', stats: 'bool', silent: 'bool' },
-      fixed: { 'allow-big-block': 'false' },
+      options: { 'pin-roots': 'bool', 'local-only': 'bool', stats: 'bool' },
       run: (call) => values(emitted((emit) => withTransfer(node, (transfer) => importDag(node, transfer, call, emit)))),
     },
     // As `dag/import`, but pins the last block if it has links. Fetches nothing: `Missing` names a block that this pin lacks.
@@ -92,7 +84,7 @@ async function add(node: IpfsNode, transfer: Transfer, call: Call, emit: (line: 
       if (options.bool('pin', true))
         await node.pins.add(cid, { isRecursive: true, name: options.string('pin-name', ''), signal })
     }
-    emit({ Name: path, Hash: cid.toString(), Size: String(dagBytes) })
+    if (!options.bool('silent', false)) emit({ Name: path, Hash: call.formatCid(cid), Size: String(dagBytes) })
   }
 }
 
@@ -136,7 +128,7 @@ async function importDag(node: IpfsNode, transfer: Transfer, call: Call, emit: (
     } catch (err) {
       PinErrorMsg = toError(err).message
     }
-    if (!options.bool('silent', false)) emit({ Root: { Cid: { '/': cid.toString() }, PinErrorMsg } })
+    emit({ Root: { Cid: { '/': cid.toString() }, PinErrorMsg } })
   }
   if (options.bool('stats', false)) emit({ Stats })
 }

@@ -37,7 +37,7 @@ export function nodeCommands(node: IpfsNode): Record<string, Command> {
       },
     },
     'repo/stat': {
-      options: { 'size-only': 'bool', human: 'bool' },
+      options: { 'size-only': 'bool' },
       run: async ({ options }) => {
         await node.store.check()
         const { blocks, bytes, freeBytes } = await node.store.usage()
@@ -72,6 +72,7 @@ export function nodeCommands(node: IpfsNode): Record<string, Command> {
       },
     },
     'swarm/peers': {
+      fixed: { direction: 'false', identify: 'false', latency: 'false', streams: 'false', verbose: 'false' },
       run: () => {
         const peers = libp2p
           .getConnections()

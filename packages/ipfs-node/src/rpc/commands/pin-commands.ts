@@ -6,8 +6,7 @@ import { BadCallError, NodeError } from '../../errors.ts'
 import type { IpfsNode } from '../../node.ts'
 import type { PinProgress } from '../../pins/pins.ts'
 import { Verification } from '../../pins/verify.ts'
-import { Reader } from '../../unixfs/reader.ts'
-import type { RpcResponse, Call, Command } from '../command.ts'
+import { type RpcResponse, type Call, type Command, readerOf } from '../command.ts'
 import { collect, mapped, PATHS, value, values, whileRunning } from './responses.ts'
 
 export function pinCommands(node: IpfsNode): Record<string, Command> {
@@ -20,31 +19,32 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
     'pin/update': {
       argument: PATHS,
       options: { unpin: 'bool' },
-      run: async ({ args, options, signal }) => {
-        const [from, to, ...more] = await resolveAll(node, args, signal)
+      run: async (call) => {
+        const { options, signal } = call
+        const [from, to, ...more] = await resolveAll(node, call)
         if (from === undefined || to === undefined || more.length > 0)
           throw new BadCallError('pin/update needs two arguments: the path that is pinned, and the path to pin')
         await node.pins.update(from, to, signal)
         if (options.bool('unpin', true)) node.pins.remove(from, true)
-        return value({ Pins: [from.toString(), to.toString()] })
+        return value({ Pins: [from, to].map(call.formatCid) })
       },
     },
     'pin/rm': {
       argument: PATHS,
       options: { recursive: 'bool' },
-      run: async ({ args, options, signal }) => {
-        const cids = await resolveAll(node, args, signal)
-        for (const cid of cids) node.pins.remove(cid, options.bool('recursive', true))
-        return value({ Pins: cids.map(String) })
+      run: async (call) => {
+        const cids = await resolveAll(node, call)
+        for (const cid of cids) node.pins.remove(cid, call.options.bool('recursive', true))
+        return value({ Pins: cids.map(call.formatCid) })
       },
     },
     'pin/ls': {
       argument: { name: 'ipfs-path', count: 'any' },
-      options: { type: 'string', quiet: 'bool', name: 'string', stream: 'bool', names: 'bool' },
+      options: { type: 'string', name: 'string', stream: 'bool', names: 'bool' },
       run: (call) => listPins(node, call),
     },
     'repo/gc': {
-      options: { 'stream-errors': 'bool', quiet: 'bool', silent: 'bool' },
+      options: { 'stream-errors': 'bool', silent: 'bool' },
       run: ({ options, signal }) => values(collectGarbage(node, options.bool('silent', false), signal)),
     },
     // Kubo has no argument, and checks the blocks that are on the disk. This node also finds missing blocks.
@@ -57,14 +57,15 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
   }
 }
 
-async function addPins(node: IpfsNode, { args, options, signal }: Call): Promise<RpcResponse> {
+async function addPins(node: IpfsNode, call: Call): Promise<RpcResponse> {
+  const { options, signal } = call
   const isRecursive = options.bool('recursive', true)
   const name = options.string('name', '')
   const progress: PinProgress = { blocks: 0, bytes: 0 }
   const add = async (): Promise<unknown> => {
-    const cids = await resolveAll(node, args, signal)
+    const cids = await resolveAll(node, call)
     for (const cid of cids) await node.pins.add(cid, { isRecursive, name, signal, progress })
-    return { Pins: cids.map(String) }
+    return { Pins: cids.map(call.formatCid) }
   }
   return options.bool('progress', false) ? values(withProgress(add(), progress)) : value(await add())
 }
@@ -81,29 +82,30 @@ export async function* withProgress(adding: Promise<unknown>, progress: Readonly
 
 const TYPES = new Set(['direct', 'indirect', 'recursive', 'all'])
 
-async function listPins(node: IpfsNode, { args, options, signal }: Call): Promise<RpcResponse> {
+async function listPins(node: IpfsNode, call: Call): Promise<RpcResponse> {
+  const { args, options, formatCid, signal } = call
   const type = options.string('type', 'all')
   if (!TYPES.has(type)) throw new NodeError(`invalid type '${type}', must be one of {direct, indirect, recursive, all}`)
-  const found =
-    args.length > 0 ? pinsOf(node, args, type, signal) : allPins(node, type, options.string('name', ''), signal)
+  const found = args.length > 0 ? pinsOf(node, call, type) : allPins(node, type, options.string('name', ''), signal)
   const hasNames = options.bool('names', false) || options.string('name', '') !== ''
   if (options.bool('stream', false))
     return values(
       mapped(found, ({ cid, kind, name }) =>
-        hasNames && name !== '' ? { Cid: cid.toString(), Name: name, Type: kind } : { Cid: cid.toString(), Type: kind },
+        hasNames && name !== '' ? { Cid: formatCid(cid), Name: name, Type: kind } : { Cid: formatCid(cid), Type: kind },
       ),
     )
-  return { kind: 'json', pieces: keysOf(args.length > 0 ? await collect(found) : found, hasNames) }
+  return { kind: 'json', pieces: keysOf(args.length > 0 ? await collect(found) : found, hasNames, formatCid) }
 }
 
 /** All pins as one JSON object, written in pieces because they may not fit into memory. */
 async function* keysOf(
   pins: AsyncIterable<ListedPin> | Iterable<ListedPin>,
   hasNames: boolean,
+  formatCid: Call['formatCid'],
 ): AsyncGenerator<string> {
   let start = '{"Keys":{'
   for await (const { cid, kind, name } of pins) {
-    yield `${start}"${cid.toString()}":${JSON.stringify({ Type: kind, Name: hasNames ? name : '' })}`
+    yield `${start}"${formatCid(cid)}":${JSON.stringify({ Type: kind, Name: hasNames ? name : '' })}`
     start = ','
   }
   yield start === ',' ? '}}\n' : '{"Keys":{}}\n'
@@ -132,14 +134,9 @@ async function* allPins(
   for await (const cid of node.pins.indirect(signal)) yield { cid, kind: 'indirect', name: '' }
 }
 
-async function* pinsOf(
-  node: IpfsNode,
-  paths: readonly string[],
-  type: string,
-  signal: AbortSignal,
-): AsyncGenerator<ListedPin> {
-  const reader = new Reader(node, signal)
-  for (const path of paths) {
+async function* pinsOf(node: IpfsNode, call: Call, type: string): AsyncGenerator<ListedPin> {
+  const reader = readerOf(node, call)
+  for (const path of call.args) {
     const cid = await reader.resolve(path)
     const pin = node.pins.table.get(cid)
     const kind = pin?.isRecursive === true ? 'recursive' : 'direct'
@@ -160,8 +157,9 @@ async function* collectGarbage(node: IpfsNode, isSilent: boolean, signal: AbortS
 }
 
 /** Writes the same lines as Kubo. */
-async function* verify(node: IpfsNode, { args, options, signal }: Call): AsyncGenerator {
-  const only = await resolveAll(node, args, signal)
+async function* verify(node: IpfsNode, call: Call): AsyncGenerator {
+  const { options, signal } = call
+  const only = await resolveAll(node, call)
   const { table } = node.pins
   const damaged: { readonly Msg: string }[] = []
   let blocks = 0
@@ -183,7 +181,7 @@ async function* verify(node: IpfsNode, { args, options, signal }: Call): AsyncGe
   yield { Msg: 'verify complete' }
 }
 
-async function resolveAll(node: IpfsNode, paths: readonly string[], signal: AbortSignal): Promise<CID[]> {
-  const reader = new Reader(node, signal)
-  return await Promise.all(paths.map((path) => reader.resolve(path)))
+async function resolveAll(node: IpfsNode, call: Call): Promise<CID[]> {
+  const reader = readerOf(node, call)
+  return await Promise.all(call.args.map((path) => reader.resolve(path)))
 }
