@@ -42,7 +42,7 @@ describe('conditionsOf', () => {
       ['kubo', 'failed', 'Its IPFS node does not answer'],
       ['off', 'failed', 'No answer'],
       ['rotten', 'failed', '1 damaged copy'],
-      ['full', 'warning', 'The disk is almost full'],
+      ['full', 'warning', 'Disk almost full'],
       ['b2', 'running', 'All 2 pins'],
       ['b10', 'running', 'Running'],
       ['a', 'away', 'Away'],

@@ -25,10 +25,21 @@ interface Invited extends CreatedInvitation {
   readonly before: readonly PeerId[]
 }
 
-export function Invitations({ status }: { readonly status: ClusterStatus }): JSX.Element {
+export function InviteButton({ status }: { readonly status: ClusterStatus }): JSX.Element {
+  const [isInviting, setIsInviting] = useState(false)
+  return (
+    <>
+      <button type="button" class="button" disabled={blocked(status) !== null} onClick={() => setIsInviting(true)}>
+        <Plus /> Invite a machine
+      </button>
+      {isInviting && <InviteDialog status={status} onClose={() => setIsInviting(false)} />}
+    </>
+  )
+}
+
+export function OpenInvitations(): JSX.Element | null {
   const { session, notices } = useApp()
   const [open, setOpen] = useState<readonly OpenInvitation[]>([])
-  const [isInviting, setIsInviting] = useState(false)
   const refresh = usePolling(async (signal) => {
     const found = []
     for await (const invitation of session.client.invitations({ signal })) found.push(invitation)
@@ -41,36 +52,29 @@ export function Invitations({ status }: { readonly status: ClusterStatus }): JSX
     )
     refresh()
   }
+  if (open.length === 0) return null
   return (
-    <>
-      <button type="button" class="button" disabled={blocked(status) !== null} onClick={() => setIsInviting(true)}>
-        <Plus /> Invite a machine
-      </button>
-      {open.length > 0 && (
-        <ul class="invitations" aria-label="Open invitations">
-          {open.map((invitation) => (
-            <li key={invitation.id}>
-              <StateMark mark="waiting" size={18} />
-              <span>
-                Invitation for <b dir="auto">{guestOf(invitation)}</b>
-                {invitation.name !== PREPARED_INVITATION && `, until ${timeText(invitation.expireAtMs)}`}
-              </span>
-              {invitation.name !== PREPARED_INVITATION && (
-                <button
-                  type="button"
-                  class="link"
-                  aria-label={`Revoke the invitation for ${guestOf(invitation)}`}
-                  onClick={() => void revoke(invitation)}
-                >
-                  Revoke
-                </button>
-              )}
-            </li>
-          ))}
-        </ul>
-      )}
-      {isInviting && <InviteDialog status={status} onInvited={refresh} onClose={() => setIsInviting(false)} />}
-    </>
+    <ul class="invitations" aria-label="Open invitations">
+      {open.map((invitation) => (
+        <li key={invitation.id}>
+          <StateMark mark="waiting" size={18} />
+          <span>
+            Invitation for <b dir="auto">{guestOf(invitation)}</b>
+            {invitation.name !== PREPARED_INVITATION && `, until ${timeText(invitation.expireAtMs)}`}
+          </span>
+          {invitation.name !== PREPARED_INVITATION && (
+            <button
+              type="button"
+              class="link"
+              aria-label={`Revoke the invitation for ${guestOf(invitation)}`}
+              onClick={() => void revoke(invitation)}
+            >
+              Revoke
+            </button>
+          )}
+        </li>
+      ))}
+    </ul>
   )
 }
 
@@ -81,11 +85,10 @@ function guestOf({ name }: OpenInvitation): string {
 
 interface InviteProps {
   readonly status: ClusterStatus
-  readonly onInvited: () => void
   readonly onClose: () => void
 }
 
-function InviteDialog({ status, onInvited, onClose }: InviteProps): JSX.Element {
+function InviteDialog({ status, onClose }: InviteProps): JSX.Element {
   const { session } = useApp()
   const [invited, setInvited] = useState<Invited | null>(null)
   const run = async (field: (name: string) => string): Promise<void> => {
@@ -95,7 +98,6 @@ function InviteDialog({ status, onInvited, onClose }: InviteProps): JSX.Element 
     const expireAtMs = Date.now() + Number(field('validMs'))
     const created = await session.client.invite({ name, expireAtMs, mayBeAway: field('mayBeAway') !== '' })
     setInvited({ ...created, before: status.members.map(({ peerId }) => peerId) })
-    onInvited()
   }
   if (invited === null)
     return (
@@ -168,7 +170,8 @@ function JoinCommand({ invited, status }: { readonly invited: Invited; readonly 
         </p>
       )}
       <p class="form-state" role="status">
-        <StateMark mark="waiting" /> Waiting for {name} until {timeText(expireAtMs)}. You can close this.
+        <StateMark mark="waiting" /> Waiting for {name}. The command works until {timeText(expireAtMs)}, also if you
+        close this dialog.
       </p>
     </>
   )

@@ -35,12 +35,13 @@ const NODE_NAMES: Readonly<Record<NodeKind, string>> = {
 }
 
 /** All lengths are in units of the `viewBox`, about a pixel. The centre is at 0, 0. */
-const HALF_WIDTH = 220
-const RADIUS = 112
+const MIN_HALF_WIDTH = 200
 const MAX_NODE_RADIUS = 15
 /** More names overlap, unless they point away from the centre. */
 const MAX_LEVEL_NAMES = 12
 const MAX_NAME_CHARACTERS = 12
+/** The machines cover most of a shorter line. */
+const MIN_LINE_LENGTH = 80
 
 interface Props {
   readonly status: ClusterStatus
@@ -81,13 +82,17 @@ function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
   const members = byName(status.members)
   const count = members.length
   const isCrowded = count > MAX_LEVEL_NAMES
-  const radius = count > 32 ? 140 : RADIUS
-  const nodeRadius = Math.min(MAX_NODE_RADIUS, (2.4 * radius) / count)
+  const radius = isCrowded ? 140 : 112
+  const nodeRadius = Math.min(MAX_NODE_RADIUS, (2 * radius) / count)
+  const fontSize = Math.min(15, (5 * radius) / count)
+  const longestName = Math.min(MAX_NAME_CHARACTERS, Math.max(...members.map((member) => nameOf(member).length)))
+  const nameWidth = nodeRadius + 14 + 0.66 * fontSize * longestName
+  const halfWidth = Math.max(MIN_HALF_WIDTH, radius + nameWidth)
   // Two machines are side by side. Otherwise the first one is at the top.
   const angleOf = (at: number): number => (at / count) * 2 * Math.PI - (count === 2 ? Math.PI : Math.PI / 2)
   const points = new Map(members.map(({ peerId }, at) => [peerId, polar(angleOf(at), radius)]))
   const heights = [...points.values()].map(({ y }) => y)
-  const margin = isCrowded ? HALF_WIDTH - radius : 48
+  const margin = isCrowded ? nameWidth : 50
   const top = Math.min(...heights) - margin
   return (
     <svg
@@ -95,16 +100,17 @@ function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
       role="img"
       aria-label="The links between the machines"
       aria-describedby="link-sentences"
-      viewBox={`${-HALF_WIDTH} ${top} ${2 * HALF_WIDTH} ${Math.max(...heights) + margin - top}`}
-      style={{ '--direct-opacity': Math.min(1, 5 / count), '--direct-width': isCrowded ? 0.7 : 2 }}
-      font-size={Math.min(14, (5 * radius) / count)}
+      viewBox={`${-halfWidth} ${top} ${2 * halfWidth} ${Math.max(...heights) + margin - top}`}
+      style={{ '--direct-opacity': Math.min(1, 4 / count), '--direct-width': isCrowded ? 0.7 : 2 }}
+      font-size={fontSize}
     >
       {edges.map((edge) => {
         const [from, to] = edge.peerIds.map((peerId) => points.get(peerId))
         if (from === undefined || to === undefined) return null
         if (pointedAt !== null && !edge.peerIds.includes(pointedAt)) return null
         const relay = edge.relay === undefined ? undefined : points.get(edge.relay)
-        return <Line key={`${edge.kind} ${edge.peerIds.join()}`} kind={edge.kind} from={from} to={to} relay={relay} />
+        const line = { kind: edge.kind, from, to, control: controlOf(edge.kind, from, to, relay) }
+        return <Line key={`${edge.kind} ${edge.peerIds.join()}`} {...line} />
       })}
       {members.map((member, at) => {
         const kind = kinds.get(member.peerId) ?? 'voter'
@@ -129,15 +135,22 @@ interface LineProps {
   readonly kind: Edge['kind']
   readonly from: Point
   readonly to: Point
-  readonly relay?: Point | undefined
+  /** The control point of a quadratic Bézier curve. */
+  readonly control: Point
 }
 
 /** A relayed link bends towards its relay. An IPFS link bends a little, so that it does not hide the link of the same pair. */
-function Line({ kind, from, to, relay }: LineProps): JSX.Element {
+function controlOf(kind: Edge['kind'], from: Point, to: Point, relay: Point | undefined): Point {
   const middle = between(from, to, 0.5)
-  const side = Math.sign((to.y - from.y) * middle.x - (to.x - from.x) * middle.y) || 1
-  const beside = { x: middle.x - (side * (to.y - from.y)) / 5, y: middle.y + (side * (to.x - from.x)) / 5 }
-  const control = relay ?? (kind === 'ipfs' ? beside : middle)
+  const [width, height] = [to.x - from.x, to.y - from.y]
+  if (kind !== 'direct' && Math.hypot(width, height) < MIN_LINE_LENGTH) return between(middle, { x: 0, y: 0 }, 0.8)
+  if (kind !== 'ipfs') return relay ?? middle
+  const inwards = Math.sign(height * middle.x - width * middle.y) || 1
+  return { x: middle.x - (inwards * height) / 4, y: middle.y + (inwards * width) / 4 }
+}
+
+function Line({ kind, from, to, control }: LineProps): JSX.Element {
+  const middle = between(between(from, to, 0.5), control, 0.5)
   return (
     <g class={`edge edge-${kind}`}>
       <path d={`M${from.x} ${from.y}Q${control.x} ${control.y} ${to.x} ${to.y}`} />
@@ -174,7 +187,6 @@ interface NameProps {
 function Name({ name, angle, distance, isTurned }: NameProps): JSX.Element {
   const { x, y } = polar(angle, distance)
   const isLeft = x < -1
-  // Level names are above or below their machine, where long names have room.
   const isCentred = !isTurned && Math.abs(x) < 0.1 * distance
   const degrees = isTurned ? (angle * 180) / Math.PI + (isLeft ? 180 : 0) : 0
   return (
@@ -217,7 +229,7 @@ function Legend({ edgeKinds, nodeKinds }: LegendProps): JSX.Element {
       {present(EDGE_NAMES, edgeKinds).map((kind) => (
         <li key={kind}>
           <svg width="36" height="18">
-            <Line kind={kind} from={{ x: 2, y: 9 }} to={{ x: 34, y: 9 }} />
+            <Line kind={kind} from={{ x: 2, y: 9 }} to={{ x: 34, y: 9 }} control={{ x: 18, y: 9 }} />
           </svg>
           {EDGE_NAMES[kind]}
         </li>

@@ -9,7 +9,7 @@ import { usePolling } from '../parts/polling.ts'
 import { withCode } from '../parts/with-code.tsx'
 import { isAlmostFull } from '../summary.ts'
 import { type Condition, conditionsOf } from './conditions.ts'
-import { Invitations } from './invitations.tsx'
+import { InviteButton, OpenInvitations } from './invitations.tsx'
 import { LinkPicture } from './link-picture.tsx'
 
 export function Machines(): JSX.Element | null {
@@ -24,7 +24,7 @@ export function Machines(): JSX.Element | null {
       <section aria-label="Machines">
         <div class="view-top">
           <h2>{countText(conditions.length, 'machine')}</h2>
-          {session.isAdmin.value && <Invitations status={status} />}
+          {session.isAdmin.value && <InviteButton status={status} />}
         </div>
         <ul class="rows">
           {conditions.map((condition) => (
@@ -35,6 +35,7 @@ export function Machines(): JSX.Element | null {
             />
           ))}
         </ul>
+        {session.isAdmin.value && <OpenInvitations />}
       </section>
       {conditions.length > 1 && <LinkPicture status={status} conditions={conditions} />}
     </div>

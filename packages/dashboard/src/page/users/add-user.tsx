@@ -40,7 +40,7 @@ export function AddUser({ onClose }: { readonly onClose: () => void }): JSX.Elem
       </p>
       <Copyable noun="token" text={added.token} />
       <p class="soft">
-        With it, {added.user.name} signs in to this page on any machine whose API is open. The command{' '}
+        With it, {added.user.name} can sign in to this page from another computer, if the API is open to it. The command{' '}
         <code>pinset</code> takes it from <code>PINSET_TOKEN</code>.
       </p>
     </FormDialog>
