@@ -1,4 +1,4 @@
-import type { QuotaChange, StoredUser, UserChange } from '@pinset/interface'
+import type { DomainChange, QuotaChange, StoredUser, UserChange } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { userOf } from './fakes/samples.ts'
@@ -6,6 +6,10 @@ import { requestOf, TestCluster, type TestPeer, until } from './support/test-clu
 
 function adding(user: StoredUser, quota: QuotaChange = {}, expired: readonly string[] = []): UserChange {
   return { kind: 'add-user', user, quota, expired }
+}
+
+function publishing(domain: string): DomainChange {
+  return { kind: 'publish', domain: { domain, owner: '', name: 'site' }, replace: false }
 }
 
 function namesAt({ consensus }: TestPeer): string[] {
@@ -63,23 +67,31 @@ describe('the users of a cluster', () => {
     expect(await quotaOfAnna()).toEqual([null, 2 ** 50])
   })
 
-  it('come with a snapshot, and are there after a crash without a quorum', async ({ onTestFinished }) => {
+  it('and its domains come with a snapshot, and are there after a crash without a quorum', async ({
+    onTestFinished,
+  }) => {
     const cluster = await TestCluster.start(3, { limits: { compactAfterEntries: 30, trailingEntries: 5 } })
     onTestFinished(() => cluster.stop())
     const away = await cluster.follower()
     await away.consensus.logUserChange(adding(userOf('removed')))
+    await away.consensus.logDomainChange(publishing('removed.test'))
     await away.stop()
     const { consensus } = await cluster.leader()
     await consensus.logUserChange({ kind: 'rm-user', name: 'removed' })
+    await consensus.logDomainChange({ kind: 'unpublish', domain: 'removed.test' })
+    await consensus.logDomainChange(publishing('new.test'))
     const names = Array.from({ length: 80 }, (_, at) => `user ${at + 10}`)
     for (const name of names) await consensus.logUserChange(adding(userOf(name)))
     await away.start()
     await away.consensus.logUserChange({ kind: 'rm-user', name: names.pop() ?? '' })
     expect(namesAt(away)).toEqual(names)
     expect(away.consensus.users().withTokenId(userOf('removed').tokenHash)).toBeUndefined()
+    expect([...away.consensus.domains().keys()]).toEqual(['new.test'])
+    await away.consensus.logDomainChange(publishing('last.test'))
     for (const peer of [away, ...cluster.peers.filter((other) => other !== away)]) await peer.crash()
     await away.start()
     expect(namesAt(away)).toEqual(names)
+    expect([...away.consensus.domains().keys()]).toEqual(['last.test', 'new.test'])
   })
 
   it('are named with their changes of the pinset', async ({ onTestFinished }) => {

@@ -2,6 +2,7 @@
 import type { Row, StateMeta, StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
+import { domainRow } from '../../../packages/consensus/src/codec/domain-codec.ts'
 import { cidsOf, type Operation } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { membershipOf } from '../../../packages/consensus/src/codec/membership-codec.ts'
 import { decodePin, type OperationOutcome } from '../../../packages/consensus/src/codec/pin-codec.ts'
@@ -41,7 +42,8 @@ export function describeOutcome(outcome: OperationOutcome): string {
 function describeOperation(operation: Operation): string {
   const { kind, envelope } = operation
   const { peerId, storageId, serial } = envelope.requestId
-  return `${kind} ${cidsOf(operation).map(nameOfCid).join(' ')} by ${peerId}${storageId === 's1' ? '' : `@${storageId}`}/${serial}`
+  const what = kind === 'domain' ? operation.change.kind : cidsOf(operation).map(nameOfCid).join(' ')
+  return `${kind} ${what} by ${peerId}${storageId === 's1' ? '' : `@${storageId}`}/${serial}`
 }
 
 function describeApplied({ operation, outcome, revision, repeated }: AppliedOperation): string {
@@ -99,8 +101,11 @@ export function describeRow({ table, key, value }: Row): string {
       return `idempotency ${nameOfKey(key)} ${outcome.kind}@${revision} due=${describeTime(dueMs)}`
     }
     case 'user':
-    case 'domain':
-      return `${table} ${textOf(key)}`
+      return `user ${textOf(key)}`
+    case 'domain': {
+      const { owner, name } = domainRow.decode(value)
+      return `domain ${textOf(key)} serves ${owner}:${name}`
+    }
     case 'expiry':
       return describeExpiry(key, value)
   }

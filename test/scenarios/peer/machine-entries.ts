@@ -11,7 +11,7 @@ import {
 } from '../../../packages/consensus/src/codec/entry-codec.ts'
 import { parseIdempotencyKey, type RequestId } from '../../../packages/consensus/src/codec/fields.ts'
 import { encodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
-import { toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
+import { type PinsetRequest, toLoggedRequest } from '../../../packages/consensus/src/codec/pin-codec.ts'
 import { fingerprintOf } from '../../../packages/consensus/src/codec/rpc-messages.ts'
 import type { Command } from '../scenario-file.ts'
 import { cidOf, keyOf, ON_ALL_PEERS } from './names.ts'
@@ -79,27 +79,15 @@ export function membershipEntry(
  *
  * `owner=alice` names the owner, and `date=7` the creation time in Unix milliseconds. With both and the name, `unpin` removes only this request.
  * `new` always adds a request, and `name-since=3` only if nobody has written the name after this revision. `bytes=9` is the size.
+ *
+ * Also reads `publish HOST name=site owner=alice replace` and `unpublish HOST`.
  */
 export function readOperation(command: Command, timeMs: number): Operation {
-  const { verb } = command
-  if (verb !== 'pin' && verb !== 'unpin') throw command.mistake(`"${verb}" is no operation; pin or unpin is`)
-  const cid = cidOf(command.argument('CID'))
+  const request = readRequest(command)
   const version = command.integer('version') ?? 1
   const ifModifiedIndex = command.integer('if') ?? null
   const key = command.option('key')
-  const owner = command.option('owner')
   const isNew = command.flag('new')
-  const pin = toLoggedRequest({
-    ...ON_ALL_PEERS,
-    cid,
-    owner,
-    name: command.option('name') ?? '',
-    mode: command.option('mode') === 'direct' ? 'direct' : 'recursive',
-    createdMs: command.integer('date'),
-    bytes: command.integer('bytes'),
-  })
-  const removal = { cid, owner, requestId: pin.createdMs === 0 ? undefined : requestIdOf(pin) }
-  const request = verb === 'pin' ? ({ kind: 'pin', pin } as const) : ({ kind: 'unpin', removal } as const)
   const envelope: Envelope = {
     actor: '',
     isNew,
@@ -112,4 +100,28 @@ export function readOperation(command: Command, timeMs: number): Operation {
     ifNameUnchangedSince: command.integer('name-since') ?? null,
   }
   return { ...request, version, envelope }
+}
+
+function readRequest(command: Command): PinsetRequest {
+  const { verb } = command
+  const owner = command.option('owner')
+  const name = command.option('name') ?? ''
+  if (verb === 'unpublish') return { kind: 'domain', change: { kind: verb, domain: command.argument('HOST') } }
+  if (verb === 'publish') {
+    const domain = { domain: command.argument('HOST'), owner: owner ?? '', name }
+    return { kind: 'domain', change: { kind: verb, domain, replace: command.flag('replace') } }
+  }
+  if (verb !== 'pin' && verb !== 'unpin') throw command.mistake(`"${verb}" is no operation; pin or unpin is`)
+  const cid = cidOf(command.argument('CID'))
+  const pin = toLoggedRequest({
+    ...ON_ALL_PEERS,
+    cid,
+    owner,
+    name,
+    mode: command.option('mode') === 'direct' ? 'direct' : 'recursive',
+    createdMs: command.integer('date'),
+    bytes: command.integer('bytes'),
+  })
+  const removal = { cid, owner, requestId: pin.createdMs === 0 ? undefined : requestIdOf(pin) }
+  return verb === 'pin' ? { kind: 'pin', pin } : { kind: 'unpin', removal }
 }

@@ -2,7 +2,7 @@
  * Scenarios of the pinset machine: commands apply log entries, and print the outcomes and the state. They run the production code of `consensus` and
  * `storage`, with a disk in memory.
  *
- * - `members a b:learner c@s2`, `pin …`, `unpin …`, `noop`: applies an entry.
+ * - `members a b:learner c@s2`, `pin …`, `unpin …`, `publish …`, `unpublish …`, `noop`: applies an entry.
  * - `entry` with one operation per indented line: applies one entry with all of them.
  * - `keys 40 from=1`: applies an entry in which a pins x 40 times. The serials and idempotency keys begin with 1. Prints only the last operation.
  * - `together` with one of these commands per indented line: applies several entries in one write.
@@ -128,6 +128,8 @@ class MachineInterpreter implements Interpreter {
       }
       case 'pin':
       case 'unpin':
+      case 'publish':
+      case 'unpublish':
         return operationsEntry(place, [readOperation(command, place.timeMs)])
       default:
         throw command.mistake(`unknown command ${command.verb}`)

@@ -171,7 +171,7 @@ export class DiskControl {
     this.readFault = null
     const database = databaseOf(read)
     this.#world.count(`read failed, ${read.isOfSnapshot ? 'snapshot' : database}`)
-    // A start needs all of its reads. So does the switch to a received state, which reads its users.
+    // A start needs all of its reads. So does the switch to a received state, which reads its users and domains.
     const { isStarting, log, consensus } = this.#world.peer(this.#id)
     if (!read.isOfSnapshot || isStarting || log.base.index > (consensus?.status().appliedIndex ?? Infinity)) {
       this.unread[database] = true

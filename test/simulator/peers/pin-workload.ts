@@ -1,3 +1,5 @@
+import type { DomainChange } from '@pinset/interface'
+
 /** Requests that change the settings of the cluster or the allocated peers of many pins. */
 import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import type { Random } from '../random.ts'
@@ -11,6 +13,9 @@ export function startPinWorkload(world: World, calls: Calls): void {
     setReplication(world, calls, random),
   )
   world.rhythms.repeat('operation', 'change-users', workload.changeUsers, (random) => changeUsers(world, calls, random))
+  world.rhythms.repeat('operation', 'change-domains', workload.changeUsers, (random) =>
+    changeDomains(world, calls, random),
+  )
   world.rhythms.repeat('operation', 'rebalance', workload.rebalance, () => rebalance(world, calls))
 }
 
@@ -46,6 +51,21 @@ function changeUsers(world: World, calls: Calls, random: Random): string | null 
     ),
   )
   return `${isNew ? 'add' : 'remove'} ${name}, ${peer.name}`
+}
+
+/** Several peers publish different names under the same domains. */
+function changeDomains(world: World, calls: Calls, random: Random): string | null {
+  const peer = anyPeer(world, random)
+  if (peer === null) return null
+  const domain = { domain: random.pick(['a.test', 'b.test']), owner: '', name: random.pick(['site', 'blog']) }
+  const change: DomainChange = random.chance(0.7)
+    ? { kind: 'publish', domain, replace: random.chance(0.3) }
+    : { kind: 'unpublish', domain: domain.domain }
+  calls.watch(
+    `${change.kind} at ${peer.name}`,
+    peer.ask((consensus) => consensus.logDomainChange(change)),
+  )
+  return `${change.kind} ${domain.domain}, ${peer.name}`
 }
 
 function rebalance(world: World, calls: Calls): string | null {

@@ -199,6 +199,8 @@ export class PinsetModel {
       case 'update-many':
         for (const update of operation.updates.filter(isUnchanged)) this.#update(operation, update)
         return
+      case 'domain':
+        return
       case 'user':
         if (operation.change.kind === 'set-quota') this.#setQuota(operation.change.owner, operation.change.quota)
     }

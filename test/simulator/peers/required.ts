@@ -25,6 +25,7 @@ export const required: readonly string[] = [
   ...[
     'add-peer',
     'change-users',
+    'change-domains',
     'change-vote',
     'client',
     'contend',
@@ -115,6 +116,8 @@ export const required: readonly string[] = [
   'set-replication: answered',
   'add-user: answered',
   'rm-user: answered',
+  'publish: answered',
+  'unpublish: answered',
   'remove-peer: answered',
   'remove-peer, leader',
   'transfer: answered',

@@ -82,7 +82,7 @@ export interface WorkloadOptions {
   readonly placed: number
   readonly expiring: number
   readonly setReplication: number
-  /** Adds and removes users. */
+  /** Adds and removes users, and domains. */
   readonly changeUsers: number
   readonly rebalance: number
 }

@@ -25,8 +25,12 @@ export function parseDomain(text: string): string {
     throw refusal('it is an IP address; to try a site without DNS, use a name such as site.localhost')
   const labels = domain.split('.')
   if (labels[0] === '*') throw refusal('Pinset has no wildcards; publish the name under each host name')
-  // `domainToASCII` decodes percent signs, and ignores what follows a backslash.
-  if (/[%\\]/u.test(host) || domain.length > DOMAIN_LIMITS.maxDomainBytes || !labels.every((each) => LABEL.test(each)))
+  // `domainToASCII` also accepts percent signs, backslashes and tabs.
+  if (
+    /[%\\\s]/u.test(host) ||
+    domain.length > DOMAIN_LIMITS.maxDomainBytes ||
+    !labels.every((each) => LABEL.test(each))
+  )
     throw refusal(`${EXAMPLE}, with letters, digits and hyphens`)
   if (withoutPort !== text) throw refusal(`give only the host name, ${domain}`)
   if (domain === 'localhost') throw refusal('it is the address of the gateway; use a name such as site.localhost')

@@ -1,0 +1,169 @@
+/** `test/end-to-end/domains.test.ts` has real peers. */
+import type { PeerId, Pin, Rpc, StoredRequest } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { hostToDomain, parseDomain } from '../src/domains/host-name.ts'
+import { ServedVersions } from '../src/domains/served-versions.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
+
+describe('parseDomain', () => {
+  it.each([
+    ['WWW.Example.ORG.', 'www.example.org'],
+    ['bücher.example', 'xn--bcher-kva.example'],
+    ['site.localhost', 'site.localhost'],
+    ['intranet', 'intranet'],
+    ['ipfs.example.org', 'ipfs.example.org'],
+    ['docs.ipfs', 'docs.ipfs'],
+  ])('reads %s as %s, which is what a browser sends', (text, domain) => {
+    expect(parseDomain(text)).toBe(domain)
+    expect(hostToDomain(new URL(`http://${text}:9098`).host)).toBe(domain)
+  })
+
+  it.each([
+    ['https://Example.org/index.html', /only the host name, example\.org$/u],
+    ['example.org:8080', /only the host name, example\.org$/u],
+    ['https://me:secret@example.org', /^a domain has no "@"/u],
+    ['10.0.0.1', /IP address/u],
+    ['10.1', /IP address/u],
+    ['::1', /IP address/u],
+    ['[::1]:80', /IP address/u],
+    ['*.example.org', /no wildcards/u],
+    ['localhost', /site\.localhost/u],
+    ['site.ipfs.example.org', /for CIDs/u],
+    ...['', 'a..b', 'a b', 'a_b', '-a.org', 'a%2eb', 'a\\b', 'a\tb', `${'a'.repeat(64)}.org`, 'a.'.repeat(128)].map(
+      (text) => [text, /letters, digits and hyphens/u] as const,
+    ),
+  ])('refuses %j', (text, reason) => {
+    expect(() => parseDomain(text)).toThrow(reason)
+  })
+})
+
+const idOf = (name: string): PeerId => memberOf(name).peerId
+
+/** The name `site` on the peer `a` of the cluster `a b c`. The content of version N is `vN`. */
+class Site {
+  readonly consensus = new FakeConsensus()
+  /** Such as `b v2`: the peer has verified this content. */
+  readonly copies = new Set<string>()
+  readonly unreachable = new Set<string>()
+  /** These members are reachable, but their calls fail. */
+  readonly failing = new Set<string>()
+  readonly #served: ServedVersions
+  calls = 0
+
+  constructor() {
+    const { consensus } = this
+    consensus.members.push(...['a', 'b', 'c'].map((name) => memberOf(name)))
+    const status = consensus.status.bind(consensus)
+    consensus.status = () => ({
+      ...status(),
+      peerId: idOf('a'),
+      members: status().members.map((each) => ({ ...each, reachable: !this.unreachable.has(each.name) })),
+    })
+    const call = (peerId: PeerId, _method: unknown, cids: readonly CID[]): Promise<unknown> =>
+      this.#complete(peerId.slice(-1), cids)
+    const tracker = { complete: (cids: readonly CID[]) => this.#complete('a', cids) }
+    this.#served = new ServedVersions({ consensus, tracker, rpc: { call: call as Rpc['call'] } })
+    this.#served.followPinset()
+  }
+
+  /** @param allocated - such as `ab`. @param holders - the peers that have the content. */
+  add(version: number, allocated: string, holders: string, more: Partial<Pin & StoredRequest> = {}): void {
+    const allocations = Array.from(allocated, idOf)
+    const factors = { replicationFactorMin: allocated.length, replicationFactorMax: allocated.length }
+    const pin = pinOf(`v${version}`, { name: 'site', timestampMs: version, allocations, ...factors, ...more })
+    for (const holder of holders) this.copies.add(`${holder} v${version}`)
+    this.consensus.put(pin, { requests: [{ ...requestOf(pin), version, ...more }] })
+  }
+
+  /** The served version, or 0, and the problem. @param afterMs - the time that passes first. */
+  async visit(afterMs = 0): Promise<string> {
+    vi.advanceTimersByTime(afterMs)
+    const { served, problem } = await this.#served.choose({ owner: '', name: 'site' })
+    return `${served?.version ?? 0} ${problem}`.trim()
+  }
+
+  async #complete(peer: string, cids: readonly CID[]): Promise<readonly CID[]> {
+    this.calls += 1
+    if (this.failing.has(peer) || this.unreachable.has(peer)) throw new Error(`${peer} does not respond`)
+    const held = [...this.copies].flatMap((copy) => (copy.startsWith(peer) ? cidOf(copy.slice(2)) : []))
+    return cids.filter((cid) => held.some((each) => each.equals(cid)))
+  }
+}
+
+describe('the version that a peer serves', () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['Date', 'performance'] }))
+  afterEach(() => void vi.useRealTimers())
+  const WAITS = '1 version 2 does not have enough verified copies yet'
+
+  it.each([
+    ['ab', 'a'],
+    ['bc', 'c'],
+    ['abc', 'c'],
+  ])('is the old one while only the uploader has the new one, allocated to %s', async (allocated, second) => {
+    const site = new Site()
+    site.add(1, allocated, allocated)
+    site.add(2, allocated, 'b')
+    expect(await site.visit()).toBe(WAITS)
+    site.copies.add(`${second} v2`)
+    expect(await site.visit(100)).toBe('2')
+  })
+
+  it('is the new one with a single copy if retention has removed the old one', async () => {
+    const site = new Site()
+    site.add(2, 'ab', '')
+    expect(await site.visit()).toMatch(/^0 version 2 does not have/u)
+    site.copies.add('b v2')
+    expect(await site.visit(100)).toBe('2')
+  })
+
+  it('stays while a holder is slow, lost or replaced, and goes back when no holder is left', async () => {
+    const site = new Site()
+    site.add(1, 'ab', 'ab')
+    site.add(2, 'bc', 'bc')
+    expect(await site.visit()).toBe('2')
+    site.failing.add('b').add('c')
+    expect(await site.visit(1000)).toBe('2')
+    site.failing.clear()
+    site.unreachable.add('b')
+    expect(await site.visit(1000)).toBe('2')
+    site.add(2, 'ac', '')
+    expect(await site.visit()).toBe('2')
+    site.unreachable.add('c')
+    expect(await site.visit(1000)).toBe(WAITS)
+  })
+
+  it('is never partial, direct or expired, and no older version replaces a private one', async () => {
+    const site = new Site()
+    site.add(1, 'a', 'a')
+    site.add(2, 'a', 'a', { expireAtMs: Date.now() + 10 })
+    expect(await site.visit(9)).toBe('2')
+    expect(await site.visit(1)).toMatch(/^1 version 2 has expired/u)
+    site.add(3, 'a', 'a', { isPartial: true })
+    expect(await site.visit()).toMatch(/^1 version 3 lacks files/u)
+    site.add(4, 'a', 'a', { mode: 'direct' })
+    expect(await site.visit()).toMatch(/^1 version 4 has only its first block/u)
+    site.add(5, 'a', 'a', { visibility: 'private' })
+    expect(await site.visit()).toMatch(/^0 version 5 is private/u)
+  })
+
+  it('is chosen once for many visitors, and again after a change during the choice, or a snapshot', async () => {
+    const site = new Site()
+    site.add(1, 'a', 'a')
+    await Promise.all(Array.from({ length: 50 }, () => site.visit()))
+    site.consensus.put(pinOf('other', { name: 'other' }))
+    expect([await site.visit(999), site.calls, site.consensus.viewsOpened]).toEqual(['1', 1, 1])
+
+    const running = site.visit(1)
+    site.add(1, 'a', 'a', { visibility: 'private' })
+    await running
+    expect(await site.visit()).toMatch(/^0 version 1 is private/u)
+
+    site.consensus.removeSilently(cidOf('v1'))
+    site.consensus.emit('snapshot:install', { revision: 9 })
+    expect(await site.visit()).toMatch(/^0 the name has no version/u)
+    expect(site.consensus.openViews).toBe(0)
+  })
+})
