@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { bytesOf, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { bytesOf, cidOf, must, TestCluster, type TestPeer, until } from './harness.ts'
 
 const clientOf = ({ directory, runFile }: TestPeer): PinsetClient =>
   createClient({ url: runFile.api, token: readFileSync(join(directory, 'local.token'), 'utf8').trim() })
@@ -38,7 +38,7 @@ describe('domains on three peers', () => {
   /** Adds a version whose home page has this text, and waits for both copies. */
   async function deploy(peer: TestPeer, name: string, page: string, more: object = {}): Promise<void> {
     const files = [{ path: 'dist/index.html', content: page }]
-    const [root] = await clientOf(peer).add(files, { pin: { name, ...more } })
+    const root = (await clientOf(peer).add(files, { pin: { name, ...more } })).at(-1)
     await until(`two peers have ${page}`, async () => {
       const statuses = Object.values(await peer.statuses(String(root?.cid)))
       return statuses.filter((status) => status === 'pinned').length >= 2
@@ -77,7 +77,7 @@ describe('domains on three peers', () => {
     expect(await said('rollback', 'blog')).toContain('serve blog@3')
     expect(await said('pin', 'set', '--private', 'blog')).toContain('serve nothing, because version 3 is private')
     expect(await said('rm', 'blog@3')).toContain('serve blog@2')
-    expect(await peer.must('complete', '--', 'unpublish', 'b')).toBe('blog.test\tblog\n')
+    expect(await must(['complete', '--', '--data', peer.directory, 'unpublish', 'b'])).toBe('blog.test\tblog\n')
 
     const { token } = await clientOf(peer).addUser({ name: 'alice', scope: 'pin' })
     const alice = createClient({ url: peer.runFile.api, token })
@@ -100,7 +100,7 @@ describe('domains on three peers', () => {
     expect(await said('unpublish', 'blog.test')).toContain('`pinset pin set --private --all --owner alice blog`')
     expect(await visit(peer, 'blog.test')).toBeNull()
     expect(await said('unpublish', 'blog.test')).toMatch(/^2 .*is not published/u)
-    expect(peer.log).toMatch(/A user asked for a change.*\/domains\/blog\.test/u)
+    expect(peer.log).toMatch(/"DELETE","path":"\/domains\/blog\.test".*A user asked for a change/u)
   })
 
   it('every peer serves what a list of versions says, and the asked peer does so at once', async () => {
