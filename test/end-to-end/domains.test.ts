@@ -200,6 +200,18 @@ describe('domains on three peers', () => {
     expect(await Promise.all(visitors)).toEqual([['ok'], ['ok'], ['ok']])
   })
 
+  it('a peer that was off never serves what was hidden meanwhile', async () => {
+    const [peer, away] = cluster.peers as [TestPeer, TestPeer]
+    await deploy(peer, 'news', 'wrong', { userAllocations: [away.runFile.peerId] })
+    await clientOf(peer).publish('news', { domain: 'news.test' })
+    await allServe([away], 'news.test', 'wrong')
+    await away.stop()
+    await peer.must('pin', 'set', '--private', 'news')
+    await away.start()
+    expect(await visit(away, 'news.test')).toBeNull()
+    await cluster.allVoters(3)
+  })
+
   it('a site outlives its uploader, the quorum, a crash and a recovery', async () => {
     const [uploader, holder, other] = cluster.peers as [TestPeer, TestPeer, TestPeer]
     const userAllocations = [uploader, holder].map(({ runFile }) => runFile.peerId)

@@ -1,5 +1,5 @@
 /** The HTTP side of the public gateway. `test/end-to-end/public-gateway.test.ts` shows which content is public. */
-import { IpfsError, NoLeaderError, silentLogger } from '@pinset/interface'
+import { IpfsError, NoLeaderError, NotFoundError, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -112,5 +112,19 @@ describe('createGateway()', () => {
     const [response] = (await waiting) as [IncomingMessage]
     await once(response.resume(), 'end')
     expect((await send(large)).status).toBe(200)
+  })
+
+  it('serves the next version of a site if retention removes the old one during a request', async () => {
+    await using gateway = await startGateway()
+    const { cluster, url, add, publish } = gateway
+    const [old, next] = [await add(Buffer.from('old')), await add(Buffer.from('next'))]
+    publish('www.example', old)
+    const open = cluster.content.open.bind(cluster.content)
+    cluster.content.open = async (root, options) => {
+      publish('www.example', next)
+      if (root.equals(old)) throw new NotFoundError('no public pin contains this CID')
+      return await open(root, options)
+    }
+    expect((await send(url, { headers: { host: 'www.example' } })).text).toBe('next')
   })
 })

@@ -46,7 +46,7 @@ export interface Domains {
   find(host: string): Domain | undefined
   /**
    * The version that this peer serves: the newest one that is complete, has not expired, and has a verified copy.
-   * The result includes every change that this peer has applied. Most calls read only memory.
+   * The result includes every change that this peer has applied. Most calls read only memory. After the start of the peer, it waits up to five seconds until the peer has caught up.
    *
    * @param host - as for `find`.
    * @returns undefined if the host is not published, if there is no such version, or if that version is private.

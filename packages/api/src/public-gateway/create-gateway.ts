@@ -4,8 +4,17 @@
  * Its connections and requests have their own limits, so visitors cannot use up those of the API.
  */
 import { bytes, get } from '@pinset/endpoints'
-import { type Domains, InvalidRequestError, type IpfsContent, type Logger, NotFoundError } from '@pinset/interface'
+import {
+  type DagReader,
+  type Domains,
+  type OpenOptions,
+  InvalidRequestError,
+  type IpfsContent,
+  type Logger,
+  NotFoundError,
+} from '@pinset/interface'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
+import type { CID } from 'multiformats/cid'
 
 import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
@@ -29,8 +38,10 @@ import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 
 export interface GatewayComponents extends Omit<ApiComponents, 'cluster'> {
-  /** Must refuse all content that is not public, always with the same `NotFoundError`. */
-  readonly content: Pick<IpfsContent, 'open'>
+  /** Must refuse all content that is not public, always with the same `NotFoundError`. `isSite`: the root is from `domains.resolve`. */
+  readonly content: {
+    open(root: CID, options?: OpenOptions & { readonly isSite?: boolean }): Promise<DagReader>
+  }
   readonly domains: Pick<Domains, 'find' | 'resolve'>
 }
 
@@ -118,9 +129,19 @@ async function respond(
     const target = locate(raw, subdomainHosts)
     return 'origin' in target ? await serve(request, target, content, PUBLIC) : target
   }
-  const served = await domains.resolve(host, { signal })
-  if (served === undefined) throw new NotFoundError('nothing is published at this address')
-  return await serve(request, siteTarget(served.cid, raw.url), content, PUBLIC)
+  const site: Pick<IpfsContent, 'open'> = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
+  for (let served = await domains.resolve(host, { signal }); served !== undefined;) {
+    const { cid } = served
+    try {
+      return await serve(request, siteTarget(cid, raw.url), site, PUBLIC)
+    } catch (error) {
+      if (!(error instanceof NotFoundError)) throw error
+      // Retention may have removed this version during the request.
+      served = await domains.resolve(host, { signal })
+      if (served?.cid.equals(cid) === true) throw error
+    }
+  }
+  throw new NotFoundError('nothing is published at this address')
 }
 
 /** The status and the message for a visitor. Messages of the peer may name members, files and commands, so only those about the request pass. */

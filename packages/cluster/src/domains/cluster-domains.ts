@@ -37,6 +37,7 @@ export function clusterDomains(components: DomainsComponents): Domains {
     find,
     status,
     async resolve(host, options) {
+      await served.started
       const domain = find(host)
       return (domain && (await status(domain, options)).served) ?? undefined
     },

@@ -22,11 +22,13 @@ import type { PinTracker } from '../tracker/pin-tracker.ts'
 const CACHED_MS = { newest: 1_000, waiting: 100 }
 /** Visitors wait for the responses of the members. */
 const MEMBER_WAIT_MS = 2_000
+/** After its start, a peer waits this long for a quorum. Then it serves what it knows. */
+const CATCH_UP_WAIT_MS = 5_000
 /** Without a copy of its own, a peer waits for this many. `pinset add` waits for the same number. */
 const SAFE_COPIES = 2
 
 export interface ServedVersionsComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'state' | 'status'>
+  readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state' | 'status'>
   readonly tracker: Pick<PinTracker, 'complete'>
   readonly rpc: Pick<Rpc, 'call'>
 }
@@ -51,14 +53,22 @@ export function isWhole({ isPartial, mode }: ListedRequest): boolean {
 export class ServedVersions {
   readonly #components: ServedVersionsComponents
   readonly #names = new Map<string, CachedName>()
+  #started = Promise.resolve()
 
   constructor(components: ServedVersionsComponents) {
     this.#components = components
   }
 
+  /** Resolves when this peer has caught up after its start, or has given up waiting for that. */
+  get started(): Promise<void> {
+    return this.#started
+  }
+
   /** Call this before the first `choose`. @returns a function that stops following. */
   followPinset(): () => void {
-    const { events } = this.#components.consensus
+    const { consensus } = this.#components
+    const { events } = consensus
+    this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})
     const ends = [
       events.on('pin:apply', ({ changes }) => {
         if (this.#names.size === 0) return

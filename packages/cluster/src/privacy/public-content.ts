@@ -82,8 +82,9 @@ export class PublicContent implements Startable {
    *
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin may have become private.
+   * @param options.isSite - also before this peer has caught up. `Domains.resolve` has waited for that as long as it could.
    */
-  async open(root: CID, options: OpenOptions = {}): Promise<DagReader> {
+  async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
     let cache = this.#cache
     let mode = await this.#modeOf(root, options)
     const reader = await this.#components.content.open(root, options)
@@ -101,8 +102,9 @@ export class PublicContent implements Startable {
     }
   }
 
-  async #modeOf(cid: CID, { signal }: AbortOptions): Promise<Pin['mode']> {
-    if (!this.#hasCaughtUp || this.#isAbsent) throw new NoLeaderError('this peer is not up to date; use another peer')
+  async #modeOf(cid: CID, { signal, isSite }: AbortOptions & { readonly isSite?: boolean }): Promise<Pin['mode']> {
+    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent)
+      throw new NoLeaderError('this peer is not up to date; use another peer')
     const cache = this.#cache
     const key = cidKey(cid)
     const cached = key === PROBE ? 'direct' : cache.get(key)

@@ -48,7 +48,8 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     ),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
-    rpc.handle(COMPLETE, (cids) => tracker.complete(cids)),
+    // Nobody can read the copies of a node that does not work.
+    rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
     rpc.handle(RECOVER, async (cid) => {
       await tracker.recover(cid)
       return null

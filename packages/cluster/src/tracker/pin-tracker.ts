@@ -251,7 +251,6 @@ export class PinTracker implements Startable {
 
   /** The CIDs whose whole content this peer has verified. Unlike the status `pinned`, this stays true while a pin gets new requests. */
   async complete(cids: readonly CID[]): Promise<readonly CID[]> {
-    if (this.#components.watch.error !== null) return []
     const tracked = await this.#jobs.store.find(cids)
     return cids.filter((_, at) => tracked[at]?.copy?.isDirect === false)
   }
