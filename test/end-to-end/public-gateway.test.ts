@@ -10,11 +10,16 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { hasTools } from '../tools.ts'
 import { callIpfsNode, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { startNginx } from './nginx.ts'
+import { blocksOf } from './pages.ts'
 
 const CODECS = { raw: 0x55, dagPb: 0x70, dagJson: 0x01_29 }
 
 interface Visit {
+  /** Of a proxy. */
+  readonly socketPath?: string
   readonly method?: string
   readonly headers?: Record<string, string>
 }
@@ -194,5 +199,35 @@ describe('the public gateway of a cluster (N=3)', () => {
       return response.status !== 503 && response.status
     })
     expect(status).toBe(404)
+  })
+})
+
+describe.skipIf(!hasTools('nginx'))('the public gateway behind the nginx of the guide', () => {
+  it('keeps host names apart in the cache, and shows a rollback at once', async () => {
+    await using cluster = await TestCluster.of(1)
+    const peer = cluster.peer(1)
+    const location = blocksOf('docs/guide/publish.md').find(({ language }) => language === 'nginx')?.text ?? ''
+    const server = location.replace('http://127.0.0.1:9098', peer.runFile.gateway ?? '')
+    await using nginx = await startNginx(cluster.directoryOf('nginx'), server)
+    const pageAt = async (host: string, headers = {}): Promise<string> =>
+      (await visit(peer, '/', { socketPath: nginx.socket, headers: { host, ...headers } })).body
+    const site = cluster.directoryOf('site')
+    mkdirSync(site)
+    const hosts: string[] = []
+    for (const page of ['one', 'two']) {
+      writeFileSync(join(site, 'index.html'), page)
+      const cid = await peer.must('add', '-Q', site, '--public', '--wait', '--cid-version', '1')
+      hosts.push(`${cid.trim()}.ipfs.localhost`)
+    }
+    const [first = '', second = ''] = hosts
+    await peer.must('publish', 'site', '--domain', 'www.example')
+
+    expect([await pageAt(first, { 'x-forwarded-host': second }), await pageAt(second)]).toEqual(['one', 'two'])
+    expect(await pageAt('www.example', { 'x-forwarded-host': first })).toBe('two')
+    await peer.must('rollback', 'site')
+    expect(await pageAt('www.example')).toBe('one')
+    await peer.must('pin', 'set', '--private', '--all', 'site')
+    expect(await pageAt('www.example')).toMatch(/^404/u)
+    expect(await pageAt(second), 'from the cache').toBe('two')
   })
 })
