@@ -54,6 +54,15 @@ describe('PublicContent', () => {
     await expect(content.open(ROOT)).rejects.toMatchObject(REFUSED)
   })
 
+  it('serves no site if the peer was removed before its start', async () => {
+    const consensus = new FakeConsensus()
+    const status = consensus.status()
+    consensus.status = () => ({ ...status, relation: 'removed' })
+    consensus.put(PUBLIC)
+    const { content } = await start(consensus)
+    await expect(content.open(ROOT, { isSite: true })).rejects.toMatchObject(UNAVAILABLE)
+  })
+
   it('serves nothing before the peer has caught up, and nothing after its removal', async () => {
     const consensus = new FakeConsensus()
     const caughtUp = Promise.withResolvers<void>()

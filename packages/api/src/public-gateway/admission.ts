@@ -19,10 +19,9 @@ export function withAdmission(handler: RequestListener): RequestListener {
   }
   const nextTurn = (): void => {
     begun = 0
-    while (begun < MAX_REQUESTS_PER_TURN) {
-      const next = queue.shift()
-      if (next === undefined) return
+    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
       begin(...next)
+      if (begun === MAX_REQUESTS_PER_TURN) return
     }
   }
   return (request, response) => {

@@ -6,6 +6,7 @@
  */
 import {
   type AbortOptions,
+  type ClusterStatus,
   type Consensus,
   type DagReader,
   type IpfsAccess,
@@ -25,7 +26,7 @@ import { cidKey } from '../cid-key.ts'
 import { versionsOf } from './private-content.ts'
 
 export interface PublicContentComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'status'>
   readonly access: Pick<IpfsAccess, 'publicPins'>
   readonly content: Pick<IpfsContent, 'open'>
 }
@@ -56,16 +57,18 @@ export class PublicContent implements Startable {
   async start(): Promise<void> {
     const { consensus } = this.#components
     const invalidate = (): void => void (this.#cache = new Map())
+    const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
+      this.#isAbsent = relation === 'removed' || isLeftBehind
+      if (this.#isAbsent) invalidate()
+    }
     this.#ends.push(
       consensus.events.on('pin:apply', ({ changes }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
       }),
       consensus.events.on('snapshot:install', invalidate),
-      consensus.events.on('status:change', (status) => {
-        this.#isAbsent = status.relation === 'removed' || status.isLeftBehind
-        if (this.#isAbsent) invalidate()
-      }),
+      consensus.events.on('status:change', onStatus),
     )
+    onStatus(consensus.status())
     this.#catchingUp = inBackground(async (signal) => {
       await consensus.ready({ signal })
       this.#hasCaughtUp = true
