@@ -176,7 +176,7 @@ describe.skipIf(EXECUTABLE === null)(
 
     it('shows that another machine leads after the leader was killed, and that the old one is back', async () => {
       const leader = await cluster.leader()
-      const machine = (name: string) => page.getByRole('listitem').filter({ has: page.getByRole('heading', { name }) })
+      const machine = (name: string) => page.getByRole('list', { name: 'Machines' }).getByRole('link', { name })
       await machine(leader.name).getByText('Leader').waitFor()
       await leader.kill()
       await heading(`${leader.name} has not answered since`).waitFor()

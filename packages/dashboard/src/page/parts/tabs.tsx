@@ -3,6 +3,7 @@ import { signal } from '@preact/signals'
 import type { JSX } from 'preact'
 
 import { useApp } from '../app.ts'
+import { conditionsOf } from '../machines/conditions.ts'
 
 const TITLES = { files: 'Files', machines: 'Machines', users: 'Users' } as const
 
@@ -30,8 +31,24 @@ export function Tabs(): JSX.Element {
       {tabs.map((tab) => (
         <a key={tab} href={tab === 'files' ? '#' : `#${tab}`} aria-current={tab === current ? 'page' : undefined}>
           {TITLES[tab]}
+          {tab === 'machines' && <FailedCount />}
         </a>
       ))}
     </nav>
+  )
+}
+
+/** The page of a name shows nothing else about the machines. */
+function FailedCount(): JSX.Element | null {
+  const { cluster } = useApp()
+  const status = cluster.status.value
+  const conditions = status === null ? [] : conditionsOf({ status, peers: cluster.peers.value })
+  const failed = conditions.filter(({ level }) => level === 'failed').length
+  if (failed === 0) return null
+  return (
+    <span class="failed-count">
+      {' '}
+      {failed} <span class="hidden">failed</span>
+    </span>
   )
 }
