@@ -31,6 +31,8 @@ const [office] = await Promise.all(
   ['office', 'attic'].map((name) => cluster.add(['--name', name, '--join', invitation])),
 )
 await cluster.allVoters(3)
+const { id } = JSON.parse(await nas.must('invitations', '--json')) as { readonly id: string }
+await nas.must('invitations', 'rm', id)
 for (const { name, versions, bytes } of NAMES) {
   const path = join(cluster.directory, name)
   const isFile = name.includes('.')
@@ -72,7 +74,7 @@ try {
     .getByText(/^\d\d\.\d MB used/u)
     .nth(2)
     .waitFor()
-  await page.setViewportSize({ width: 1040, height: 575 })
+  await page.setViewportSize({ width: 1040, height: 565 })
   await office?.kill()
   await page.locator('.graph .edge-down').nth(1).waitFor({ state: 'attached' })
   await take('office has not answered since', 'one-machine-is-off.png', 'css')

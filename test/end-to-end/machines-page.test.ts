@@ -65,6 +65,7 @@ describe.skipIf(EXECUTABLE === null || !hasTools('nginx'))('machines and users o
   it('uploads, follows events and signs links below a path, also without the last slash', async () => {
     await page.goto(PAGE_URL.slice(0, -1))
     await heading('This machine is ready').waitFor()
+    expect(page.url()).toBe(PAGE_URL)
     // The default limit of nginx is 1 MB.
     const film = { name: 'film', mimeType: 'video/mp4', buffer: Buffer.from(bytesOf('film', 2_000_000)) }
     const cat = { name: 'cat.txt', mimeType: 'text/plain', buffer: Buffer.from('miaow') }

@@ -156,11 +156,10 @@ function DropArea(): JSX.Element | null {
     const drop = (event: DragEvent): void => {
       event.preventDefault()
       setIsOver(false)
-      if (event.dataTransfer !== null && session.mayPin.value)
-        void chosenFromDrop(droppedItems(event.dataTransfer)).then((chosen) => {
-          showFiles()
-          uploads.add(chosen)
-        })
+      if (event.dataTransfer === null || !session.mayPin.value) return
+      const items = droppedItems(event.dataTransfer)
+      if (items.length > 0) showFiles()
+      void chosenFromDrop(items).then((chosen) => uploads.add(chosen))
     }
     addEventListener('dragover', over)
     addEventListener('dragleave', leave)
