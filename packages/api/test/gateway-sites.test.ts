@@ -34,7 +34,7 @@ const components: Parameters<typeof createGateway>[0] = {
     },
   },
   domains: {
-    find: (host) => (host === 'shop.example' ? ({ domain: host, owner: '', name: 'shop' } as never) : undefined),
+    find: (host) => (host === 'shop.example' ? { domain: host, owner: '', name: 'shop' } : undefined),
     resolve: async () => ({ cid: published, version: 1 }),
   },
 }

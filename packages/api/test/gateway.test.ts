@@ -193,6 +193,7 @@ describe('GET /ipfs: files and web pages', () => {
       status: 404,
       text: expect.stringMatching(/^404: there is nothing at this path/u) as string,
     })
+    expect(await get(`${root}/nothing?format=car`)).toMatchObject({ status: 404 })
     expect(json(await get('nonsense'))).toMatchObject({ code: 400 })
     for (const name of ['..%2fholiday', '%ff', '%00'])
       expect(await get(`${root}/site/${name}`)).toMatchObject({ status: 400 })

@@ -71,7 +71,7 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   }
   const rest = rows.length > MAX_ROWS ? '<p>Download the block to see its other fields.</p>' : ''
   return Buffer.from(
-    `${heading(`${codec?.name.toUpperCase()} block, ${bytesText(block.length)}`, target)}` +
+    heading(`${codec?.name.toUpperCase()} block, ${bytesText(block.length)}`, target) +
       `<p>${queryLink('Download this block', { download: 'true' })}${queryLink('Download with all linked blocks', { format: 'car' })}</p>` +
       `<table><tr><th>Field<th>Value\n${rows.slice(0, MAX_ROWS).join('')}</table>${rest}</html>\n`,
   )

@@ -106,10 +106,12 @@ export async function serve(
 
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
-  if (format === 'car' && target.origin !== 'signed') return await car(exchange, target)
+  // For a missing path, strangers get blocks that prove this. Clients of the API need an error, or they would save these blocks as their archive.
+  if (format === 'car' && exchange.isPublic) return await car(exchange, target)
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
   const found = { cid, cids, name: target.names.at(-1) ?? '', status: 200 }
   if (kind === 'missing') return await missing(exchange, target.names[cids.length - 1] ?? '')
+  if (format === 'car' && target.origin !== 'signed') return await car(exchange, target)
   if (kind === 'field') return refusal(501, 'this path ends inside of a block; ask for the whole block')
   // The blocks on the path would show the other entries of the folders above the link.
   if (format === 'car') return await car(exchange, { cid, names: [] })

@@ -3,7 +3,7 @@
  *
  * - Browsers send some POST requests of other origins without asking. Such requests change nothing here.
  * - Pages of other origins cannot embed responses of the API as scripts or frames. Pinned web pages have an origin of their own, see
- *   `gateway/handlers.ts`.
+ *   `gateway/serve.ts`.
  */
 import { fastifyPlugin } from 'fastify-plugin'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
