@@ -54,6 +54,8 @@ describe.skipIf(!hasKubo || !hasTools('nginx'))('a peer behind and in front of n
   it('downloads fail if Kubo cannot read a block in the middle', async () => {
     const output = (name: string): string[] => ['-o', join(cluster.directory, name), '--data', peer.directory]
     expect(await pinset(['get', cid, '--format', 'car', ...output('whole.car')])).toMatchObject({ code: 0 })
+    // This empties the block cache, which has the sound block.
+    await peer.must('ipfs', 'gc')
     const blocks = join(dirname(kubo.socket), 'blocks')
     const lateBytes = Buffer.from(FILM.subarray(2_500_000, 2_500_064))
     for (const name of readdirSync(blocks, { recursive: true, encoding: 'utf8' }))
