@@ -274,6 +274,18 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       expect(await post(urls[node], call), call).toMatchObject({ isOk: true })
   })
 
+  it('with the built-in node, limits how often `refs` repeats the links of a block', async () => {
+    const url = urls['the built-in node']
+    let link: unknown = { '/': cids['ONE'] }
+    for (let level = 0; level < 3; level += 1) {
+      const { text: stored } = await post(url, 'dag/put', JSON.stringify(Array.from({ length: 30 }, () => link)))
+      link = (JSON.parse(stored) as { Cid: unknown }).Cid
+    }
+    const call = `refs?recursive=true&arg=${(link as { '/': string })['/']}`
+    expect((await post(url, call)).text).toMatch(/too often; add the option unique"\}\n$/u)
+    expect((await post(url, `${call}&unique=true`)).text.trim().split('\n')).toHaveLength(3)
+  })
+
   it('has a sample for each command that does not need an administrator', () => {
     const own = Object.values({ ...PIN_COMMANDS, ...UPLOAD_COMMANDS, ...REPO_COMMANDS })
     const routes = [...own, ...NODE_COMMANDS.filter(({ scope }) => scope !== 'admin')]
@@ -298,17 +310,15 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
             for (const call of sample.before ?? []) await post(url, call)
             return await post(url, `${command}?${query.toString()}`, sample.upload?.())
           }
-          const [expected, ...responses] = await Promise.all([
-            ask(urls.oracle),
-            ...NODES.map((node) => ask(urls[node])),
-          ])
-          for (const [index, node] of NODES.entries()) {
-            const response = responses[index] as typeof expected
-            if (/option \S+ is not supported[:, ]+\w+/u.test(response.text) && !response.isOk) refused[node].add(long)
-            else if (long !== 'encoding')
-              expect
-                .soft(comparable(response, sample), `${node}: ${name}=${given}`)
-                .toEqual(comparable(expected, sample))
+          const asking = Promise.all(NODES.map(async (node) => ({ node, ...(await ask(urls[node])) })))
+          const [expected, responses] = await Promise.all([ask(urls.oracle), asking])
+          for (const { node, ...response } of responses) {
+            const isRefused = !response.isOk && /option \S+ is not supported[:, ]+\w+/u.test(response.text)
+            if (isRefused) refused[node].add(long)
+            // As text, the responses of two nodes differ in their ids and sizes.
+            if (isRefused || long === 'encoding') continue
+            const found = comparable(response, sample)
+            expect.soft(found, `${node}: ${name}=${given}`).toEqual(comparable(expected, sample))
           }
         }
       }

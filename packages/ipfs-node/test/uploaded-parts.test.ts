@@ -20,6 +20,7 @@ describe('uploads to the IPFS node', () => {
     const { signal } = new AbortController()
     const call = {
       args: [],
+      formatCid: String,
       options: new Options(new Map()),
       body,
       contentType: 'multipart/form-data; boundary=x',

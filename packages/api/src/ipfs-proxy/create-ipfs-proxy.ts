@@ -24,9 +24,9 @@ export function createIpfsProxy(components: ApiComponents & { readonly ipfs: Ipf
     ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
   ]
-  const puts: readonly unknown[] = [UPLOAD_COMMANDS.blockPut, UPLOAD_COMMANDS.dagPut]
+  const puts = new Set<unknown>([UPLOAD_COMMANDS.blockPut, UPLOAD_COMMANDS.dagPut])
   const endpoints: readonly Endpoint[] = [
-    ...inCluster.map((endpoint) => withKuboOptions(endpoint, puts.includes(endpoint.route))),
+    ...inCluster.map((endpoint) => withKuboOptions(endpoint, puts.has(endpoint.route))),
     ...NODE_COMMANDS.map((route): Endpoint => ({
       route,
       handle: (call, context) => passOn(ipfs, route, call, context),

@@ -100,10 +100,12 @@ async function get(node: IpfsNode, call: Call): Promise<RpcResponse> {
   return { kind: 'bytes', type: 'application/gzip', length, bytes }
 }
 
+type ListedLink = { readonly Name: string } & Readonly<Record<string, string | number>>
+
 interface Listing {
   /** The position of the path in the arguments. */
   readonly index: number
-  readonly Links: readonly { readonly Name: string }[]
+  readonly Links: readonly ListedLink[]
 }
 
 async function list(node: IpfsNode, call: Call): Promise<RpcResponse> {
@@ -140,7 +142,12 @@ async function* perLink(paths: readonly string[], listings: AsyncIterable<Listin
     for (const link of Links) yield { Objects: [{ Hash: paths[index], Links: [link] }] }
 }
 
-async function linkOf(reader: Reader, { name, cid, dagBytes }: Link, isDescribed: boolean, { formatCid }: Call) {
+async function linkOf(
+  reader: Reader,
+  { name, cid, dagBytes }: Link,
+  isDescribed: boolean,
+  { formatCid }: Call,
+): Promise<ListedLink> {
   const block = cid.code === DAG_PB && isDescribed ? await readNode(reader.getBlock, cid) : undefined
   const isRaw = cid.code === RAW
   return {
