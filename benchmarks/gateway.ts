@@ -8,6 +8,7 @@
  * Both serve the same tree with their default settings, and have served each file before. The client checks every body. Pinset checks the hash of each block that it
  * reads from its node; Kubo does not. Needs Linux, Kubo, and 5 GiB in the temporary directory.
  */
+import assert from 'node:assert'
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -177,7 +178,7 @@ async function requestFiles(
     new Promise((resolve, reject) => {
       const next = (): void => {
         if (signal.aborted || performance.now() - before.ms >= seconds * 1000) return resolve()
-        const { bytes, content } = requests[count++ % requests.length] as (typeof requests)[number]
+        const { bytes, content } = requests[count++ % requests.length] ?? assert.fail()
         connection.send(bytes, (error, body) => {
           if (error === null && body?.equals(content) === true) next()
           else reject(new Error(`${url} has sent a wrong response: ${error ?? 'other bytes'}`))

@@ -34,7 +34,11 @@ describe('the parameters of a CAR response', () => {
   })
 
   it.each([
-    ...['car-version=2', 'car-order=bfs', 'car-dups=yes', 'dag-scope=', 'dag-scope=file'],
+    'car-version=2',
+    'car-order=bfs',
+    'car-dups=yes',
+    'dag-scope=',
+    'dag-scope=file',
     ...['', '5', '5:1', '-1:-5', '*:5', '1:2:3', '0.5:1'].map((range) => `entity-bytes=${range}`),
   ])('refuses ?%s', async (search) => {
     await expect(respond(search)).rejects.toThrow(InvalidRequestError)

@@ -13,7 +13,7 @@ export {
   type UnixfsNode,
 } from './read/decode-node.ts'
 export { type Difference, diffTrees, type Tree } from './read/diff-trees.ts'
-export { dangerOf, decodeShard, describeLink, readEntries, readNode } from './read/read-directory.ts'
+export { dangerOf, decodeShard, createDescriber, readEntries, readNode } from './read/read-directory.ts'
 export { resolvePath, type WalkedPath, walkPath } from './read/resolve-path.ts'
 export { asFile, decodePart, isContentOf, partsOf, type PlacedPart, readFile } from './read/read-file.ts'
 export { ExpansionLimit } from './read/expansion-limit.ts'

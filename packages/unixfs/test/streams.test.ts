@@ -8,6 +8,7 @@ import { describe, expect, it } from 'vitest'
 
 import {
   asFile,
+  createDescriber,
   type DirectoryNode,
   ExpansionLimit,
   readEntries,
@@ -178,6 +179,22 @@ describe('the expansion limit of directories', () => {
       expect(blocks.reads).toBeLessThanOrEqual(8 * 4)
     },
   )
+})
+
+describe('a listing', () => {
+  it('reads a block once, although all entries link to it', async () => {
+    const blocks = new Blocks()
+    const { cid } = blocks.directory(times(100, [blocks.file(blocks.leaves(3, 10))]))
+    const describeLink = createDescriber(blocks.get)
+    const sizes: number[] = []
+    for await (const links of readEntries(blocks.get, {
+      cid,
+      node: (await readNode(blocks.get, cid)) as DirectoryNode,
+    }))
+      for (const { contentBytes } of await Promise.all(links.map(describeLink))) sizes.push(contentBytes)
+    expect(sizes).toEqual(Array.from({ length: 100 }, () => 30))
+    expect(blocks.reads).toBe(2)
+  })
 })
 
 describe('DagWalk', () => {

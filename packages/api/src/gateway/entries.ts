@@ -1,6 +1,6 @@
 /** The entries of a directory for `GET /ls`, and the errors that it shares with the gateway. */
 import { type IpfsContent, IpfsError, type IpfsLink, NotFoundError } from '@pinset/interface'
-import { describeLink, readEntries, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
+import { createDescriber, readEntries, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
 
 import type { ContentPath } from './content-path.ts'
 
@@ -19,8 +19,8 @@ export async function* entriesAt(
       const name = names.at(-1) ?? cid.toString()
       return yield { name, cid, kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
     }
-    for await (const links of readEntries(getBlock, { cid, node }))
-      yield* await Promise.all(links.map((link) => describeLink(getBlock, link)))
+    const describe = createDescriber(getBlock)
+    for await (const links of readEntries(getBlock, { cid, node })) yield* await Promise.all(links.map(describe))
   } catch (error) {
     throw toHttpError(error)
   }

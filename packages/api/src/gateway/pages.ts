@@ -1,7 +1,8 @@
 /** The web pages that the gateway writes itself. All their links are relative, so they also work in signed links and behind a proxy with a sub-path. */
 import { CODECS, type GetBlock } from '@pinset/dag'
+import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
-import { describeLink, type DirectoryNode, type Link, readEntries } from '@pinset/unixfs'
+import { createDescriber, type DirectoryNode, type Link, readEntries } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 
 import type { Target } from './addresses.ts'
@@ -44,12 +45,15 @@ export async function* directoryPage(
   let html =
     `${heading(`Index of ${name || '/'}`, target)}<p>${download}</p><table class="files"><tr><th>Name<th>Size\n` +
     (target.names.length > 0 ? '<tr><td><a href="../">../</a><td>\n' : '')
+  const describe = createDescriber(getBlock)
   let seen = 0
   for await (const links of readEntries(getBlock, directory)) {
     const shown = links.slice(Math.max(0, first - seen), Math.max(0, end - seen))
     seen += links.length
     if (seen > first) {
-      yield Buffer.from(html + (await Promise.all(shown.map((link) => entryRow(getBlock, link)))).join(''))
+      yield Buffer.from(
+        html + (await Promise.all(shown.map(async (link) => entryRow(link, await describe(link))))).join(''),
+      )
       html = ''
     }
     if (seen > end) break
@@ -91,8 +95,7 @@ function heading(title: string, { cid, names, origin }: Target): string {
   )
 }
 
-async function entryRow(getBlock: GetBlock, link: Link): Promise<string> {
-  const { name, kind, contentBytes } = await describeLink(getBlock, link)
+function entryRow(link: Link, { name, kind, contentBytes }: IpfsLink): string {
   const slash = kind === 'directory' ? '/' : ''
   const size = { file: bytesText(contentBytes), directory: bytesText(link.dagBytes), symlink: 'link', unknown: '' }[
     kind

@@ -3,7 +3,7 @@ import { type Block, exportDag, type GetBlock } from '@pinset/dag'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
-import { decodeNode, describeLink, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
+import { decodeNode, createDescriber, readEntries, readFile, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -133,9 +133,10 @@ export async function* storedLinks(context: Context, source: ContentSource, what
   const node = await readNode(getBlock, cid)
   const groups =
     node.kind === 'directory' ? readEntries(getBlock, { cid, node }) : [[{ name: Buffer.from(name), cid, dagBytes: 0 }]]
+  const describe = createDescriber(getBlock)
   for await (const links of groups)
     for (const link of links)
-      yield await describeLink(getBlock, link).catch((): IpfsLink => ({
+      yield await describe(link).catch((): IpfsLink => ({
         name: link.name.toString(),
         cid: link.cid,
         kind: 'unknown',

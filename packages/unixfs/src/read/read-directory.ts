@@ -1,5 +1,5 @@
 /** Reads directories. */
-import { DagWalk, type GetBlock, RAW } from '@pinset/dag'
+import { DagWalk, type GetBlock, IDENTITY, multihashKey, pause, RAW } from '@pinset/dag'
 import type { IpfsLink } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -7,6 +7,9 @@ import { decodeNode, type DirectoryNode, type Link, UnixfsError, type UnixfsNode
 import { ExpansionLimit } from './expansion-limit.ts'
 
 const GROUP_ENTRIES = 32
+const MAX_DESCRIPTIONS = 10_000
+
+type Description = Pick<IpfsLink, 'kind' | 'contentBytes'>
 
 /** Reads and decodes a block. */
 export async function readNode(getBlock: GetBlock, cid: CID): Promise<UnixfsNode> {
@@ -44,15 +47,39 @@ export async function* readEntries(
   if (group.length > 0) yield group
 }
 
-/** The kind and the size of an entry. A raw block is not read, because its link has its size. */
-export async function describeLink(getBlock: GetBlock, { name: bytes, cid, dagBytes }: Link): Promise<IpfsLink> {
-  const name = bytes.toString()
-  if (cid.code === RAW && dagBytes > 0) return { name, cid, kind: 'file', contentBytes: dagBytes }
+/**
+ * Returns a function that tells the kind and the size of the entries of one listing. A raw block is not read, because its link has its size. A block that
+ * many entries share is read once.
+ */
+export function createDescriber(getBlock: GetBlock): (link: Link) => Promise<IpfsLink> {
+  const known = new Map<string, Promise<Description>>()
+  let previous: Promise<unknown> = Promise.resolve()
+  // The blocks are read together, but decoded one after the other, so that the event loop can run in between.
+  const read = (cid: CID): Promise<Description> => {
+    const description = Promise.all([getBlock(cid), previous]).then(async ([block]) => {
+      await pause()
+      return describe(cid, block)
+    })
+    previous = description.catch(() => {})
+    return description
+  }
+  return async ({ name: bytes, cid, dagBytes }) => {
+    const name = bytes.toString()
+    if (cid.code === RAW && dagBytes > 0) return { name, cid, kind: 'file', contentBytes: dagBytes }
+    if (known.size >= MAX_DESCRIPTIONS) known.clear()
+    const key = multihashKey(cid)
+    const description = known.get(key) ?? read(cid)
+    if (cid.multihash.code !== IDENTITY) known.set(key, description)
+    return { name, cid, ...(await description) }
+  }
+}
+
+function describe(cid: CID, block: Uint8Array): Description {
   try {
-    const node = await readNode(getBlock, cid)
-    return { name, cid, kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
+    const node = decodeNode(cid, block)
+    return { kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
   } catch (err) {
-    if (err instanceof UnixfsError) return { name, cid, kind: 'unknown', contentBytes: 0 }
+    if (err instanceof UnixfsError) return { kind: 'unknown', contentBytes: 0 }
     throw err
   }
 }
