@@ -167,7 +167,9 @@ describe('domains on three peers', () => {
       await steps[kind]?.(peer, number)
       const served = model.find(isServable)
       const page = served?.isPublic === true ? served.page : null
-      if (kind !== 'add') expect(await visit(peer, 'site.test'), `step ${number}: ${kind}`).toBe(page)
+      // A new version may wait for its copies.
+      if (kind === 'add') await allServe([peer], 'site.test', page)
+      expect(await visit(peer, 'site.test'), `step ${number}: ${kind}`).toBe(page)
       await allServe(cluster.peers, 'site.test', page)
     }
   })

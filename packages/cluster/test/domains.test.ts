@@ -21,7 +21,7 @@ describe('parseDomain', () => {
     expect(hostToDomain(new URL(`http://${text}:9098`).host)).toBe(domain)
   })
 
-  it.each([
+  it.each<readonly [string, RegExp]>([
     ['https://Example.org/index.html', /only the host name, example\.org$/u],
     ['example.org:8080', /only the host name, example\.org$/u],
     ['https://me:secret@example.org', /^a domain has no "@"/u],

@@ -2,12 +2,14 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, WriteOptions } from './options.ts'
-import type { OwnedName } from './pins/versions.ts'
 
 /** A published name. */
-export interface Domain extends OwnedName {
+export interface Domain {
   /** A host name in lower-case ASCII, without a port and without a dot at its end, such as `www.example.org`. */
   readonly domain: string
+  /** Empty: the administrators. */
+  readonly owner: string
+  readonly name: string
 }
 
 /** The version of a name that a peer serves. */

@@ -21,11 +21,11 @@ function alone(swarm: Swarm): Swarm {
   return { ...swarm, workload: { ...swarm.workload, operation: 0 } }
 }
 
-/** The rule that the first failing seed names. */
-async function finding(clients: ClientsInit, seeds: number): Promise<string | null> {
+/** The rule that the first failing seed names. @param ignored - another rule that the same mistake may break first. */
+async function finding(clients: ClientsInit, seeds: number, ignored?: string): Promise<string | null> {
   for (let seed = 1; seed <= seeds; seed++) {
     const { violation } = await simulatePeers(seed, { events, clients, adjust: alone })
-    if (violation !== null) {
+    if (violation !== null && violation.rule !== ignored) {
       return violation.rule
     }
   }
@@ -54,7 +54,7 @@ describe('clients of a broken cluster', () => {
     const distort = replaced((definition) => ({
       find: (cids, options) => definition.find(cids, { ...options, consistency: 'local' }),
     }))
-    expect(await finding({ distort, judge: 'histories', adjust: busy }, 30)).toBe('linearizability')
+    expect(await finding({ distort, judge: 'histories', adjust: busy }, 30, 'revision order')).toBe('linearizability')
   })
 
   it('no-dedup: a repeated request is another one', async () => {

@@ -138,10 +138,14 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
     'These peers serve it:',
     ...someOf(gateways.map((each) => `  ${each.name}  ${each.url.origin}${isLocal(each) ? ' (only locally)' : ''}`)),
     'Next:',
-    `  1. Point the DNS record of ${real.join(' and ')} at one or more of these machines.`,
-    `  2. Run a proxy for HTTPS there, such as \`caddy reverse-proxy --from ${real[0]} --to ${first.url.host}\``,
+    `  1. Point the DNS record of ${real.join(' and ')} at one of these machines.`,
+    '  2. Run a proxy for HTTPS there, such as:',
+    `     \`caddy reverse-proxy --from ${real[0]} --to ${first.url.host}\``,
     ...(gateways.every(isLocal)
-      ? ['     For a proxy on another machine, run `pinset config api.gateway 0.0.0.0:9098`, and restart the peer.']
+      ? [
+          '     For a proxy on another machine, change this setting and restart the peer:',
+          '     `pinset config api.gateway 0.0.0.0:9098`',
+        ]
       : []),
     `  3. Open https://${real[0]}/`,
   ]

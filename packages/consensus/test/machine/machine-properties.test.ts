@@ -258,7 +258,17 @@ describe('machine: every log', () => {
         const log = logOf(plans)
         const { meta, machine } = applyIn(log, [size])
         const digest = new StateDigest(new Uint8Array(32))
-        const counts = { pin: 0, origin: 0, request: 0, idempotency: 0, expiry: 0, owner: 0, name: 0, user: 0 }
+        const counts = {
+          pin: 0,
+          origin: 0,
+          request: 0,
+          idempotency: 0,
+          expiry: 0,
+          owner: 0,
+          name: 0,
+          user: 0,
+          domain: 0,
+        }
         let removedPins = 0
         const queued: string[] = []
         const keys: string[] = []
