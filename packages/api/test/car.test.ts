@@ -1,7 +1,5 @@
 /** CAR responses, compared with those of Kubo's gateway for the same blocks. */
-import * as dagCbor from '@ipld/dag-cbor'
-import * as dagJson from '@ipld/dag-json'
-import { cidOf, readCar } from '@pinset/dag'
+import { cidOf, codecOf, readCar } from '@pinset/dag'
 import { type AddOptions, InvalidRequestError, NotStoredError, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
@@ -120,7 +118,7 @@ describe.runIf(hasKubo)('a CAR response', () => {
     await collect(ipfs.add(streamOf([file('blocks.car', carOf(blocks.slice(0, 1), blocks))]), options))
   }
 
-  it.each([dagCbor, dagJson])('has the blocks of Kubo, in its order, for $name', async (codec) => {
+  it.each(['dag-cbor', 'dag-json'].map(codecOf))('has the blocks of Kubo, in its order, for $name', async (codec) => {
     const blockOf = (value: unknown) => {
       const bytes = codec.encode(value)
       return { cid: cidOf(bytes, codec.name, 'sha2-256', 1), bytes }
