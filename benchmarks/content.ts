@@ -12,6 +12,7 @@ import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
 import { ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
@@ -24,6 +25,8 @@ const SMALL_FILE_BYTES = 4096
 const FILES_PER_FOLDER = 100
 const MEBIBYTE = 2 ** 20
 const MAX_MINUTES = 30
+/** Without this pause and a full mesh, one of the new Kubo nodes often fetched only a few blocks per second. */
+const KUBO_SETTLE_MS = 2_000
 /** The unit of CPU time in the Linux kernel. */
 const TICKS_PER_SECOND = 100
 
@@ -145,13 +148,17 @@ async function startPinset(stack: AsyncDisposableStack): Promise<System> {
 
 async function startKubos(stack: AsyncDisposableStack): Promise<System> {
   const first = stack.use(await TestKubo.start())
-  const others = [stack.use(await TestKubo.start()), stack.use(await TestKubo.start())]
+  const others = [stack.use(await TestKubo.start()), stack.use(await TestKubo.start())] as const
+  await delay(KUBO_SETTLE_MS, undefined, { signal })
   for (const other of others) await other.call(`swarm/connect?arg=${await first.address()}`)
+  await others[0].call(`swarm/connect?arg=${await others[1].address()}`)
+  // A stalled copy is a failed run, not a slow one.
+  const timeout = `--timeout=${Math.ceil(60 + mebibytes / 10 + files / 100)}s`
   return {
     machines: [first, ...others].map(({ pid = 0 }) => [pid]),
     async add(path) {
       const cid = (await first.run('add', '--recursive', '--quieter', path)).trim()
-      await Promise.all(others.map((other) => other.run('pin', 'add', cid)))
+      await Promise.all(others.map((other) => other.run('pin', 'add', timeout, cid)))
       return cid
     },
     get: (cid, target) => first.run('get', '--progress=false', cid, '--output', target),
