@@ -129,6 +129,8 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     const cid = await add('wanted', { text: 'wanted' })
     await open('#name=wanted')
     await button('Remove from all machines').click()
+    // The message stays while the pointer is on it.
+    await button('Undo').hover()
     await client.pin(cid, { name: 'wanted-too' })
     await row('wanted-too').waitFor()
     await button('Close the message').click()
@@ -150,6 +152,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await expectAccessible(page)
     await link('All files').click()
     await expect.poll(() => row('blog').innerText(), WAIT).toMatch(/Public\s+blog\.example\.org/u)
+    await expectAccessible(page)
     await link('blog').click()
     await button('Unpublish blog.example.org').click()
     await button('Unpublish').click()
@@ -300,6 +303,28 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await expectAccessible(page)
     await peer.must('add', folder, '--raw-leaves')
     await expect.poll(() => page.locator('pre').innerText(), { timeout: 60_000 }).toBe(content.toString())
+  })
+
+  it('says that the machine with the only copy is off, and continues when it is back', async () => {
+    const other = cluster.peer(2)
+    const onlyThere = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [other.runFile.peerId] }
+    const there = createClient({ url: other.runFile.api })
+    for (let version = 1; version <= 8; version += 1)
+      await there.add([{ path: 'far', content: `far ${version}` }], {
+        pin: { name: 'far', isPartial: version === 8, ...onlyThere },
+      })
+    await open('')
+    await row('far').getByText('1 of 1').waitFor()
+    await other.stop()
+    await link('far').click()
+    await shows('No machine with a copy answers')
+    await shows('This version is partial')
+    await expectAccessible(page)
+    await other.start()
+    await expect.poll(() => page.locator('pre').innerText(), { timeout: 90_000 }).toBe('far 8')
+    await button('Next').click()
+    await page.getByRole('link', { name: /^Version 1 /u }).waitFor()
+    await cluster.leader()
   })
 
   it('shows each user the own names, and only the buttons that the scope allows', async () => {

@@ -35,6 +35,7 @@ const MAX_SHORT_ROWS = 500
 export const MAX_INCOMPLETE = 100
 /** Changes are shown together after this time, because many pins can arrive within a moment. */
 const CHANGES_MS = 250
+const MAX_PAUSE_MS = 5000
 
 export class PinList {
   readonly #client: PinsetClient
@@ -49,7 +50,13 @@ export class PinList {
   #isShown = false
   #reading = new AbortController()
   readonly #readSoon = together(0, (limit) => this.#read(limit))
-  readonly #changeSoon = together(CHANGES_MS, async () => this.refresh())
+  /** The duration of the last read. */
+  #readMs = 0
+  readonly #changeSoon = together(CHANGES_MS, async () => {
+    this.refresh()
+    // A search reads all names. It must not keep the peer busy while the pinset changes all the time.
+    await new Promise((resolve) => setTimeout(resolve, Math.min(3 * this.#readMs, MAX_PAUSE_MS)))
+  })
 
   /** Domains have no events. */
   readonly refreshDomains = together(CHANGES_MS, async (signal) => {
@@ -121,9 +128,11 @@ export class PinList {
 
   async #read(limit: AbortSignal): Promise<void> {
     const wanted = this.#reading.signal
+    const startMs = performance.now()
     try {
       const page = await this.#readPage(AbortSignal.any([wanted, limit]))
       if (wanted.aborted) return
+      this.#readMs = performance.now() - startMs
       if (page.rows.length === 0 && page.number > 0) return this.#begin(this.#before.slice(0, -1))
       this.#isLong = page.total === null && (page.hasNext || page.number > 0)
       this.#page.value = page

@@ -1,7 +1,7 @@
 /** Reads the entries of a folder. A large folder is shown while it arrives. */
 import type { PinsetClient } from '@pinset/client'
 import type { IpfsLink, Pin } from '@pinset/interface'
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 
 import { useApp } from '../../app.ts'
 import { compareNames } from '../../text.ts'
@@ -20,14 +20,18 @@ export interface Listing {
 
 const READING: Listing = { entries: [], state: 'reading' }
 
-/** @param attempt - a listing that has failed is read again when this changes. */
+/** @param attempt - a listing that has failed, or still waits for its first entry, is read again when this changes. */
 export function useListing(cid: Pin['cid'], path: string, attempt: string): Listing {
   const { client } = useApp().session
   const key = `${cid.toString()}/${path}`
   const [found, setFound] = useState({ key, listing: READING })
   const [repeats, setRepeats] = useState(0)
+  const last = useRef(attempt)
   useEffect(() => {
-    if (found.listing.state === 'failed') setRepeats(repeats + 1)
+    const { state, entries } = found.listing
+    const isStuck = state === 'failed' || (state === 'reading' && entries.length === 0)
+    if (isStuck && attempt !== last.current) setRepeats(repeats + 1)
+    last.current = attempt
   }, [attempt])
   useEffect(() => {
     const wanted = new AbortController()
