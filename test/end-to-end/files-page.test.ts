@@ -1,6 +1,7 @@
 /** Names, versions and the file browser of the web page, in a browser, with two real peers. The files on the disk are the oracle. */
 import * as dagPb from '@ipld/dag-pb'
 import { createClient, type PinsetClient } from '@pinset/client'
+import type { PeerId } from '@pinset/interface'
 import { UnixFS } from 'ipfs-unixfs'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
@@ -307,7 +308,11 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
 
   it('says that the machine with the only copy is off, and continues when it is back', async () => {
     const other = cluster.peer(2)
-    const onlyThere = { replicationFactorMin: 1, replicationFactorMax: 1, userAllocations: [other.runFile.peerId] }
+    const onlyThere = {
+      replicationFactorMin: 1,
+      replicationFactorMax: 1,
+      userAllocations: [other.runFile.peerId as PeerId],
+    }
     const there = createClient({ url: other.runFile.api })
     for (let version = 1; version <= 8; version += 1)
       await there.add([{ path: 'far', content: `far ${version}` }], {

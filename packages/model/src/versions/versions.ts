@@ -10,7 +10,7 @@ import type {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { requestIdOf } from './pin-request.ts'
+import { requestIdOf } from '../pin-request.ts'
 
 /** One read of the view has this many CIDs. */
 const PAGE_SIZE = 256

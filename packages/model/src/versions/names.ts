@@ -2,9 +2,9 @@
 import type { AbortOptions, IndexedRequest, ListedName, PinRecord, PinsetView } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { cidText } from './cid.ts'
-import { requestIdOf } from './pin-request.ts'
-import { visibilityOf } from './pin.ts'
+import { cidText } from '../cid.ts'
+import { requestIdOf } from '../pin-request.ts'
+import { visibilityOf } from '../pin.ts'
 import { type FoundRequest, newestRequest } from './versions.ts'
 
 /** One read of the view has this many CIDs. */
