@@ -15,7 +15,8 @@ import { REQUEST_HANDLERS } from './rest/requests.ts'
 import { STATUS_HANDLERS } from './rest/status.ts'
 import { USAGE_HANDLERS } from './rest/usage.ts'
 import { USER_HANDLERS } from './rest/users.ts'
-import { type Api, type ApiComponents, createServer } from './server/create-server.ts'
+import type { Api, ApiComponents } from './server/api.ts'
+import { createServer } from './server/create-server.ts'
 
 const REST_API: ApiDefinition = {
   endpoints: [

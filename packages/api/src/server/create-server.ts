@@ -4,14 +4,14 @@
  * All checks and limits run before the handler, so a refused request changes nothing.
  */
 import fastifyStatic from '@fastify/static'
-import { type Cluster, type Logger, type Startable, StoppedError } from '@pinset/interface'
+import { StoppedError } from '@pinset/interface'
 import { fastify, type FastifyInstance } from 'fastify'
 import { createServer as createHttpServer, type RequestListener, type Server } from 'node:http'
 import { createServer as createHttpsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 
 import { API_DEFAULTS, type ApiInit, type ApiSettings } from '../api-init.ts'
-import type { ApiDefinition, FinishedRequest } from '../endpoint.ts'
+import type { ApiDefinition } from '../endpoint.ts'
 import { auditLog } from '../plugins/audit-log.ts'
 import { authentication } from '../plugins/authentication.ts'
 import { certificateReload, readCertificate } from '../plugins/certificate.ts'
@@ -27,28 +27,10 @@ import { metrics } from '../plugins/metrics.ts'
 import { rateLimit } from '../plugins/rate-limit.ts'
 import { requestContext } from '../plugins/request-context.ts'
 import { slowReaders } from '../plugins/slow-readers.ts'
+import type { Api, ApiComponents } from './api.ts'
 import { errorHandler, notFoundHandler } from './error-handler.ts'
 import { listenError } from './listen-error.ts'
 import { routes, SCHEMA_COMPILERS } from './routes.ts'
-
-/** What an HTTP API needs from its peer. */
-export interface ApiComponents {
-  readonly cluster: Cluster
-  readonly logger: Logger
-  /** Called after each response, and when a client disconnects before its response. */
-  readonly onResponse?: (request: FinishedRequest) => void
-}
-
-/** An HTTP API on one port. `stop()` always ends, about `stopGraceMs` after the call at the latest. */
-export interface Api extends Omit<Startable, 'start'> {
-  /**
-   * Resolves when the server listens, with a URL such as `http://127.0.0.1:9094`.
-   *
-   * @throws {ApiListenError} when the address cannot be used.
-   * @throws {StoppedError} after `stop()`.
-   */
-  start(): Promise<{ readonly url: string }>
-}
 
 /**
  * Creates the server for the endpoints of `definition`. It listens after `start()`.
