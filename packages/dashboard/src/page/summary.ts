@@ -77,7 +77,7 @@ export function blocked(status: ClusterStatus): Summary | null {
   const needed = quorum.size - quorum.reachable
   return problem(
     'Nothing can be added or removed now',
-    `Only ${quorum.reachable} of ${voters.length} machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
+    `Only ${quorum.reachable} of ${voters.length} ${voters.length < members.length ? 'voting ' : ''}machines ${quorum.reachable === 1 ? 'answers' : 'answer'}, and ${quorum.size} are needed. ` +
       `Start ${needed === 1 ? oneOf(missing) : `${needed} of ${allOf(missing)}`} again. You can still open what this machine has. ` +
       'A machine that runs may be cut off, for example without its relay: `pinset cluster status` shows the links. ' +
       'If the others are lost for good, see `pinset cluster recover --help`.',
