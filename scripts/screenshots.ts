@@ -71,10 +71,10 @@ try {
   await page.mouse.move(0, 0)
   // The machines measure their disks only now and then.
   await page
-    .getByText(/^\d\d\.\d MB used/u)
+    .getByText(/^86\.\d MB used/u)
     .nth(2)
     .waitFor()
-  await page.setViewportSize({ width: 1040, height: 565 })
+  await page.setViewportSize({ width: 1040, height: 574 })
   await office?.kill()
   await page.locator('.graph .edge-down').nth(1).waitFor({ state: 'attached' })
   await take('office has not answered since', 'one-machine-is-off.png', 'css')
