@@ -25,6 +25,12 @@ export function cidText(cid: CID): string {
   return cid.version === 1 ? base32.encode(cid.bytes) : cid.toString()
 }
 
+/** The CID, followed by its other version if it has one. */
+export function bothVersionsOf(cid: CID): readonly CID[] {
+  const other = otherVersionOf(cid)
+  return other === undefined ? [cid] : [cid, other]
+}
+
 /** Version 1 of a CID of version 0, and the reverse. Both name the same block, but have separate pins. Undefined if there is no version 0. */
 export function otherVersionOf(cid: CID): CID | undefined {
   if (cid.version === 0) return cid.toV1()

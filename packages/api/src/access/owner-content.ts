@@ -5,6 +5,7 @@
  * either, because the peer would store it outside of every quota. The owner can pin such content first.
  */
 import { type AbortOptions, type IpfsContent, NotFoundError, type Pin } from '@pinset/interface'
+import { bothVersionsOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
@@ -53,7 +54,8 @@ export async function isReadable(
   cid: CID,
   { isOneBlock = false, signal }: AbortOptions & { readonly isOneBlock?: boolean },
 ): Promise<boolean> {
-  const { records } = await findOwn(owned, versionsOf(cid), { signal })
+  // The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0.
+  const { records } = await findOwn(owned, bothVersionsOf(cid), { signal })
   const isEnough = ({ mode }: Pin): boolean => mode === 'recursive' || isOneBlock || cid.code === raw.code
   return records.some((record) => record !== undefined && isEnough(record.pin))
 }
@@ -63,13 +65,4 @@ export function notOwn(cid: CID): NotFoundError {
   return new NotFoundError(
     `you may read only your own pins, and ${cid.toString()} is none; give the CID of your pin with a path, or pin this CID first`,
   )
-}
-
-/** The address of a site and a request for blocks have version 1 of the CID, also if the pin has version 0. */
-function versionsOf(cid: CID): readonly CID[] {
-  try {
-    return [cid.toV1(), cid.toV0()]
-  } catch {
-    return [cid]
-  }
 }

@@ -14,8 +14,8 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { absenceText, isAllocatedTo, visibilityOf } from '@pinset/model'
-import { CID } from 'multiformats/cid'
+import { absenceText, bothVersionsOf, isAllocatedTo, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import { cidKey } from '../cid-key.ts'
@@ -37,8 +37,6 @@ export interface PrivateContentComponents {
 /** A member that needs longer is skipped until its call has ended. So a frozen IPFS node delays few pins. */
 const RESPONSE_MS = 1_000
 const FETCHING = ['pin_queued', 'pinning', 'pin_error'] as const
-const DAG_PB = 0x70
-const SHA2_256 = 0x12
 
 export class PrivateContent implements Startable {
   readonly #components: PrivateContentComponents
@@ -124,7 +122,7 @@ export class PrivateContent implements Startable {
 
   async #decide(cids: readonly CID[]): Promise<readonly Verdict[]> {
     const { consensus } = this.#components
-    const versions = cids.map(versionsOf)
+    const versions = cids.map(bothVersionsOf)
     const { records } = await consensus.find(versions.flat(), { signal: this.#stopped.signal })
     let end = 0
     const pins = versions.map(({ length }) => records.slice(end, (end += length)).find(Boolean)?.pin)
@@ -221,15 +219,6 @@ export class PrivateContent implements Startable {
 function addAllocations(found: Map<string, Pick<Pin, 'allocations'>>, pins: readonly Pin[]): void {
   for (const { visibility, allocations } of pins)
     if (visibility === 'private') found.set(allocations.join(), { allocations })
-}
-
-/** The same block can have a CID of version 0 and one of version 1. */
-export function versionsOf(cid: CID): readonly CID[] {
-  if (cid.version === 0) return [cid, cid.toV1()]
-  const { code, multihash } = cid
-  return code === DAG_PB && multihash.code === SHA2_256 && multihash.size === 32
-    ? [cid, CID.create(0, code, multihash)]
-    : [cid]
 }
 
 async function briefly(work: Promise<unknown>): Promise<void> {

@@ -17,13 +17,12 @@ import {
   type Pin,
   type Startable,
 } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { bothVersionsOf, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { type Background, inBackground } from '../background.ts'
 import { cidKey } from '../cid-key.ts'
-import { versionsOf } from './private-content.ts'
 
 export interface PublicContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'status'>
@@ -113,7 +112,7 @@ export class PublicContent implements Startable {
     const cached = key === PROBE ? 'direct' : cache.get(key)
     if (cached !== undefined) return cached
 
-    const own = await this.#publicMode(versionsOf(cid), { signal })
+    const own = await this.#publicMode(bothVersionsOf(cid), { signal })
     const above =
       own === 'recursive' ? [] : await this.#limit(() => this.#components.access.publicPins(cid, { signal }))
     const mode = (await this.#publicMode(above, { signal })) === 'recursive' ? 'recursive' : own
