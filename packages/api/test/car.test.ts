@@ -31,6 +31,11 @@ describe('the parameters of a CAR response', () => {
     expect((await respond(search, accept)).headers['content-type']).toBe(`${CAR}; version=1; ${expected}`)
   })
 
+  it('gives only the parameters of the chosen type for Content-Location', async () => {
+    const { accepted } = await respond('', `${CAR};order=foo, ${CAR};dups=n;q=0.2, ${CAR};dups=y;q=0.5`)
+    expect(accepted).toEqual([['car-dups', 'y']])
+  })
+
   it.each([
     'car-version=2',
     'car-order=bfs',

@@ -1,10 +1,11 @@
 /** CAR responses of the trustless gateway: https://specs.ipfs.tech/http-gateways/trustless-gateway/. */
-import { type DagReader, InvalidRequestError } from '@pinset/interface'
+import { CAR_TYPE, type DagReader, InvalidRequestError } from '@pinset/interface'
 import { type CarSelection, walkPath, writeCar } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
-const CAR_TYPE = 'application/vnd.ipld.car'
+import { mediaRangesOf } from './formats.ts'
+
 /** The parameters of the media type, and their values. Depth first is also a valid unknown order. */
 const VARIANTS = { version: ['1'], order: ['dfs', 'unk'], dups: ['n', 'y'] } as const
 const SCOPES = ['block', 'entity', 'all'] as const
@@ -20,6 +21,8 @@ export interface CarRequest {
 
 export interface CarResponse {
   readonly headers: { readonly 'content-type': string; readonly 'accept-ranges': string; readonly etag: string }
+  /** The parameters that the header `Accept` has chosen, as options of a query, such as `car-dups=y`. */
+  readonly accepted: [name: string, value: string][]
   /** Throws if the archive cannot be completed. Then the caller must close the connection. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
@@ -34,7 +37,7 @@ export async function carResponse(request: CarRequest, getBlock: DagReader['getB
   const { root, names, search } = request
   const range = rangeOf(search.get('entity-bytes'))
   const scope = choice('dag-scope', search.get('dag-scope') ?? (range === undefined ? 'all' : 'entity'), SCOPES)
-  const { order, dups } = variantOf(request)
+  const { order, dups, accepted } = variantOf(request)
   const selection = { ...(await provePath(getBlock, root, names)), scope, range, hasDuplicates: dups === 'y' }
   const variant = hash('sha256', JSON.stringify([names, scope, range, order, dups])).slice(0, 16)
   return {
@@ -44,6 +47,7 @@ export async function carResponse(request: CarRequest, getBlock: DagReader['getB
       // Weak, because the specification does not fix the bytes of an archive.
       etag: `W/"${root.toString()}.car.${variant}"`,
     },
+    accepted,
     chunks: writeCar(getBlock, selection),
   }
 }
@@ -63,20 +67,17 @@ async function provePath(
 }
 
 /** The query wins over the header. Of several CAR types in the header, the supported type with the highest quality wins. */
-function variantOf({ search, accept }: CarRequest): { readonly order: string; readonly dups: string } {
-  const offers = accept
-    .toLowerCase()
-    .split(',')
-    .map((offer) => offer.split(';').map((each) => each.replaceAll(/[\s"]/gu, '')))
-    .filter(([type]) => type === CAR_TYPE)
-    .map((parameters) => new URLSearchParams(parameters.join('&')))
-    .toSorted((a, b) => Number(b.get('q') ?? 1) - Number(a.get('q') ?? 1))
+function variantOf({ search, accept }: CarRequest): Pick<CarResponse, 'accepted'> & Record<'order' | 'dups', string> {
+  const offers = mediaRangesOf(accept).flatMap(({ type, parameters }) => (type === CAR_TYPE ? [parameters] : []))
   const read = (offer: URLSearchParams | undefined, name: keyof typeof VARIANTS): string =>
     choice(name, search.get(`car-${name}`) || offer?.get(name) || VARIANTS[name][0], VARIANTS[name])
   for (let at = 0; ; at += 1) {
     try {
       read(offers[at], 'version')
-      return { order: read(offers[at], 'order'), dups: read(offers[at], 'dups') }
+      const accepted = [...(offers[at] ?? [])]
+        .filter(([name]) => Object.hasOwn(VARIANTS, name) && !search.has(`car-${name}`))
+        .map(([name, value]): [string, string] => [`car-${name}`, value])
+      return { order: read(offers[at], 'order'), dups: read(offers[at], 'dups'), accepted }
     } catch (err) {
       if (at + 1 >= offers.length) throw err
     }

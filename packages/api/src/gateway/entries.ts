@@ -1,6 +1,6 @@
-/** The entries of a directory for `GET /ls`, and the errors that it shares with the gateway. */
-import { type IpfsContent, IpfsError, type IpfsLink, NotFoundError } from '@pinset/interface'
-import { createDescriber, readEntries, readNode, resolvePath, UnixfsError } from '@pinset/unixfs'
+/** The entries of a directory for `GET /ls`, and the error that it shares with the gateway. */
+import { type IpfsContent, type IpfsLink, NotFoundError } from '@pinset/interface'
+import { createDescriber, readEntries, readNode, resolvePath } from '@pinset/unixfs'
 
 import type { ContentPath } from './content-path.ts'
 
@@ -12,27 +12,16 @@ export async function* entriesAt(
 ): AsyncGenerator<IpfsLink> {
   using reader = await content.open(root, { signal })
   const { getBlock } = reader
-  try {
-    const cid = await resolvePath(getBlock, root, names, noSuchName)
-    const node = await readNode(getBlock, cid)
-    if (node.kind !== 'directory') {
-      const name = names.at(-1) ?? cid.toString()
-      return yield { name, cid, kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
-    }
-    const describe = createDescriber(getBlock)
-    for await (const links of readEntries(getBlock, { cid, node })) yield* await Promise.all(links.map(describe))
-  } catch (error) {
-    throw toHttpError(error)
+  const cid = await resolvePath(getBlock, root, names, noSuchName)
+  const node = await readNode(getBlock, cid)
+  if (node.kind !== 'directory') {
+    const name = names.at(-1) ?? cid.toString()
+    return yield { name, cid, kind: node.kind, contentBytes: node.kind === 'file' ? node.bytes : 0 }
   }
+  const describe = createDescriber(getBlock)
+  for await (const links of readEntries(getBlock, { cid, node })) yield* await Promise.all(links.map(describe))
 }
 
 export function noSuchName(name: string): NotFoundError {
   return new NotFoundError(`there is nothing at this path: no file or folder is named ${JSON.stringify(name)}`)
-}
-
-/** Gives malformed content the status 502. Returns all other errors unchanged. */
-export function toHttpError(error: unknown): unknown {
-  return error instanceof UnixfsError
-    ? new IpfsError(`The content cannot be read: ${error.message}`, { cause: error })
-    : error
 }

@@ -29,12 +29,20 @@ export function formatOf(query: URLSearchParams, accept = ''): Format | undefine
   const named = query.get('format') ?? ''
   if (Object.hasOwn(FORMAT_TYPES, named)) return named as Format
   if (!accept.includes('application/')) return undefined
-  let best: Format | undefined
-  let bestWeight = 0
-  for (const range of accept.toLowerCase().split(',')) {
-    const format = FORMAT_OF_TYPE.get(range.split(';', 1)[0]?.trim() ?? '')
-    const weight = Number(/;\s*q=([\d.]+)/u.exec(range)?.[1] ?? 1)
-    if (format !== undefined && weight > bestWeight) [best, bestWeight] = [format, weight]
-  }
-  return best
+  return mediaRangesOf(accept)
+    .map(({ type }) => FORMAT_OF_TYPE.get(type))
+    .find((format) => format !== undefined)
+}
+
+/** The types in the header `Accept` in lower case, the preferred type first. Types with `q=0` are left out (RFC 9110, section 12.5.1). */
+export function mediaRangesOf(accept: string): { readonly type: string; readonly parameters: URLSearchParams }[] {
+  const ranges = accept.toLowerCase().replaceAll(/[\s"]/gu, '').split(',')
+  return ranges
+    .map((range) => {
+      const [type = '', ...rest] = range.split(';')
+      const parameters = new URLSearchParams(rest.join('&'))
+      return { type, parameters, weight: Number(parameters.get('q') ?? 1) }
+    })
+    .filter(({ weight }) => weight > 0)
+    .toSorted((a, b) => b.weight - a.weight)
 }

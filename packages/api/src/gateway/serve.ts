@@ -25,7 +25,7 @@ import type { ApiResponse, ResponseHeaders } from '../endpoint.ts'
 import { belowRoot, searchOf, type Target } from './addresses.ts'
 import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
-import { noSuchName, toHttpError } from './entries.ts'
+import { noSuchName } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
 import { blockPage, directoryPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
 import { applyRedirects } from './redirects-file.ts'
@@ -57,7 +57,7 @@ interface Exchange extends Policy {
   readonly raw: IncomingMessage
   readonly target: Target
   readonly getBlock: GetBlock
-  /** Empty for a site, because all options belong to its pages. */
+  /** Empty for a published domain, because there the query belongs to the pages of the site. */
   readonly query: URLSearchParams
   readonly format: Format | undefined
 }
@@ -72,7 +72,7 @@ interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
  * Responds to a GET or HEAD request. If the response is a stream, the caller must begin to read it, because its end closes the reader.
  *
  * @throws {NotFoundError} when `content` refuses the CID, or the path does not exist.
- * @throws {IpfsError} when the content is damaged, or does not arrive.
+ * @throws an error with the code `ERR_IPFS` when the content is damaged or malformed, or does not arrive.
  */
 export async function serve(
   { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
@@ -98,7 +98,7 @@ export async function serve(
   } catch (error) {
     if (offline && (error as { readonly code?: unknown }).code === 'ERR_NOT_FOUND')
       return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
-    throw toHttpError(error)
+    throw error
   } finally {
     reader?.[Symbol.dispose]()
   }
@@ -106,7 +106,7 @@ export async function serve(
 
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
   const { target, getBlock, format } = exchange
-  // For a missing path, strangers get blocks that prove this. Clients of the API need an error, or they would save these blocks as their archive.
+  // For a missing path, the public gateway sends the blocks that prove it is missing. The API sends an error, or clients would save the proof as their archive.
   if (format === 'car' && exchange.isPublic) return await car(exchange, target)
   const { kind, cid, cids } = await walkPath(getBlock, target.cid, target.names)
   const found = { cid, cids, name: target.names.at(-1) ?? '', status: 200 }
@@ -144,7 +144,7 @@ async function entry(exchange: Exchange, found: Found): Promise<ApiResponse<neve
   const { raw, target, getBlock, query, format } = exchange
   const { code } = found.cid
   const formats = CODEC_FORMATS.get(code)
-  // Many clients of files accept JSON, although they take any type.
+  // Many HTTP clients send `Accept: application/json` by default. They still get the file.
   const isFile = (code === RAW || code === DAG_PB) && format !== 'dag-json' && format !== 'dag-cbor'
   if (isFile) {
     const node = await readNode(getBlock, found.cid)
@@ -230,7 +230,7 @@ async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>
     'content-type': FORMAT_TYPES.tar,
     'x-pinset-dag-size': String((await readNode(getBlock, found.cid)).dagBytes),
   }
-  // The name is a part of each path in the archive, and comes from the client.
+  // The name comes from the client, and begins each path in the archive.
   const top = /^\.\.?$|[/\0]/u.test(name) ? found.cid.toString() : name
   const chunks = withStart(writeTar(getBlock, found.cid, top))
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks }
@@ -242,7 +242,7 @@ async function car(exchange: Exchange, { cid, names }: Pick<Target, 'cid' | 'nam
   const headers = {
     ...headersOf(exchange, { cids: [cid] }, ''),
     ...archive.headers,
-    ...locationOf(exchange),
+    ...locationOf(exchange, archive.accepted),
     ...disposition('attachment', query.get('filename') || `${target.names.at(-1) ?? cid.toString()}.car`),
   }
   return notModified(raw.headers, headers) ?? { kind: 'bytes', headers, chunks: archive.chunks }
@@ -273,15 +273,13 @@ function pageHeaders(exchange: Exchange, found: Found, kind: 'DirIndex' | 'DagIn
   return { ...headersOf(exchange, found, etag, 'page'), ...PAGE_HEADERS }
 }
 
-/** If the header `Accept` has chosen the format, caches learn the address that always has this format. */
-function locationOf(exchange: Exchange): ResponseHeaders {
-  const { query, format, raw } = exchange
+/** If the header `Accept` has chosen the format, `Content-Location` gives the address that always has this format. */
+function locationOf(exchange: Exchange, accepted: [string, string][] = []): ResponseHeaders {
+  const { query, format } = exchange
   if (format === undefined || query.get('format') === format) return {}
   const explicit = new URLSearchParams(query)
   explicit.set('format', format)
-  const accepted = format === 'car' ? (raw.headers.accept ?? '') : ''
-  for (const [, name, value = ''] of accepted.matchAll(/;\s*(version|order|dups)=(\w+)/gu))
-    if (!explicit.has(`car-${name}`)) explicit.set(`car-${name}`, value)
+  for (const [name, value] of accepted) explicit.set(name, value)
   return { 'content-location': `${ownPath(exchange)}?${explicit.toString()}` }
 }
 
@@ -322,7 +320,7 @@ function fileOf(data: Uint8Array): FileNode {
   }
 }
 
-/** `walkPath` returns the same object for the CID of a recent path. */
+/** A cache of guessed media types. It works because `walkPath` returns the same CID object for a recent path. */
 const sniffedTypes = new WeakMap<CID, string>()
 
 async function recentType(getBlock: GetBlock, node: FileNode, { cid }: Found): Promise<string> {
@@ -338,7 +336,7 @@ async function sniffed(getBlock: GetBlock, node: FileNode): Promise<string> {
   return await typeOfContent(new Uint8Array())
 }
 
-/** Joins the first chunks, up to `TAR_START_BYTES`. */
+/** Joins the first chunks up to `TAR_START_BYTES`, so that an early error comes before the HTTP status. */
 async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const start: Uint8Array[] = []
   let bytes = 0
@@ -356,8 +354,6 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
 async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* chunks
-  } catch (error) {
-    throw toHttpError(error)
   } finally {
     reader[Symbol.dispose]()
   }

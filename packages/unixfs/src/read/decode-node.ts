@@ -9,6 +9,7 @@ import { CID } from 'multiformats/cid'
 /** The content is not a valid file or directory, or not the kind that the caller needs. */
 export class UnixfsError extends Error {
   override readonly name = 'UnixfsError'
+  readonly code = 'ERR_IPFS'
 }
 
 /** An entry of a directory. */
