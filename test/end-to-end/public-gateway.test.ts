@@ -2,6 +2,7 @@
 import * as dagPb from '@ipld/dag-pb'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
+import { sha256 } from 'multiformats/hashes/sha2'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
@@ -138,11 +139,28 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const v1 = CID.parse(site).toV1().toString()
     for (const cid of [site, v1]) expect(await get(`/ipfs/${cid}/a.txt`)).toMatchObject({ status: 200, body: 'hello' })
     expect(await get('/deep/b.txt', { headers: { host: `${v1}.ipfs.localhost` } })).toMatchObject({ body: 'below' })
-    if (isKubo) await expectUnknown(file, deep)
-    else for (const path of [file, `${deep}/b.txt`, withCodec(deep, CODECS.raw)]) await isServed(`/ipfs/${path}`)
+    for (const path of [file, `${deep}/b.txt`]) await isServed(`/ipfs/${path}`)
+    if (!isKubo) await isServed(`/ipfs/${withCodec(deep, CODECS.raw)}`)
 
     await peer.must('pin', 'set', site, '--private')
     await expectUnknown(site, v1, file, deep, withCodec(deep, CODECS.raw))
+  })
+
+  it('serves a client that fetches block by block, until the pin is removed', async () => {
+    const files = { 'a/b/c.txt': 'three levels', 'long.txt': 'many chunks '.repeat(100) }
+    const root = await add('blocks', files, '--public', '--cid-version', '1', '--chunker', 'size-500')
+    const refs = await callNode(`refs?arg=${root}&recursive=true`)
+    const inner = Array.from(refs.matchAll(/"Ref":"(\w+)"/gu), ([, cid = '']) => cid)
+    expect(inner).toHaveLength(7)
+    // The built-in node learns of the pin a moment later.
+    if (!isKubo) await isServed(`/ipfs/${inner[0]}?format=raw`)
+    for (const cid of [root, ...inner]) {
+      const response = await fetch(`${peer.runFile.gateway}/ipfs/${cid}?format=raw`)
+      const { digest } = await sha256.digest(await response.bytes())
+      expect(Buffer.from(digest), cid).toEqual(Buffer.from(CID.parse(cid).multihash.digest))
+    }
+    await peer.must('pin', 'rm', root)
+    for (const cid of inner) expect((await get(`/ipfs/${cid}?format=raw`)).status).toBe(404)
   })
 
   it('does not follow the links of a direct pin, or the links that a public file has under another codec', async () => {
@@ -157,7 +175,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
 
     const notes = await add('notes', { 'a.json': JSON.stringify({ '/': secret }) }, '--public', '--cid-version', '1')
     const file = await childOf(notes, 'a.json')
-    if (!isKubo) await isServed(`/ipfs/${file}`)
+    await isServed(`/ipfs/${file}`)
     await peer.must('pin', 'add', file, '--public')
     await expectUnknown(withCodec(file, CODECS.dagJson))
   })

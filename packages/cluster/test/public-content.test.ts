@@ -1,8 +1,10 @@
+import { cidOf as cidOfBlock, codecOf } from '@pinset/dag'
 import type { ClusterStatus, IpfsContent } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { setImmediate as turn } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
+import type { WalkLimits } from '../src/privacy/public-blocks.ts'
 import { PublicContent } from '../src/privacy/public-content.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
@@ -16,7 +18,7 @@ const UNAVAILABLE = { code: 'ERR_NO_LEADER' }
 
 /** The IPFS node never learns of a change: it always says that `ROOT` is public. */
 async function start(consensus = new FakeConsensus()) {
-  const access = { publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
+  const access = { isSupported: async () => true, publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
   const open: IpfsContent['open'] = async () => ({ getBlock: async ({ bytes }) => bytes, [Symbol.dispose]() {} })
   const content = new PublicContent({ consensus, access, content: { open } })
   await content.start()
@@ -76,5 +78,105 @@ describe('PublicContent', () => {
     consensus.emit('status:change', { relation: 'removed' } as ClusterStatus)
     await expect(content.open(ROOT)).rejects.toMatchObject(UNAVAILABLE)
     await expect(reader.getBlock(ROOT)).rejects.toMatchObject(UNAVAILABLE)
+  })
+})
+
+/** A Kubo that stores a chain of blocks from `root` to `leaf`. */
+async function startWithKubo(limits: Partial<WalkLimits> = {}) {
+  const stored = new Map<string, Uint8Array>()
+  const store = (value: unknown): CID => {
+    const bytes = codecOf('dag-json').encode(value)
+    const cid = cidOfBlock(bytes, 'dag-json', 'sha2-256', 1)
+    stored.set(cid.toString(), bytes)
+    return cid
+  }
+  const leaf = store('leaf')
+  const middle = store([leaf])
+  const root = store([middle])
+  const reads: { readonly cid: CID; readonly offline: boolean | undefined }[] = []
+  const open: IpfsContent['open'] = async (_, { offline } = {}) => ({
+    async getBlock(cid) {
+      reads.push({ cid, offline })
+      return stored.get(cid.toString()) ?? expect.unreachable('not stored')
+    },
+    [Symbol.dispose]() {},
+  })
+  const consensus = new FakeConsensus()
+  const access = { isSupported: async () => false, publicPins: async () => [] }
+  const content = new PublicContent({ consensus, access, content: { open } }, limits)
+  await content.start()
+  onTestFinished(() => content.stop())
+  await turn()
+  consensus.put({ ...PUBLIC, cid: root })
+  const isServed = (cid: CID): Promise<boolean> =>
+    content.open(cid).then(
+      async (reader) => (await reader.getBlock(cid)).length > 0,
+      (err: unknown) => (expect(err).toMatchObject(REFUSED), false),
+    )
+  return { consensus, content, stored, store, reads, isServed, root, middle, leaf }
+}
+
+describe('PublicContent with a Kubo', () => {
+  it('serves a DAG block by block without a walk, until its pin becomes private', async () => {
+    const { consensus, content, isServed, root, middle, leaf } = await startWithKubo({ maxPins: 0 })
+    expect(await isServed(middle)).toBe(false)
+    for (const cid of [root, middle, leaf]) expect(await isServed(cid)).toBe(true)
+    expect(await isServed(CID.createV1(0x71, middle.multihash))).toBe(false)
+    const running = await content.open(middle)
+    consensus.put({ ...PRIVATE, cid: root })
+    for (const cid of [middle, leaf]) expect(await isServed(cid)).toBe(false)
+    await expect(running.getBlock(leaf)).rejects.toMatchObject(REFUSED)
+  })
+
+  it('serves shared blocks for the version that remains', async () => {
+    const { consensus, content, store, isServed, root, middle, leaf } = await startWithKubo({ maxPins: 0 })
+    const next = store([middle, 'version 2'])
+    consensus.put({ ...PUBLIC, cid: next })
+    await isServed(next)
+    const running = await content.open(middle)
+    await isServed(root)
+    consensus.remove(root)
+    expect(await running.getBlock(leaf)).toBeDefined()
+    consensus.put({ ...PUBLIC, cid: next })
+    for (const cid of [next, middle, leaf]) expect(await isServed(cid)).toBe(true)
+  })
+
+  it('walks only recursive public pins, offline, after the first miss, and not again for other CIDs', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { consensus, store, reads, isServed, root, middle, leaf } = await startWithKubo()
+    const secret = store('secret')
+    consensus.put({ ...PRIVATE, cid: store([secret]) })
+    consensus.put({ ...PUBLIC, cid: store([secret, 'direct']), mode: 'direct' })
+    await turn()
+    expect(reads).toEqual([])
+    expect(await isServed(secret)).toBe(false)
+    vi.advanceTimersByTime(3_600_000)
+    expect(await isServed(cidOf('unknown'))).toBe(false)
+    expect(reads).toEqual([root, middle, leaf].map((cid) => ({ cid, offline: true })))
+    expect(await isServed(leaf)).toBe(true)
+  })
+
+  it('walks again after a pause, if a block was missing or a pin is new', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { consensus, stored, store, isServed, middle, leaf } = await startWithKubo()
+    const expectAfterPause = async (cid: CID): Promise<void> => {
+      expect(await isServed(cid)).toBe(false)
+      vi.advanceTimersByTime(1000)
+      expect(await isServed(cid)).toBe(true)
+    }
+    stored.delete(middle.toString())
+    expect(await isServed(leaf)).toBe(false)
+    store([leaf])
+    await expectAfterPause(leaf)
+    consensus.put({ ...PUBLIC, cid: store([store('new')]) })
+    await expectAfterPause(store('new'))
+  })
+
+  it.each([{ maxBlocks: 1 }, { maxBytes: 1 }, { maxLinks: 1 }])('ends a walk at %o', async (limits) => {
+    const { reads, isServed, leaf } = await startWithKubo(limits)
+    expect(await isServed(leaf)).toBe(false)
+    expect(reads).toHaveLength(1)
   })
 })

@@ -1,8 +1,8 @@
 /**
  * The content that everybody may read: public pins, and the blocks in them.
  *
- * The pinset of this peer has the last word. The IPFS node only names the pins above a block, because it learns of changes later. A refusal reads no
- * block, and asks no other peer or node.
+ * The pinset of this peer has the last word. The IPFS node only names the pins above a block, because it learns of changes later. A refusal does not
+ * read the block, and asks no other peer or node.
  */
 import {
   type AbortOptions,
@@ -23,12 +23,16 @@ import pLimit from 'p-limit'
 
 import { type Background, inBackground } from '../background.ts'
 import { cidKey } from '../cid-key.ts'
+import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 
 export interface PublicContentComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'status'>
-  readonly access: Pick<IpfsAccess, 'publicPins'>
+  readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'state' | 'status'>
+  readonly access: Pick<IpfsAccess, 'isSupported' | 'publicPins'>
   readonly content: Pick<IpfsContent, 'open'>
 }
+
+/** The public pin that allows a read. */
+type Grant = Pick<Pin, 'cid' | 'mode'>
 
 const MAX_CACHED_CIDS = 10_000
 /** Strangers can ask for any number of unknown CIDs. The IPFS node must still respond to its peer. */
@@ -37,32 +41,38 @@ const MAX_NODE_LOOKUPS = 4
  * The empty block. Clients read it to test a gateway (https://specs.ipfs.tech/http-gateways/trustless-gateway/#dedicated-probe-paths).
  * Other identity CIDs need a pin, because a stranger can put any page into them, and links to any block.
  */
-const PROBE = cidKey(CID.parse('bafkqaaa'))
+const PROBE: Grant = { cid: CID.parse('bafkqaaa'), mode: 'direct' }
 
 export class PublicContent implements Startable {
   readonly #components: PublicContentComponents
+  readonly #blocks: PublicBlocks
   readonly #ends: (() => void)[] = []
   readonly #limit = pLimit(MAX_NODE_LOOKUPS)
   #catchingUp: Background | undefined
   #hasCaughtUp = false
   #isAbsent = false
-  /** How much of each CID is public. Each change that may take a right away replaces the map, so a lookup that runs meanwhile fills the old one. */
-  #cache = new Map<string, Pin['mode']>()
+  /** The grant for each CID. Each change that may take a right away replaces the map, so a lookup that runs meanwhile fills the old one. */
+  #cache = new Map<string, Grant>()
 
-  constructor(components: PublicContentComponents) {
+  constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
     this.#components = components
+    this.#blocks = new PublicBlocks(components, limits)
   }
 
   async start(): Promise<void> {
     const { consensus } = this.#components
-    const invalidate = (): void => void (this.#cache = new Map())
+    const invalidate = (): void => {
+      this.#cache = new Map()
+      this.#blocks.outdate()
+    }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
       this.#isAbsent = relation === 'removed' || isLeftBehind
       if (this.#isAbsent) invalidate()
     }
     this.#ends.push(
-      consensus.events.on('pin:apply', ({ changes }) => {
+      consensus.events.on('pin:apply', ({ changes, pinned }) => {
         if (changes.some((each) => each.kind !== 'pin' || !each.isNew)) invalidate()
+        else if (pinned.some((pin) => visibilityOf(pin) === 'public')) this.#blocks.outdate()
       }),
       consensus.events.on('snapshot:install', invalidate),
       consensus.events.on('status:change', onStatus),
@@ -76,7 +86,7 @@ export class PublicContent implements Startable {
 
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
-    await this.#catchingUp?.stop()
+    await Promise.all([this.#catchingUp?.stop(), this.#blocks.stop()])
   }
 
   /**
@@ -88,47 +98,69 @@ export class PublicContent implements Startable {
    */
   async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
     let cache = this.#cache
-    let mode = await this.#modeOf(root, options)
+    let grant = await this.#grantOf(root, options)
+    const hasIndex = await this.#components.access.isSupported(options)
     const reader = await this.#components.content.open(root, options)
     return {
       getBlock: async (cid) => {
         if (cache !== this.#cache) {
           const current = this.#cache
-          mode = await this.#modeOf(root, options)
+          grant = await this.#grantOf(root, options, grant)
           cache = current
         }
-        if (mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
-        return await reader.getBlock(cid)
+        if (grant.mode === 'direct' && !cid.toV1().equals(root.toV1())) throw notPublic()
+        const { cid: pin, mode } = grant
+        const block = await reader.getBlock(cid)
+        if (!hasIndex && mode === 'recursive') this.#blocks.add(pin, cid, block)
+        return block
       },
       [Symbol.dispose]: () => reader[Symbol.dispose](),
     }
   }
 
-  async #modeOf(cid: CID, { signal, isSite }: AbortOptions & { readonly isSite?: boolean }): Promise<Pin['mode']> {
+  /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */
+  async #grantOf(
+    cid: CID,
+    { signal, isSite }: AbortOptions & { readonly isSite?: boolean },
+    before?: Grant,
+  ): Promise<Grant> {
     if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent)
       throw new NoLeaderError('this peer is not up to date; use another peer')
     const cache = this.#cache
     const key = cidKey(cid)
-    const cached = key === PROBE ? 'direct' : cache.get(key)
+    const cached = cid.equals(PROBE.cid) ? PROBE : cache.get(key)
     if (cached !== undefined) return cached
 
-    const own = await this.#publicMode(bothVersionsOf(cid), { signal })
-    const above =
-      own === 'recursive' ? [] : await this.#limit(() => this.#components.access.publicPins(cid, { signal }))
-    const mode = (await this.#publicMode(above, { signal })) === 'recursive' ? 'recursive' : own
-    if (mode === undefined) throw notPublic()
+    const own = await this.#widest(bothVersionsOf(cid), { signal })
+    const grant = own?.mode === 'recursive' ? own : ((await this.#pinAbove(cid, before, { signal })) ?? own)
+    if (grant === undefined) throw notPublic()
     if (cache.size >= MAX_CACHED_CIDS) cache.clear()
     // A new pin above a direct pin makes more public, and keeps the cache.
-    if (mode === 'recursive') cache.set(key, mode)
-    return mode
+    if (grant.mode === 'recursive') cache.set(key, grant)
+    return grant
   }
 
-  /** The widest mode of the public pins among these CIDs. */
-  async #publicMode(cids: readonly CID[], options: AbortOptions): Promise<Pin['mode'] | undefined> {
+  /** A recursive public pin that contains this CID. */
+  async #pinAbove(cid: CID, before: Grant | undefined, options: AbortOptions): Promise<Grant | undefined> {
+    const { access } = this.#components
+    const among = async (pins: readonly CID[]): Promise<Grant | undefined> => {
+      const grant = await this.#widest(pins, options)
+      return grant?.mode === 'recursive' ? grant : undefined
+    }
+    if (await access.isSupported(options)) return await among(await this.#limit(() => access.publicPins(cid, options)))
+    const known = await among([...this.#blocks.pinsAbove(cid), ...(before ? [before.cid] : [])])
+    if (known !== undefined) return known
+    await this.#blocks.refresh()
+    return await among(this.#blocks.pinsAbove(cid))
+  }
+
+  /** The public pin with the widest mode among these CIDs. */
+  async #widest(cids: readonly CID[], options: AbortOptions): Promise<Grant | undefined> {
     if (cids.length === 0) return undefined
     const { records } = await this.#components.consensus.find(cids, options)
-    const modes = records.flatMap((record) => (record && visibilityOf(record.pin) === 'public' ? record.pin.mode : []))
-    return modes.includes('recursive') ? 'recursive' : modes[0]
+    const pins = records.flatMap((record) => (record && visibilityOf(record.pin) === 'public' ? record.pin : []))
+    const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
+    return pin && { cid: pin.cid, mode: pin.mode }
   }
 }
 

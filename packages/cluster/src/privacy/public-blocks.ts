@@ -1,0 +1,131 @@
+/**
+ * Finds the public pin above a block if the IPFS node is a Kubo, which has no index for this.
+ *
+ * It knows the links of the blocks that the gateway has served, so a client can fetch a DAG block by block. A limited walk of the public pins adds the
+ * links for clients that begin inside of a pin. A result only says that the pin contains the block. The caller checks that the pin is still public.
+ */
+import { LinkCache, multihashKey, pause, RAW, readableLinks } from '@pinset/dag'
+import type { Consensus, IpfsContent } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
+
+import { type Background, inBackground } from '../background.ts'
+
+export interface PublicBlocksComponents {
+  readonly consensus: Pick<Consensus, 'state'>
+  readonly content: Pick<IpfsContent, 'open'>
+}
+
+export interface WalkLimits {
+  /** A larger pinset is not walked, because the walk would find only a small part of it. */
+  readonly maxPins: number
+  readonly maxBlocks: number
+  readonly maxBytes: number
+  readonly maxLinks: number
+}
+
+const LIMITS: WalkLimits = { maxPins: 10_000, maxBlocks: 4096, maxBytes: 64 << 20, maxLinks: 65_536 }
+/** The pause after a walk is about a hundred times its CPU time. */
+const PAUSE_MS = { least: 1000, perPin: 2, perBlock: 50, perMiB: 500, perLink: 0.5 }
+/** Requests wait only during this first part of a walk. */
+const WAIT_MS = 2000
+
+export class PublicBlocks {
+  readonly #components: PublicBlocksComponents
+  readonly #limits: WalkLimits
+  readonly #pins = new LinkCache<CID>()
+  /** Another walk may find more than the last one. */
+  #isOutdated = true
+  /** When the next walk may begin, as in `performance.now()`. */
+  #nextWalkMs = 0
+  #walk: Background | undefined
+  #waiting: Promise<unknown> | undefined
+
+  constructor(components: PublicBlocksComponents, limits: Partial<WalkLimits> = {}) {
+    this.#components = components
+    this.#limits = { ...LIMITS, ...limits }
+  }
+
+  async stop(): Promise<void> {
+    this.#nextWalkMs = Infinity
+    await this.#walk?.stop()
+  }
+
+  /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
+  pinsAbove(cid: CID): readonly CID[] {
+    const pin = this.#pins.get(keyOf(cid))
+    return pin === undefined ? [] : [pin]
+  }
+
+  /** Remembers the links of a checked block of a recursive public pin. */
+  add(pin: CID, cid: CID, block: Uint8Array): void {
+    if (cid.code !== RAW) this.#pins.add(keyOf(cid), pin, () => readableLinks(cid, block).map(keyOf))
+  }
+
+  /** Call this when the public pins may have changed. It starts no walk. */
+  outdate(): void {
+    this.#isOutdated = true
+  }
+
+  /** Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID that a visitor wants. */
+  async refresh(): Promise<void> {
+    if (this.#isOutdated && performance.now() >= this.#nextWalkMs) {
+      this.#isOutdated = false
+      this.#nextWalkMs = Infinity
+      const ended = Promise.withResolvers<void>()
+      this.#waiting = Promise.race([ended.promise, delay(WAIT_MS, undefined, { ref: false })])
+      this.#walk = inBackground(async (signal) => {
+        const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
+        await this.#walkPins(work, signal).catch(() => this.outdate())
+        if (!signal.aborted) this.#nextWalkMs = performance.now() + pauseAfter(work)
+        ended.resolve()
+      })
+    }
+    await this.#waiting
+  }
+
+  /** Reads stored blocks one at a time, breadth first, so that one large pin does not use up the limits. */
+  async #walkPins(work: Work, signal: AbortSignal): Promise<void> {
+    const { consensus, content } = this.#components
+    const { maxPins, maxBlocks, maxBytes, maxLinks } = this.#limits
+    const queue = new Map<string, { readonly pin: CID; readonly cid: CID }>()
+    const enqueue = (pin: CID, cid: CID): void => {
+      if (cid.code !== RAW && queue.size < maxBlocks && !queue.has(keyOf(cid))) queue.set(keyOf(cid), { pin, cid })
+    }
+    {
+      await using view = await consensus.state({ signal })
+      if (view.count > maxPins) return
+      work.pins = view.count
+      for await (const { pin } of view.pins({ signal })) {
+        if (pin.mode === 'recursive' && visibilityOf(pin) === 'public') enqueue(pin.cid, pin.cid)
+        await pause()
+      }
+    }
+    for (const [key, { pin, cid }] of queue) {
+      if (work.bytes >= maxBytes || work.links >= maxLinks) return
+      await pause()
+      using reader = await content.open(pin, { offline: true, signal })
+      // A missing block may arrive later.
+      const block = await reader.getBlock(cid).catch(() => void this.outdate())
+      const links = readableLinks(cid, block)
+      this.#pins.add(key, pin, () => links.map(keyOf))
+      for (const link of links) enqueue(pin, link)
+      work.blocks += 1
+      work.bytes += block?.byteLength ?? 0
+      work.links += links.length
+    }
+  }
+}
+
+type Work = Record<'pins' | 'blocks' | 'bytes' | 'links', number>
+
+function pauseAfter({ pins, blocks, bytes, links }: Work): number {
+  const { least, perPin, perBlock, perMiB, perLink } = PAUSE_MS
+  return Math.max(least, pins * perPin + blocks * perBlock + (bytes / 2 ** 20) * perMiB + links * perLink)
+}
+
+/** Both versions of a CID have the same key. */
+function keyOf({ code, multihash }: CID): string {
+  return `${code}/${multihashKey(multihash)}`
+}
