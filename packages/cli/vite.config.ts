@@ -51,7 +51,7 @@ function writeLicenses(): void {
 }
 
 /** An import of `node:http` also loads a web client, which takes 40 ms at each start. So the bundle gets only what Pinset uses. */
-const HTTP = "export const { Agent, createServer, request } = process.getBuiltinModule('node:http')"
+const HTTP = "export const { Agent, createServer, request, STATUS_CODES } = process.getBuiltinModule('node:http')"
 
 /** Fastify loads these packages only for features that Pinset does not use: JSON Schema and `inject()`. */
 const UNUSED_BY_FASTIFY = new Set([

@@ -74,6 +74,12 @@ describe('a published site', () => {
     ])
   })
 
+  it('names the file _redirects if a deep link is missing, but not if a file is missing', async () => {
+    published = await add({ 'index.html': 'app' })
+    expect((await site('/orders/7')).text).toMatch(/^404: .*_redirects/u)
+    expect((await site('/favicon.ico')).text).not.toContain('_redirects')
+  })
+
   it('lets caches keep a deep link only while its page stays the same', async () => {
     const version = (page: string): Promise<CID> => add({ 'index.html': page, _redirects: '/* / 200' })
     published = await version('one')

@@ -191,7 +191,7 @@ describe('GET /ipfs: files and web pages', () => {
     const browser = { accept: 'text/html,*/*;q=0.8' }
     expect(await get(`${root}/nothing`, browser)).toMatchObject({
       status: 404,
-      text: expect.stringMatching(/^404: there is nothing at this path/u) as string,
+      text: expect.stringMatching(/404 Not Found.*There is nothing at this path/su) as string,
     })
     expect(await get(`${root}/nothing?format=car`)).toMatchObject({ status: 404 })
     expect(json(await get('nonsense'))).toMatchObject({ code: 400 })
@@ -218,7 +218,7 @@ describe('GET /ipfs: end of a read', () => {
     for (const path of ['', '?format=car', '/a/b'])
       expect(
         await send(`${fixture.url}/ipfs/${MISSING.toString()}${path}`, { headers: { accept: 'text/html,*/*;q=0.8' } }),
-      ).toMatchObject({ status: 504, text: expect.stringMatching(/^504: no IPFS node .* within 0\.5 s/u) as string })
+      ).toMatchObject({ status: 504, text: expect.stringMatching(/<p>No IPFS node .* within 0\.5 s/u) as string })
   })
 
   it('ends the read on the IPFS node when the client leaves', async () => {

@@ -55,6 +55,17 @@ describe('createGateway()', () => {
     expect((await send(url, { headers: { host: subdomain } })).text).toBe('<html>other')
   })
 
+  it('shows an error to a browser as a page, which runs nothing from the address', async () => {
+    await using gateway = await startGateway()
+    const url = `${gateway.url}/ipfs/${String(await gateway.add(Buffer.from('a file')))}/%3Cb%3E`
+    const { status, headers, text } = await send(url, { headers: { accept: 'text/html' } })
+    expect(status).toBe(404)
+    expect(headers).toMatchObject({ 'content-type': 'text/html; charset=utf-8', 'cache-control': 'no-store' })
+    expect(headers['content-security-policy']).toContain("default-src 'none'")
+    expect(text).toMatch(/width=device-width.*<h1>404 Not Found<\/h1>.*&#60;b&#62;/su)
+    expect((await send(url)).text).toMatch(/^404: /u)
+  })
+
   it('takes only GET, HEAD and OPTIONS, and lets every page read its responses', async () => {
     await using gateway = await startGateway()
     const expected = { GET: 404, HEAD: 404, OPTIONS: 204, POST: 405, PUT: 405, DELETE: 405 }

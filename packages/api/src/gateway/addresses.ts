@@ -65,7 +65,9 @@ export function locate(
   try {
     path = contentPathFrom(url)
   } catch (error) {
-    return refusal(400, `invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`)
+    throw new InvalidRequestError(`invalid path ${JSON.stringify(url.slice(0, 200))}: ${messageOf(error)}`, {
+      cause: error,
+    })
   }
   const host = (firstOf(headers['x-forwarded-host']) || (headers.host ?? '')).toLowerCase()
   // Blocks and archives never run in a browser, and their clients may be unable to resolve the subdomain.

@@ -4,7 +4,9 @@ import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText, numberText } from '@pinset/model'
 import { createDescriber, type DirectoryNode, type Link, readEntries } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
+import { STATUS_CODES } from 'node:http'
 
+import type { ResponseHeaders } from '../endpoint.ts'
 import type { Target } from './addresses.ts'
 
 /** Increase this number when a page changes. Browsers keep pages with the same version. */
@@ -81,6 +83,21 @@ export function blockPage(cid: CID, block: Uint8Array, target: Target): Uint8Arr
   )
 }
 
+/** An error for a person: a page for a browser, otherwise one line of text. No cache may keep it. @param accept - the header of the request. */
+export function errorPage(
+  status: number,
+  message: string,
+  accept = '',
+): { readonly headers: ResponseHeaders; readonly text: string } {
+  const isBrowser = accept.includes('text/html')
+  const type = isBrowser ? PAGE_HEADERS : { 'content-type': 'text/plain; charset=utf-8' }
+  const sentence = message.charAt(0).toUpperCase() + message.slice(1)
+  const text = isBrowser
+    ? `${beginning(`${status} ${STATUS_CODES[status] ?? 'Error'}`)}<p>${escaped(sentence)}</p></html>\n`
+    : `${status}: ${message}\n`
+  return { headers: { ...type, 'cache-control': 'no-store' }, text }
+}
+
 function heading(title: string, { cid, names, origin }: Target): string {
   // The root of a site changes, and the ETag of this page does not. A signed link may not open the folders above it.
   const steps = [origin === 'site' ? 'Home' : cid.toString(), ...names].map((name, depth) =>
@@ -88,10 +105,14 @@ function heading(title: string, { cid, names, origin }: Target): string {
       ? escaped(name)
       : `<a href="${'../'.repeat(names.length - depth)}">${escaped(name)}</a>`,
   )
+  return `${beginning(title)}<nav>${steps.join(' / ')}</nav>`
+}
+
+function beginning(title: string): string {
   return (
     `<!doctype html><html lang="en"><meta charset="utf-8"><meta name="color-scheme" content="light dark">` +
     `<meta name="viewport" content="width=device-width"><title>${escaped(title)}</title><style>${STYLE}</style>` +
-    `<h1>${escaped(title)}</h1><nav>${steps.join(' / ')}</nav>`
+    `<h1>${escaped(title)}</h1>`
   )
 }
 

@@ -27,7 +27,7 @@ import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
 import { noSuchName } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
-import { blockPage, directoryPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
+import { blockPage, directoryPage, errorPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
 import { applyRedirects } from './redirects-file.ts'
 import { bytesResponse, disposition, notModified, redirect, refusal, type TaggedHeaders } from './responses.ts'
 
@@ -125,7 +125,12 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
   const isForPage = hasOwnOrigin(target) && (format === undefined || format === 'json')
   const request = { names: target.names, search: searchOf(raw.url) }
   const outcome = isForPage ? await applyRedirects(getBlock, target.cid, request) : undefined
-  if (outcome?.kind === 'invalid') return refusal(500, `could not parse _redirects: ${outcome.reason}`)
+  if (outcome?.kind === 'invalid')
+    return {
+      kind: 'text',
+      status: 500,
+      ...errorPage(500, `could not parse _redirects: ${outcome.reason}`, raw.headers.accept),
+    }
   if (outcome?.kind === 'redirect') return redirect(outcome.status, outcome.location)
   if (outcome?.kind === 'page') {
     const { names, status } = outcome
@@ -136,7 +141,10 @@ async function missing(exchange: Exchange, name: string): Promise<ApiResponse<ne
     const index = node?.kind === 'directory' ? await indexOf(getBlock, cid) : undefined
     if (index !== undefined) return await file(exchange, { ...found, name: 'index.html' }, index)
   }
-  throw noSuchName(name)
+  const error = noSuchName(name)
+  if (target.origin === 'site' && outcome === undefined && target.names.at(-1)?.includes('.') === false)
+    error.message += '; for such addresses, a single-page app needs the line "/* /index.html 200" in a file _redirects'
+  throw error
 }
 
 /** A file, a directory, or a block of JSON or CBOR. */
@@ -222,7 +230,7 @@ async function block(exchange: Exchange, found: Found, format: Format): Promise<
 
 async function tar(exchange: Exchange, found: Found): Promise<ApiResponse<never>> {
   const { raw, getBlock, query } = exchange
-  const name = found.name || found.cid.toString()
+  const name = found.name || query.get('filename')?.replace(/\.tar$/u, '') || found.cid.toString()
   const headers = {
     ...headersOf(exchange, found, `W/"${found.cid.toString()}.x-tar"`),
     ...locationOf(exchange),

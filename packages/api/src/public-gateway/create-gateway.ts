@@ -20,6 +20,7 @@ import { API_DEFAULTS, type ApiInit } from '../api-init.ts'
 import type { ApiResponse } from '../endpoint.ts'
 import { toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
+import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS } from '../gateway/responses.ts'
 import { serve } from '../gateway/serve.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
@@ -78,7 +79,8 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
       })
     if (!request.raw.complete) discardRest(reply, settings.lingerMs)
     if (status === 503) reply.header('retry-after', 1)
-    reply.code(status).headers(HEADERS).type('text/plain; charset=utf-8').send(`${status}: ${message}\n`)
+    const page = errorPage(status, message, request.headers.accept)
+    reply.code(status).headers(HEADERS).headers(page.headers).send(page.text)
   }
   const app = fastify({
     serverFactory: (handler) => createNodeServer(withAdmission(handler), settings),

@@ -1,10 +1,11 @@
-/** Sends each error in the format of its API, or as plain text to a person with a browser. */
+/** Sends each error in the format of its API, or as a page to a person with a browser. */
 import { InvalidRequestError, type Logger, messageOf, NotFoundError } from '@pinset/interface'
 import type { FastifyReply, FastifyRequest } from 'fastify'
 
 import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition } from '../endpoint.ts'
 import { effectOf, MethodNotAllowedError, toFailure, TooLargeError } from '../failure.ts'
+import { errorPage } from '../gateway/pages.ts'
 import { discardRest } from '../plugins/connections.ts'
 import { DEFAULT_HEADERS } from '../plugins/default-headers.ts'
 import { methodsOf } from './routes.ts'
@@ -29,8 +30,10 @@ export function errorHandler(
     if (status === 401) reply.header('www-authenticate', challengesFor(request))
     if (status === 503 || retryAfterSeconds !== undefined) reply.header('retry-after', retryAfterSeconds ?? 1)
     if (modifiedIndex !== undefined) reply.header('x-pinset-modified-index', modifiedIndex)
-    if (headers.accept?.includes('text/html') === true) reply.send(`${status}: ${message}\n`)
-    else reply.type('application/json; charset=utf-8').send(JSON.stringify(json))
+    if (headers.accept?.includes('text/html') === true) {
+      const page = errorPage(status, message, headers.accept)
+      reply.headers(page.headers).send(page.text)
+    } else reply.type('application/json; charset=utf-8').send(JSON.stringify(json))
   }
 }
 
