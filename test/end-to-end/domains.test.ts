@@ -61,12 +61,16 @@ describe('domains on three peers', () => {
     await peer.must('add', folder)
     expect(await said('publish', 'blog')).toMatch(/^1 .*--domain/u)
     expect(await said('publish', 'blog@1', '--domain', 'a.test')).toMatch(/^1 .*`pinset rollback blog@1`/u)
-    expect(await said('publish', 'blog', '--domain', 'https://a.test/')).toMatch(/^[12] .*host name, a\.test/u)
+    expect(await said('publish', 'blog', '--force', '--domain', 'https://a.test/')).toMatch(
+      /^[12] .*host name, a\.test/u,
+    )
+    expect(await said('publish', 'blog', '--domain', 'a.test')).toMatch(/^1 .*contains \.env.*--force/u)
+    expect(await peer.must('versions', 'blog')).not.toContain('public')
     expect(await said('publish')).toMatch(/^0 nothing is published/u)
 
-    const first = await said('publish', 'blog', '--domain', 'Bücher.test', '--domain', 'blog.test.')
+    const first = await said('publish', 'blog', '--force', '--domain', 'Bücher.test', '--domain', 'blog.test.')
     expect(first).toMatch(/^0 xn--bcher-kva\.test serves blog@1\nblog\.test serves blog@1\nblog is public: /u)
-    expect(first).toMatch(/no index\.html.*contains \.env.*DNS record.*HTTPS/su)
+    expect(first).toMatch(/no index\.html.*DNS record.*HTTPS/su)
     for (const each of cluster.peers) expect(first).toContain(`${each.name}  ${each.runFile.gateway}`)
     expect(await visit(peer, 'BLOG.test:80', '/.well-known/security.txt')).toBe('contact')
 

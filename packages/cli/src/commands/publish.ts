@@ -1,9 +1,8 @@
 /** `pinset publish` and `pinset unpublish`. */
-import type { DomainStatus, PeerInfo, PinsetClient } from '@pinset/client'
+import type { DomainStatus, PeerInfo } from '@pinset/client'
 import { DOMAIN } from '@pinset/endpoints'
-import { ownerToName, visibilityOf } from '@pinset/model'
+import { checkSite, ownerToName, visibilityOf } from '@pinset/model'
 import { Command } from 'commander'
-import type { CID } from 'multiformats/cid'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -21,16 +20,13 @@ const COLUMNS: readonly Column[] = [
   { title: 'OWNER', least: 5 },
   { title: '', least: 40 },
 ]
-/** A larger folder is not checked. */
-const MAX_CHECKED_ENTRIES = 2000
 const CHECK_WAIT_MS = 5000
-/** People do not see these files in their folders, and they often have secrets. */
-const SECRET_NAME = /^\.(?:git|env(?:\..+)?|ssh|npmrc|htpasswd)$/u
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/u
 
 interface PublishFlags {
   readonly domain?: readonly string[]
   readonly replace?: boolean
+  readonly force?: boolean
 }
 
 export function publishCommand(context: Context): Command {
@@ -39,9 +35,11 @@ export function publishCommand(context: Context): Command {
       'Serve a name as a web site under a domain. The site follows the newest version, and everybody can read it. Without arguments, list the domains.',
     )
     .summary('Serve a name as a web site')
+    .usage('[options] [<pin> --domain <domain>]')
     .argument('[pin]', 'the name')
     .option('--domain <domain>', 'a host name, such as www.example.org or site.localhost; may be repeated', collected)
     .option('--replace', 'also if the domain serves another name')
+    .option('--force', 'also if the folder has files that may have secrets, such as .env')
     .addOption(ownerOption())
     .action(async (name: string | undefined, flags: PublishFlags) => {
       if (name !== undefined) return await publish(context, name, flags)
@@ -71,17 +69,25 @@ async function listDomains(context: Context): Promise<void> {
   else context.note('nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site')
 }
 
-async function publish(context: Context, text: string, { domain: hosts = [], replace }: PublishFlags): Promise<void> {
+async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
+  const { domain: hosts = [], replace, force } = flags
   const client = await context.client()
   const { signal, options } = context
   const { request, hasNumber } = await new PinNames(context, client).findVersions(text, { isChange: true })
-  const { name, owner } = request
+  const { name, owner, cid } = request
   if (hasNumber)
     throw new CommandError(
       `a domain follows the newest version, so leave out the number; to serve an old version, run ${commandText('rollback', options.owner, text)}`,
     )
   if (hosts.length === 0)
     throw new CommandError('add a host name, such as --domain www.example.org, or --domain site.localhost to try it')
+  const entries = client.list(cid, { signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_WAIT_MS)]) })
+  const { secrets, warning } = await checkSite(cid, entries)
+  // Nobody can take back what a visitor has read.
+  if (secrets.length > 0 && force !== true)
+    throw new CommandError(
+      `${name} contains ${secrets.join(' and ')}, which may have secrets; publish only the folder of your build, or add it again with --exclude, or use --force`,
+    )
   const published: DomainStatus[] = []
   try {
     for (const host of hosts) {
@@ -93,33 +99,11 @@ async function publish(context: Context, text: string, { domain: hosts = [], rep
     if (published.length > 0 && !context.json)
       context.note(`${name} is public: everybody can read all files of this version and of later versions`)
   }
-  const cid = published[0]?.served?.cid
-  if (cid !== undefined) await warnAboutFiles(context, client, name, cid)
+  if (warning !== '') context.note(`warning: ${name} ${warning}`)
   if (context.json) return
   const peers = []
   for await (const peer of client.peers({ signal })) peers.push(peer)
   for (const line of nextSteps(published, peers)) context.note(line)
-}
-
-/** Finds the usual mistake: the folder of the project instead of the folder of its build. */
-async function warnAboutFiles(context: Context, client: PinsetClient, name: string, cid: CID): Promise<void> {
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(CHECK_WAIT_MS)])
-  const names: string[] = []
-  try {
-    for await (const entry of client.list(cid, { signal })) {
-      if (entry.cid.equals(cid)) return // a single file
-      if (names.push(entry.name) > MAX_CHECKED_ENTRIES) return
-    }
-  } catch {
-    return // The name is published, whatever it contains.
-  }
-  if (!names.includes('index.html'))
-    context.note(`warning: ${name} has no index.html at its top, so the site has no home page`)
-  const secrets = names.filter((each) => SECRET_NAME.test(each))
-  if (secrets.length > 0)
-    context.note(
-      `warning: ${name} contains ${secrets.join(' and ')}, which may have secrets; to take the site down, run ${commandText('pin set --private --all', context.options.owner, name)}`,
-    )
 }
 
 function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[]): readonly string[] {
