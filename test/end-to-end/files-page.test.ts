@@ -139,6 +139,16 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     expect(await peer.must('cat', 'wanted/text')).toBe('wanted')
   })
 
+  it('opens a private site with absolute paths from the address that `pinset start` prints', async () => {
+    await add('app', {
+      'index.html': '<body><script src="/assets/a.js"></script>',
+      'assets/a.js': 'document.write("it runs")',
+    })
+    await open('#name=app')
+    const [site] = await Promise.all([page.context().waitForEvent('page'), link('Open the site').click()])
+    await site.getByText('it runs').waitFor()
+  })
+
   it('publishes a name on a domain, and takes that back', async () => {
     await add('blog', { 'index.html': 'my blog' })
     await open('#name=blog')
@@ -147,18 +157,27 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await button('Publish').click()
     await page.getByRole('alert').waitFor()
     await expectAccessible(page)
-    await page.getByRole('textbox', { name: 'Domain' }).fill('blog.example.org')
+    await page.getByRole('textbox', { name: 'Domain' }).fill('blog.localhost')
     await page.keyboard.press('Enter')
     await shows('serves version 1')
+    const [site] = await Promise.all([page.context().waitForEvent('page'), link('blog.localhost').click()])
+    await site.getByText('my blog').waitFor()
     await expectAccessible(page)
     await link('All files').click()
-    await expect.poll(() => row('blog').innerText(), WAIT).toMatch(/Public\s+blog\.example\.org/u)
+    await expect.poll(() => row('blog').innerText(), WAIT).toMatch(/Public\s+blog\.localhost/u)
     await expectAccessible(page)
     await link('blog').click()
-    await button('Unpublish blog.example.org').click()
+    await button('Unpublish blog.localhost').click()
     await button('Unpublish').click()
     await shows('is no longer published')
     expect(await all(client.domains())).toEqual([])
+
+    await add('blog', { '.env': 'key' })
+    await open('#name=blog&version=1')
+    await button('Publish on a domain').click()
+    await shows('blog contains .env')
+    await button('Publish anyway').waitFor()
+    await expectAccessible(page)
   })
 
   it.each(['127.0.0.1', 'localhost'])('downloads the bytes of files and folders at %s', async (host) => {
@@ -169,8 +188,8 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     const tar = await download(link('Download as .tar'), 'archive.tar')
     const unpacked = cluster.directoryOf(`unpacked-${host}`)
     mkdirSync(unpacked)
-    execFileSync('tar', ['-xf', tar, '--strip-components=1', '-C', unpacked])
-    execFileSync('diff', ['-r', unpacked, cluster.directoryOf('archive')])
+    execFileSync('tar', ['-xf', tar, '-C', unpacked])
+    execFileSync('diff', ['-r', `${unpacked}/archive`, cluster.directoryOf('archive')])
     await link('a b').click()
     await link(odd).click()
     await page.reload()

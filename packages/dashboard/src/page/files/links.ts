@@ -28,6 +28,17 @@ export function pageLinkTo(session: Session, content: Content): string {
   return `${signed(session, cid, '', endOfTomorrow())}/${path.split('/').map(encodeURIComponent).join('/')}`
 }
 
+/**
+ * A URL at which a folder is the root of its own origin, so that absolute paths such as `/assets/app.js` work. Only `localhost` has such origins.
+ * Undefined: the page has another address, or needs a token.
+ */
+export function siteLinkTo(session: Session, content: Content): string | undefined {
+  const url = new URL(pageLinkTo(session, content))
+  if (content.path !== '' || !url.pathname.startsWith('/ipfs/') || url.protocol !== 'http:') return undefined
+  if (url.hostname !== 'localhost' && url.hostname !== '127.0.0.1') return undefined
+  return `http://localhost:${url.port || 80}${url.pathname}`
+}
+
 /** A URL that the browser saves. @param format - of an archive. */
 export function downloadLinkTo(session: Session, { cid, path, name }: Content, format?: 'tar' | 'car'): string {
   const query = format === undefined ? 'download=true' : `format=${format}`

@@ -133,7 +133,7 @@ function Badges({ row }: { readonly row: Row }): JSX.Element {
         <span class={`tag ${first.served === null ? 'tag-warning' : 'tag-good'}`} title={first.problem}>
           {first.domain}
           {others.length > 0 && ` and ${countText(others.length, 'other')}`}
-          {first.served === null && ' is not served'}
+          {first.served === null && ` ${others.length > 0 ? 'are' : 'is'} not served`}
         </span>
       )}
     </>

@@ -9,7 +9,7 @@ import { useApp } from '../../app.ts'
 import type { Copies } from '../../copies.ts'
 import { Download, Open } from '../../parts/icons.tsx'
 import { readable, titleOf } from '../../text.ts'
-import { type Content, downloadLinkTo, pageLinkTo } from '../links.ts'
+import { type Content, downloadLinkTo, pageLinkTo, siteLinkTo } from '../links.ts'
 import { isAddressable, type Place, placeToHash } from '../place.ts'
 import { FolderTable } from './folder-table.tsx'
 import { type Listing, useListing } from './listing.ts'
@@ -68,14 +68,21 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
     <Unreadable error={error} copies={copies} onRetry={() => setClicks(clicks + 1)} />
   )
   const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
+  const isSite = isFolder && entries.some(({ name }) => name === 'index.html')
+  const siteLink = siteLinkTo(session, folder)
   return (
     <>
       <div class="browser-bar">
         <Breadcrumbs place={isFilePin ? { ...place, file: '' } : place} title={titleOf(pin)} />
         {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
         <div class="actions">
-          {isFolder && entries.some(({ name }) => name === 'index.html') && (
-            <a class="button small" href={pageLinkTo(session, folder)} target="_blank" rel="noopener noreferrer">
+          {isSite && (
+            <a
+              class="button small"
+              href={siteLink ?? pageLinkTo(session, folder)}
+              target="_blank"
+              rel="noopener noreferrer"
+            >
               <Open /> Open the site
             </a>
           )}
@@ -84,6 +91,9 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
           )}
         </div>
       </div>
+      {isSite && siteLink === undefined && (
+        <p class="soft">A site with absolute paths, such as a Vite build, works only at a published domain.</p>
+      )}
       {file !== undefined && <Neighbours place={place} entries={entries} file={file} />}
       {file !== undefined && (
         <Preview

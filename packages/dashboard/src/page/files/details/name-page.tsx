@@ -96,7 +96,7 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
       <div class="name-side">
         <Versions place={place} shown={shown} versions={versions} others={others} />
         <CopyList pin={shown} />
-        <Sharing place={place} shown={shown} pin={content?.pin} />
+        <Sharing place={place} shown={shown} newest={versions[0] ?? shown} pin={content?.pin} />
       </div>
     </div>
   )
