@@ -1,5 +1,6 @@
-/** What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of the peer asks for. */
 import * as dagPb from '@ipld/dag-pb'
+/** What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of the peer asks for. */
+import { createClient } from '@pinset/client'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { sha256 } from 'multiformats/hashes/sha2'
@@ -178,6 +179,11 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     await isServed(`/ipfs/${file}`)
     await peer.must('pin', 'add', file, '--public')
     await expectUnknown(withCodec(file, CODECS.dagJson))
+  })
+
+  it('tells clients whether its node is a Kubo, so that the web page does not call its pins secret', async () => {
+    const { ipfs } = await createClient({ url: peer.runFile.api }).id()
+    expect(ipfs?.isKubo === true).toBe(isKubo)
   })
 
   it('has no API, and tells its address to the members', async () => {

@@ -21,6 +21,8 @@ const PEER_FIELDS = renamed(
       error: '',
     }),
     peername: text,
+    /** Addition: true if the IPFS node is a Kubo, which keeps nothing private. Otherwise missing. */
+    kubo: optional(z.boolean()),
     /** Addition: the storage of the IPFS node. */
     storage: optional(
       renamed({ used_bytes: integer, free_bytes: integer }, { used_bytes: 'usedBytes', free_bytes: 'freeBytes' }),
@@ -55,9 +57,9 @@ const PEER_FIELDS = renamed(
 export const PEER = format<PeerInfo>(
   convert(
     PEER_FIELDS,
-    ({ ipfs, storage, pins, damaged, missing, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
+    ({ ipfs, kubo, storage, pins, damaged, missing, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
       ...peer,
-      ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses },
+      ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses, ...(kubo === true && { isKubo: true }) },
       ipfsError: ipfs.error,
       storage: storage ?? null,
       pins:
@@ -77,6 +79,7 @@ export const PEER = format<PeerInfo>(
     ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
       ...peer,
       ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
+      ...(ipfs?.isKubo === true && { kubo: true }),
       ...(storage === null ? {} : { storage }),
       ...(pins === null
         ? {}
