@@ -30,7 +30,7 @@ export class NotFoundError extends PinsetError {
 /** An offline read needs a block that the IPFS node of this peer does not store. */
 export class NotStoredError extends PinsetError {
   override readonly name = 'NotStoredError'
-  readonly code = 'ERR_NOT_FOUND'
+  readonly code = 'ERR_NOT_STORED'
 }
 
 /** There was no leader in time. Nothing was proposed, so it is safe to repeat the request. */
@@ -158,6 +158,7 @@ const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => Pi
     ERR_INVALID_REQUEST: (message: string) => new InvalidRequestError(message),
     ERR_UNAUTHORIZED: (message: string) => new UnauthorizedError(message),
     ERR_NOT_FOUND: (message: string) => new NotFoundError(message),
+    ERR_NOT_STORED: (message: string) => new NotStoredError(message),
     ERR_NO_LEADER: (message: string) => new NoLeaderError(message),
     ERR_OVERLOADED: (message: string) => new OverloadedError(message),
     ERR_REFUSED: (message: string) => new RefusedError(message),

@@ -7,7 +7,7 @@
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
  */
 import { DAG_PB, type GetBlock, RAW } from '@pinset/dag'
-import { type DagReader, InvalidRequestError, type IpfsContent } from '@pinset/interface'
+import { type DagReader, InvalidRequestError, type IpfsContent, NotFoundError, NotStoredError } from '@pinset/interface'
 import {
   type DirectoryNode,
   type FileNode,
@@ -96,7 +96,7 @@ export async function serve(
     reader = undefined
     return { ...response, chunks }
   } catch (error) {
-    if (offline && (error as { readonly code?: unknown }).code === 'ERR_NOT_FOUND')
+    if (offline && (error instanceof NotStoredError || error instanceof NotFoundError))
       return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
     throw error
   } finally {
