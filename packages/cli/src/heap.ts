@@ -1,4 +1,4 @@
-/** Settings of V8's garbage collector for a process that runs a peer. */
+/** Settings of V8's garbage collector for a process that runs a peer, or that reads content. */
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
 const CHECK_MS = 500
@@ -19,6 +19,7 @@ export function tuneHeap(): void {
   // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
   setFlagsFromString('--heap-growing-percent=100')
   setFlagsFromString('--semi-space-growth-factor=1')
+  tuneForBlocks()
   let oldBytes = Infinity
   let isGrowing = false
   setInterval(() => {
@@ -30,4 +31,13 @@ export function tuneHeap(): void {
     if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
     isGrowing = mayGrow
   }, CHECK_MS).unref()
+}
+
+/**
+ * Blocks are outside of V8's heap. By default, V8 collects the whole heap several times for each 100 MB of a download, which can take half of the
+ * CPU time. Node.js 22 does not have this option and would log a warning.
+ */
+export function tuneForBlocks(): void {
+  if (Number.parseInt(process.versions.node, 10) >= 24)
+    setFlagsFromString('--external-memory-accounted-in-global-limit')
 }
