@@ -147,6 +147,9 @@ describe('the version that a peer serves', () => {
     expect(await site.visit()).toMatch(/^1 version 4 has only its first block/u)
     site.add(5, 'a', 'a', { visibility: 'private' })
     expect(await site.visit()).toMatch(/^0 version 5 is private/u)
+    site.add(6, 'bc', '')
+    site.copies.delete('a v5')
+    expect(await site.visit(), 'also without a copy').toMatch(/^0 /u)
   })
 
   it('is chosen once for many visitors, and again after a change during the choice, or a snapshot', async () => {

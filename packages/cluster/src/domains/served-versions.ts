@@ -114,11 +114,12 @@ export class ServedVersions {
   async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
     const all = await (cached.versions ??= this.#readVersions(name))
     const usable = all.filter((version) => isWhole(version) && msUntilExpiry(version) > 0)
-    const chosen = await this.#newestWithCopy(usable, cached.chosenCreatedMs)
+    // A private version hides the older ones, wherever its copies are.
+    const hidden = usable.findIndex((version) => visibilityOf(version) === 'private')
+    const chosen = await this.#newestWithCopy(hidden === -1 ? usable : usable.slice(0, hidden), cached.chosenCreatedMs)
     cached.chosenCreatedMs = chosen?.createdMs ?? cached.chosenCreatedMs
-    const isPublic = chosen !== undefined && visibilityOf(chosen) === 'public'
     return {
-      served: isPublic ? { cid: chosen.cid, version: chosen.version } : null,
+      served: chosen === undefined ? null : { cid: chosen.cid, version: chosen.version },
       problem: problemOf(all[0], usable[0], chosen),
       cachedMs: Math.min(chosen === usable[0] ? CACHED_MS.newest : CACHED_MS.waiting, msUntilExpiry(chosen)),
     }
