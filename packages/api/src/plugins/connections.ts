@@ -37,6 +37,7 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
     longest.destroy()
   })
   limitPipelining(app.server)
+  closeQueuedResponses(app.server)
   // From now until the end of the response, the client waits for the server.
   app.addHook('preHandler', (request, reply, done) => {
     const socket = open.get(connectionId(request.socket))
@@ -91,6 +92,20 @@ function limitPipelining(server: Server): void {
   })
   server.prependListener('request', ({ socket }, response) => {
     response.on('finish', () => unfinished.set(socket, count(socket) - 1))
+  })
+}
+
+/** Node.js 22 never closes a response that waits behind another one when its connection ends. Its request would stay in all limits for ever. */
+function closeQueuedResponses(server: Server): void {
+  server.prependListener('request', ({ socket }, response) => {
+    if (response.socket !== null) return
+    const close = (): void => {
+      if (!response.closed) Object.assign(response.destroy(), { _closed: true }).emit('close')
+    }
+    // Newer versions close the response themselves in the next tick.
+    const onClose = (): void => void setImmediate(close)
+    socket.once('close', onClose)
+    response.once('socket', () => socket.off('close', onClose))
   })
 }
 
