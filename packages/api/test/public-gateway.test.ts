@@ -1,4 +1,5 @@
 /** The HTTP side of the public gateway. `test/end-to-end/public-gateway.test.ts` shows which content is public. */
+import * as dagPb from '@ipld/dag-pb'
 import { IpfsError, NoLeaderError, NotFoundError, silentLogger } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
@@ -7,6 +8,7 @@ import { once } from 'node:events'
 import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import { text as readText } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 
 import { createGateway } from '../src/index.ts'
@@ -21,8 +23,8 @@ async function startGateway(init: Parameters<typeof createGateway>[1] = {}) {
     { port: 0, stopGraceMs: 50, hosts: ['Files.example'], ...init },
   )
   const { url } = await gateway.start()
-  const add = async (bytes: Uint8Array): Promise<CID> => {
-    const cid = CID.createV1(raw.code, await sha256.digest(bytes))
+  const add = async (bytes: Uint8Array, codec: number = raw.code): Promise<CID> => {
+    const cid = CID.createV1(codec, await sha256.digest(bytes))
     cluster.files.set(cid.toString(), bytes)
     return cid
   }
@@ -123,6 +125,64 @@ describe('createGateway()', () => {
     const [response] = (await waiting) as [IncomingMessage]
     await once(response.resume(), 'end')
     expect((await send(large)).status).toBe(200)
+  })
+
+  it('ends the pipelined requests of a closed connection, so they do not stay in the limit', async () => {
+    await using gateway = await startGateway({ maxConcurrentRequests: 4 })
+    const { cluster, url, add } = gateway
+    const path = `/ipfs/${(await add(Buffer.from('page'))).toString()}`
+    cluster.hang = true
+    const socket = connect(Number(new URL(url).port), '127.0.0.1')
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`.repeat(4))
+    await until(() => cluster.calls.length === 4)
+    socket.resetAndDestroy()
+    await until(() => cluster.calls.every(({ options }) => (options as { signal: AbortSignal }).signal.aborted))
+    cluster.hang = false
+    expect((await send(`${url}${path}`)).text).toBe('page')
+  })
+
+  it('lets the event loop run between slow steps of requests whose blocks arrive together', async () => {
+    await using gateway = await startGateway()
+    const { cluster, url, add } = gateway
+    const path = `${url}/ipfs/${(await add(Buffer.from('page'))).toString()}?format=raw`
+    const arrival = Promise.withResolvers<void>()
+    const turns: number[] = []
+    let [turn, waiting] = [0, 0]
+    const getBlock = async (): Promise<Uint8Array> => {
+      waiting += 1
+      await arrival.promise
+      const block = Buffer.from('page')
+      // The first use of this block takes longer than a time slice.
+      const slowly = (): Uint8Array => {
+        turns.push(turn)
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12)
+        return Buffer.from('page')
+      }
+      return Object.assign(block, { subarray: slowly })
+    }
+    cluster.content.open = async () => ({ getBlock, [Symbol.dispose]() {} })
+    const responses = Promise.all(Array.from({ length: 5 }, () => send(path)))
+    await until(() => waiting === 5)
+    arrival.resolve()
+    for (; turns.length < 5; turn += 1) await setImmediate()
+    await responses
+    expect(new Set(turns).size).toBe(5)
+  })
+
+  it('refuses to decode many links while memory is short, and still serves files and small folders', async () => {
+    const statuses: (number | undefined)[] = []
+    for (const maxHeapBytes of [Infinity, 0]) {
+      await using gateway = await startGateway({ maxHeapBytes })
+      // A UnixFS file with 65,536 zeros.
+      const Data = Buffer.concat([Uint8Array.of(8, 2, 0x12, 0x80, 0x80, 4), new Uint8Array(65_536)])
+      const Hash = await gateway.add(dagPb.encode({ Data, Links: [] }), dagPb.code)
+      for (const length of [10, 1000]) {
+        const Links = Array.from({ length }, (_, at) => ({ Name: String(at), Hash }))
+        const folder = await gateway.add(dagPb.encode(dagPb.prepare({ Data: Uint8Array.of(8, 1), Links })), dagPb.code)
+        statuses.push((await send(`${gateway.url}/ipfs/${folder.toString()}/7`)).status)
+      }
+    }
+    expect(statuses).toEqual([200, 200, 200, 503])
   })
 
   it('serves the next version of a site if retention removes the old one during a request', async () => {

@@ -3,7 +3,7 @@
  *
  * @see https://specs.ipfs.tech/http-gateways/web-redirects-file/
  */
-import type { GetBlock } from '@pinset/dag'
+import { type GetBlock, pause } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 import { readFile, readNode, walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -45,10 +45,10 @@ export async function applyRedirects(
       kind: 'invalid',
       reason: `the redirects file size cannot exceed ${MAX_FILE_BYTES} bytes; remove some rules`,
     }
+  const text = String(await buffer(readFile(getBlock, file)))
+  await pause()
   const rules: Rule[] = []
-  for (const [at, line] of String(await buffer(readFile(getBlock, file)))
-    .split('\n')
-    .entries()) {
+  for (const [at, line] of text.split('\n').entries()) {
     if (/^\s*(?:#|$)/u.test(line)) continue
     const rule = parseRule(line)
     if (typeof rule === 'string') return { kind: 'invalid', reason: `line ${at + 1}: ${rule}` }

@@ -27,6 +27,7 @@ import { carResponse } from './car.ts'
 import { SAMPLE_BYTES, typeOfContent, typeOfName } from './content-type.ts'
 import { noSuchName } from './entries.ts'
 import { CODEC_FORMATS, type Format, FORMAT_TYPES, formatOf } from './formats.ts'
+import { withLoadLimit } from './load-limit.ts'
 import { blockPage, directoryPage, errorPage, PAGE_HEADERS, PAGE_VERSION } from './pages.ts'
 import { applyRedirects } from './redirects-file.ts'
 import { bytesResponse, disposition, notModified, redirect, refusal, type TaggedHeaders } from './responses.ts'
@@ -50,6 +51,8 @@ const MAX_ROOTS = 32
 export interface Policy {
   /** Anybody may read the content, so shared caches may keep it. */
   readonly isPublic: boolean
+  /** With a larger heap, expensive requests get the status 503. @default half of the limit of Node.js, at most 1 GiB */
+  readonly maxHeapBytes?: number | undefined
 }
 
 /** One request, with everything that its response depends on. */
@@ -78,7 +81,7 @@ export async function serve(
   { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
   target: Target,
   content: Pick<IpfsContent, 'open'>,
-  { isPublic }: Policy,
+  { isPublic, maxHeapBytes }: Policy,
 ): Promise<ApiResponse<never>> {
   const isSite = target.origin === 'site'
   const offline = !isSite && /\bonly-if-cached\b/iu.test(raw.headers['cache-control'] ?? '')
@@ -90,7 +93,8 @@ export async function serve(
   let reader: DagReader | undefined
   try {
     reader = await content.open(target.cid, { offline, signal })
-    const response = await respond({ raw, target, getBlock: reader.getBlock, query, format, isPublic })
+    const getBlock = withLoadLimit(reader.getBlock, maxHeapBytes)
+    const response = await respond({ raw, target, getBlock, query, format, isPublic })
     if (response.kind !== 'bytes') return response
     const chunks = closing(reader, response.chunks)
     reader = undefined

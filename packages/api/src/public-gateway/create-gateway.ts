@@ -22,7 +22,7 @@ import { toFailure } from '../failure.ts'
 import { locate, siteTarget } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS } from '../gateway/responses.ts'
-import { serve } from '../gateway/serve.ts'
+import { type Policy, serve } from '../gateway/serve.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
 import { deadlines } from '../plugins/deadlines.ts'
@@ -47,7 +47,7 @@ export interface GatewayComponents extends Omit<ApiComponents, 'cluster'> {
   readonly domains: Pick<Domains, 'find' | 'resolve'>
 }
 
-export interface GatewayInit extends Omit<ApiInit, 'tls'> {
+export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeapBytes'> {
   /** Host names with a subdomain for each CID, besides `localhost`. */
   readonly hosts?: readonly string[]
 }
@@ -57,7 +57,6 @@ const DEFAULTS = { ...API_DEFAULTS, port: 9098, maxConnections: 1024, maxConcurr
 const ROUTE = get({ path: '/*', summary: 'Public content', scope: 'read', deadline: 'content', response: bytes('*/*') })
 const HEADERS = { ...DEFAULT_HEADERS, ...CORS_HEADERS }
 const METHODS = ['GET', 'HEAD', 'OPTIONS']
-const PUBLIC = { isPublic: true }
 
 /** Creates the server of the setting `api.gateway`. It listens after `start()`, without TLS. */
 export function createGateway(components: GatewayComponents, { hosts = [], ...init }: GatewayInit = {}): Api {
@@ -65,6 +64,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   const options = { ...settings, ...components }
   const { logger } = components
   const subdomainHosts = ['localhost', ...hosts.map((host) => host.toLowerCase())]
+  const policy = { isPublic: true, maxHeapBytes: init.maxHeapBytes }
   const downloads = new DownloadLimit(settings.maxConcurrentFiles)
   // Visitors must not fill the log.
   const debug: Logger['debug'] = (...line) => logger.debug(...line)
@@ -111,7 +111,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
     async handler({ method, raw, abortController: { signal } }, reply) {
       reply.headers(HEADERS)
       if (method === 'OPTIONS') return reply.code(204).send()
-      const response = (await respond({ raw, signal }, components, subdomainHosts)) as ApiResponse
+      const response = (await respond({ raw, signal }, components, subdomainHosts, policy)) as ApiResponse
       if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(signal))
       return await sendResponse(reply, response, sending)
     },
@@ -124,19 +124,20 @@ async function respond(
   request: Parameters<typeof serve>[0],
   { content, domains }: GatewayComponents,
   subdomainHosts: readonly string[],
+  policy: Policy,
 ): Promise<ApiResponse<never>> {
   const { raw, signal } = request
   const { host = '' } = raw.headers
   if (raw.url?.startsWith('/') !== true) throw new InvalidRequestError('the address must begin with a slash')
   if (domains.find(host) === undefined) {
     const target = locate(raw, subdomainHosts)
-    return 'origin' in target ? await serve(request, target, content, PUBLIC) : target
+    return 'origin' in target ? await serve(request, target, content, policy) : target
   }
   const site: Pick<IpfsContent, 'open'> = { open: (root, options) => content.open(root, { ...options, isSite: true }) }
   for (let served = await domains.resolve(host, { signal }); served !== undefined;) {
     const { cid } = served
     try {
-      return await serve(request, siteTarget(cid, raw.url), site, PUBLIC)
+      return await serve(request, siteTarget(cid, raw.url), site, policy)
     } catch (error) {
       if (!(error instanceof NotFoundError)) throw error
       // Retention may have removed this version during the request.

@@ -1,0 +1,46 @@
+/**
+ * Keeps many requests together from stalling the peer, or from using up its heap. The limits of a stream apply only to one request.
+ *
+ * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a thousand visitors list it.
+ */
+import { DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
+import { OverloadedError } from '@pinset/interface'
+import { varint } from 'multiformats'
+import type { CID } from 'multiformats/cid'
+import { getHeapStatistics } from 'node:v8'
+
+const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
+/** Every request may read this much in blocks with links, so ordinary sites work while memory is short. */
+const FREE_LINK_BYTES = 32 << 10
+/** The first byte of the field `Data` of dag-pb. */
+const DATA_KEY = 0x0a
+
+/**
+ * Wraps the reads of one request. Each block begins a step of its own, because the caller decodes it at once.
+ *
+ * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than `maxHeapBytes`.
+ */
+export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES): GetBlock {
+  let linkBytes = 0
+  return async (cid) => {
+    const block = await getBlock(cid)
+    await pause()
+    if (isLeaf(cid, block)) return block
+    linkBytes += block.byteLength
+    if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes)
+      throw new OverloadedError('this peer is short of memory; repeat the request later')
+    return block
+  }
+}
+
+/** Whether this is a raw block, or a dag-pb block that has only data. */
+function isLeaf({ code }: CID, block: Uint8Array): boolean {
+  if (code !== DAG_PB) return code === RAW
+  if (block[0] !== DATA_KEY) return false
+  try {
+    const [dataBytes, lengthBytes] = varint.decode(block, 1)
+    return 1 + lengthBytes + dataBytes === block.byteLength
+  } catch {
+    return false // the caller reports the malformed block
+  }
+}
