@@ -7,16 +7,15 @@ import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
+import { join } from 'node:path'
+import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../pack-files.ts'
-import { findBrowser } from '../tools.ts'
-import { expectAccessible } from './browser.ts'
+import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from './browser.ts'
 import { bytesOf, cidOf, TestCluster, type TestPeer } from './harness.ts'
+import { silence, video, writeFiles } from './sample-files.ts'
 
-const EXECUTABLE = findBrowser()
 const WAIT = { timeout: 30_000 }
 /** Tells whether it runs, and in which origin. */
 const SCRIPT = '<script>document.title = "ran in " + origin</script>'
@@ -26,7 +25,6 @@ let peer: TestPeer
 let client: PinsetClient
 let browser: Browser
 let page: Page
-/** What the browser has refused to load or run, and errors in scripts. */
 let complaints: string[]
 
 const link = (name: string): Locator => page.getByRole('link', { name, exact: true })
@@ -36,12 +34,12 @@ const titles = (): Promise<string[]> => page.locator('.row-name').allInnerTexts(
 const open = (hash: string): Promise<unknown> => page.goto(`${peer.runFile.api}/${hash}`)
 const shows = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor()
 
-describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? '' : ' (skipped: no chromium)'}`, () => {
+describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (skipped: no chromium)'}`, () => {
   beforeAll(async () => {
     cluster = await TestCluster.of(2)
     peer = cluster.peer(1)
     client = createClient({ url: peer.runFile.api })
-    browser = await chromium.launch({ executablePath: EXECUTABLE ?? '', args: ['--no-sandbox'] })
+    browser = await launchBrowser()
   })
   afterAll(async () => {
     await browser?.close()
@@ -49,11 +47,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
   })
   beforeEach(async () => {
     page = await (await browser.newContext({ viewport: { width: 1280, height: 900 } })).newPage()
-    complaints = []
-    page.on('pageerror', (error) => complaints.push(String(error)))
-    page.on('console', (message) => {
-      if (message.text().includes('Content Security Policy')) complaints.push(message.text())
-    })
+    complaints = complaintsOf(page)
   })
   afterEach(async () => {
     await page.context().close()
@@ -106,7 +100,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     expect(await peer.must('cat', 'shop/index.html')).toBe('one')
   })
 
-  it('removes one version with an undo, and all versions after a question', async () => {
+  it('removes one version with an undo, and all versions after a confirmation', async () => {
     for (const text of ['one', 'two', 'three']) await add('drafts', { text })
     const versions = async (): Promise<number[]> =>
       (await all(client.requests({ name: 'drafts' }))).map(({ version }) => version)
@@ -149,7 +143,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await site.getByText('it runs').waitFor()
   })
 
-  it('publishes a name on a domain, and takes that back', async () => {
+  it('publishes a name on a domain, and unpublishes it', async () => {
     await add('blog', { 'index.html': 'my blog' })
     await open('#name=blog')
     await button('Publish on a domain').click()
@@ -203,7 +197,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await add('media', {
       '1.svg': `<svg xmlns="http://www.w3.org/2000/svg" width="70" height="70"><circle cx="35" cy="35" r="30"/>${SCRIPT}</svg>`,
       '2.wav': silence(),
-      '3.webm': await video(),
+      '3.webm': await video(page),
       '4.html': `<b>bold</b>${SCRIPT}`,
       '10.txt': 'ä'.repeat(60_000),
     })
@@ -242,15 +236,15 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await open('#name=many')
     await expect.poll(titles, WAIT).toEqual(['zoo', ...names.slice(0, 99)])
     await button('Next').click()
-    await expect.poll(titles).toEqual(names.slice(99, 199))
+    await expect.poll(titles, WAIT).toEqual(names.slice(99, 199))
     await page.getByLabel('Filter this folder').fill('O 25')
-    await expect.poll(titles).toEqual(['photo 25.txt', 'photo 250.txt'])
+    await expect.poll(titles, WAIT).toEqual(['photo 25.txt', 'photo 250.txt'])
     await expectAccessible(page)
     await link('photo 25.txt').press('ArrowDown')
     await page.keyboard.press('Enter')
     await expect.poll(() => page.locator('pre').innerText(), WAIT).toBe('photo 250.txt')
     await page.goBack()
-    await expect.poll(titles).toHaveLength(2)
+    await expect.poll(titles, WAIT).toHaveLength(2)
   })
 
   it('shows odd names as text, on a phone too', async () => {
@@ -351,7 +345,7 @@ describe.skipIf(EXECUTABLE === null)(`the files on the web page${EXECUTABLE ? ''
     await cluster.leader()
   })
 
-  it('shows each user the own names, and only the buttons that the scope allows', async () => {
+  it('shows each user only their names, and only the buttons that the scope allows', async () => {
     for (const text of ['one', 'two']) await peer.must('add', write('diary', { 'a/day.txt': text }), '--owner', 'alice')
     await add('diary', { 'secret.txt': 'of the administrators' })
     const signIn = async (scope: 'pin' | 'read' | 'add'): Promise<void> => {
@@ -419,13 +413,8 @@ async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   return list
 }
 
-function write(name: string, files: Readonly<Record<string, string | Uint8Array>>): string {
-  const folder = cluster.directoryOf(name)
-  for (const [path, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true })
-    writeFileSync(join(folder, path), content)
-  }
-  return folder
+function write(name: string, files: Parameters<typeof writeFiles>[1]): string {
+  return writeFiles(cluster.directoryOf(name), files)
 }
 
 /** @returns the CID. */
@@ -438,33 +427,4 @@ async function download(from: Locator, name: string): Promise<string> {
   const [saved] = await Promise.all([page.waitForEvent('download'), from.click()])
   expect(saved.suggestedFilename()).toBe(name)
   return await saved.path()
-}
-
-/** One second as a WAV file: 8,000 samples of one byte. */
-function silence(): Buffer {
-  const file = Buffer.alloc(44 + 8000, 128)
-  file.write('RIFF....WAVEfmt ')
-  file.write('data', 36)
-  const fields = { 4: file.length - 8, 16: 16, 20: 0x1_0001, 24: 8000, 28: 8000, 32: 0x8_0001, 40: 8000 }
-  for (const [at, value] of Object.entries(fields)) file.writeUInt32LE(value, Number(at))
-  return file
-}
-
-/** Chromium records a WebM file of 320 by 180 pixels. */
-async function video(): Promise<Buffer> {
-  const bytes = await page.evaluate(`new Promise((resolve) => {
-    const canvas = Object.assign(document.createElement('canvas'), { width: 320, height: 180 })
-    const timer = setInterval(() => canvas.getContext('2d').fillRect(0, 0, 320, 180), 20)
-    const recorder = new MediaRecorder(canvas.captureStream(), { mimeType: 'video/webm' })
-    const parts = []
-    recorder.ondataavailable = ({ data }) => {
-      if (data.size > 0 && parts.push(data) === 3) recorder.stop()
-    }
-    recorder.onstop = async () => {
-      clearInterval(timer)
-      resolve([...new Uint8Array(await new Blob(parts).arrayBuffer())])
-    }
-    recorder.start(100)
-  })`)
-  return Buffer.from(bytes as number[])
 }

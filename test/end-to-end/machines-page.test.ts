@@ -10,15 +10,14 @@ import { readFileSync } from 'node:fs'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
-import { type Browser, chromium, type Locator, type Page } from 'playwright-core'
+import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { findBrowser, hasTools } from '../tools.ts'
-import { expectAccessible } from './browser.ts'
+import { hasTools } from '../tools.ts'
+import { complaintsOf, expectAccessible, hasBrowser, launchBrowser } from './browser.ts'
 import { bytesOf, cidOf, pinset, TestCluster, type TestPeer } from './harness.ts'
 import { startNginx } from './nginx.ts'
 
-const EXECUTABLE = findBrowser()
 const GUIDE = join(import.meta.dirname, '..', '..', 'docs', 'guide', 'access.md')
 const PAGE_URL = 'http://pins.test/pinset/'
 const WAIT = { timeout: 30_000 }
@@ -38,21 +37,18 @@ const heading = (name: string): Locator => page.getByRole('heading', { name })
 const machines = (): Locator => page.getByRole('region', { name: 'Machines' }).locator('.machine')
 const pills = (): Locator => page.getByRole('list', { name: 'Machines' }).getByRole('link')
 
-describe.skipIf(EXECUTABLE === null || !hasTools('nginx'))('machines and users on the web page', () => {
+describe.skipIf(!hasBrowser || !hasTools('nginx'))('machines and users on the web page', () => {
   beforeAll(async () => {
     cluster = resources.use(await TestCluster.of(1))
     peer = cluster.peer(1)
     adminToken = (await peer.must('users', 'add', 'root', '--scope', 'admin')).trim()
-    const args = ['--no-sandbox', `--host-resolver-rules=MAP pins.test 127.0.0.1:${await startProxy()}`]
-    browser = await chromium.launch({ executablePath: EXECUTABLE ?? '', args })
+    browser = await launchBrowser(`--host-resolver-rules=MAP pins.test 127.0.0.1:${await startProxy()}`)
     resources.defer(() => browser.close())
   })
   afterAll(() => resources.disposeAsync())
   beforeEach(async () => {
     page = await (await browser.newContext({ viewport: { width: 1280, height: 720 } })).newPage()
-    complaints = []
-    page.on('pageerror', (error) => complaints.push(String(error)))
-    page.on('console', (message) => message.text().includes('Security Policy') && complaints.push(message.text()))
+    complaints = complaintsOf(page)
     page.on('request', (request) => `${request.url()}/`.startsWith(PAGE_URL) || complaints.push(request.url()))
     await page.goto(PAGE_URL)
     await signIn(adminToken)

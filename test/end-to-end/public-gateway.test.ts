@@ -7,7 +7,7 @@ import { sha256 } from 'multiformats/hashes/sha2'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
@@ -16,6 +16,7 @@ import { hasTools } from '../tools.ts'
 import { callIpfsNode, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { startNginx } from './nginx.ts'
 import { blocksOf } from './pages.ts'
+import { writeFiles } from './sample-files.ts'
 
 const CODECS = { raw: 0x55, dagPb: 0x70, dagJson: 0x01_29 }
 
@@ -68,12 +69,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     (JSON.parse(await callNode(`resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
 
   async function add(name: string, files: Record<string, string>, ...flags: readonly string[]): Promise<string> {
-    for (const [path, content] of Object.entries(files)) {
-      const file = join(cluster.directoryOf(name), path)
-      mkdirSync(dirname(file), { recursive: true })
-      writeFileSync(file, content)
-    }
-    return (await peer.must('add', '-Q', cluster.directoryOf(name), ...flags)).trim()
+    return (await peer.must('add', '-Q', writeFiles(cluster.directoryOf(name), files), ...flags)).trim()
   }
 
   /** Each response must equal the response for a CID that nobody has, also at the subdomain. */

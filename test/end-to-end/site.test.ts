@@ -1,14 +1,13 @@
 /** A single-page app, built by Vite with its defaults, under its own host name in a real browser. */
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { chromium, type Page } from 'playwright-core'
+import { join } from 'node:path'
+import type { Page } from 'playwright-core'
 import { build } from 'vite'
 import { describe, expect, it } from 'vitest'
 
-import { findBrowser } from '../tools.ts'
+import { hasBrowser, launchBrowser } from './browser.ts'
 import { TestCluster, type TestPeer, until } from './harness.ts'
+import { writeFiles } from './sample-files.ts'
 
-const EXECUTABLE = findBrowser()
 const DOMAIN = 'shop.example'
 const ICONS = 300
 
@@ -35,10 +34,7 @@ const sourcesOf = (version: number, color: string): Record<string, string> => ({
 
 /** @returns the directory of the build. */
 async function buildSite(root: string, version: number, color: string): Promise<string> {
-  for (const [path, content] of Object.entries(sourcesOf(version, color))) {
-    mkdirSync(dirname(join(root, path)), { recursive: true })
-    writeFileSync(join(root, path), content)
-  }
+  writeFiles(root, sourcesOf(version, color))
   await build({ root, configFile: false, logLevel: 'error' })
   return join(root, 'dist')
 }
@@ -51,7 +47,7 @@ const shownOn = (page: Page): Promise<unknown> =>
     return [heading.textContent, getComputedStyle(heading).color, logo.naturalWidth].join(', ')
   })()`)
 
-describe.skipIf(EXECUTABLE === null)('a published Vite build (N=3)', () => {
+describe.skipIf(!hasBrowser)('a published Vite build (N=3)', () => {
   it('survives the reload of a deep link, a new version, a rollback, and the loss of the peer that it was added on', async () => {
     await using cluster = await TestCluster.of(3)
     const [a, b, c] = [cluster.peer(1), cluster.peer(2), cluster.peer(3)]
@@ -61,12 +57,12 @@ describe.skipIf(EXECUTABLE === null)('a published Vite build (N=3)', () => {
         (await (await peer.fetch('/domains')).text()).includes(`"version":${version}`),
       )
     const root = cluster.directoryOf('shop')
-    await a.must('add', await buildSite(root, 1, 'red'), '--name', 'shop')
+    // At the end, c serves this version alone, so it needs a copy.
+    await a.must('add', await buildSite(root, 1, 'red'), '--name', 'shop', '--wait')
     await a.must('publish', 'shop', '--domain', DOMAIN)
     await serves(b, 1)
 
-    const args = ['--no-sandbox', `--host-resolver-rules=MAP ${DOMAIN} 127.0.0.1`]
-    await using browser = await chromium.launch({ executablePath: EXECUTABLE ?? '', args })
+    await using browser = await launchBrowser(`--host-resolver-rules=MAP ${DOMAIN} 127.0.0.1`)
     const page = await browser.newPage()
     const complaints: string[] = []
     page.on('pageerror', (error) => complaints.push(String(error)))

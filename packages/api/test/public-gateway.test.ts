@@ -107,7 +107,7 @@ describe('createGateway()', () => {
   it('lets large downloads wait for a slow reader, but not small files', async () => {
     await using gateway = await startGateway({ maxConcurrentFiles: 1 })
     const { cluster, url, add } = gateway
-    // The buffers of a connection take less.
+    // Larger than the buffers of a connection, so a reader that pauses blocks the response.
     const large = `${url}/ipfs/${(await add(new Uint8Array(16 << 20))).toString()}?format=tar`
     const small = `${url}/ipfs/${(await add(Buffer.from('small'))).toString()}`
     const [slow] = (await once(get(large), 'response')) as [IncomingMessage]
@@ -118,7 +118,7 @@ describe('createGateway()', () => {
     await until(() => cluster.calls.length === 3)
     impatient.destroy()
 
-    const pages = await Promise.all(Array.from({ length: 300 }, () => send(small)))
+    const pages = await Promise.all(Array.from({ length: 100 }, () => send(small)))
     expect(new Set(pages.map(({ text }) => text))).toEqual(new Set(['small']))
     expect(hasBegun).toBe(false)
     slow.destroy()

@@ -21,7 +21,7 @@ function alone(swarm: Swarm): Swarm {
   return { ...swarm, workload: { ...swarm.workload, operation: 0 } }
 }
 
-/** The rule that the first failing seed names. @param ignored - another rule that the same mistake may break first. */
+/** The rule that the first failing seed breaks. @param ignored - seeds that break this rule do not count. */
 async function finding(clients: ClientsInit, seeds: number, ignored?: string): Promise<string | null> {
   for (let seed = 1; seed <= seeds; seed++) {
     const { violation } = await simulatePeers(seed, { events, clients, adjust: alone })
@@ -54,6 +54,7 @@ describe('clients of a broken cluster', () => {
     const distort = replaced((definition) => ({
       find: (cids, options) => definition.find(cids, { ...options, consistency: 'local' }),
     }))
+    // Some stale reads are linearizable for their CID, and break only the order of revisions. This test needs a seed that breaks linearizability.
     expect(await finding({ distort, judge: 'histories', adjust: busy }, 30, 'revision order')).toBe('linearizability')
   })
 

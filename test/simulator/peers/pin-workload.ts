@@ -1,6 +1,6 @@
+/** Requests that change the settings, users and domains of the cluster, or the allocated peers of many pins. */
 import type { DomainChange } from '@pinset/interface'
 
-/** Requests that change the settings of the cluster or the allocated peers of many pins. */
 import { REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import type { Random } from '../random.ts'
 import { FACTORS } from './pin-options.ts'
