@@ -20,7 +20,7 @@ import { etcdVersion } from './support/etcd.ts'
 import { type Part, PART_NAMES, readReport, REPORT_FILE } from './support/report-file.ts'
 
 const MAX_PART_MINUTES = 15
-/** Leaves out what is no comparison. */
+/** Options that skip the measurements without a comparison. */
 const OPTIONS: Readonly<Record<string, readonly string[]>> = { gateway: ['--only', 'small,large'] }
 const ROOT = join(import.meta.dirname, '..')
 

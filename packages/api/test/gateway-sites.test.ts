@@ -64,7 +64,7 @@ const get = (cid: CID, path: string, headers: Record<string, string> = {}, metho
   send(`${url}/ipfs/${cid.toString()}${path}`, { headers, method })
 
 describe('a published site', () => {
-  it('has all options for itself, so a link cannot turn a text into a page', async () => {
+  it('ignores the options of the gateway, such as filename', async () => {
     published = await add({ 'note.txt': '<script>' })
     const { headers, text } = await site('/note.txt?filename=a.html&format=tar&download=true')
     expect([text, headers['content-type'], headers['content-disposition']]).toEqual([

@@ -116,7 +116,7 @@ export interface RequestCalls {
   /** Lists the published names by domain, each with the version that the asked peer serves. Works without a quorum. */
   domains(filters?: AbortOptions & Pick<RequestFilters, 'name' | 'owner'>): AsyncIterable<DomainStatus>
   /**
-   * Serves a name under a domain, on the public listener of every peer. The newest version and all later versions
+   * Serves a name under a domain, on the public gateway of every peer. The newest version and all later versions
    * become public. It is safe to repeat the call. A write; needs the scope `admin`.
    *
    * @throws {InvalidRequestError} when `domain` is not a host name.

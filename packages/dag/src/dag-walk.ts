@@ -13,7 +13,7 @@ const USUAL_BLOCK_BYTES = 256 << 10
 const MIN_BLOCK_BYTES = 16 << 10
 /** The heap for one link that waits. */
 const LINK_BYTES = 400
-/** Only an identity CID is longer. Kubo refuses such CIDs. */
+/** Only the digest of an identity CID can be longer. */
 const MAX_USUAL_DIGEST_BYTES = 128
 
 /** A DAG needs more memory or work than one stream may use. */

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 
 const SLICE_MS = 10
 
-/** When the first step of this turn of the event loop began. All computations share one slice, so many block no longer than one. */
+/** When the first step of this turn of the event loop began. All computations share one time slice, so the delay does not grow with their number. */
 let sinceMs: number | undefined
 /** The steps that wait. While it is not empty, `releaseNext` is scheduled. */
 const queue: (() => void)[] = []

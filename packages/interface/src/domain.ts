@@ -1,4 +1,4 @@
-/** A domain is a host name under which the public listener of every peer serves the versions of one name. */
+/** A domain is a host name under which the public gateway of every peer serves the versions of one name. */
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions, WriteOptions } from './options.ts'

@@ -1,7 +1,7 @@
 /**
  * The checked blocks of recent reads, in the memory of the peer.
  *
- * The cache has only bytes, and no rights: each request is authorised before it reads a block.
+ * The cache stores no access decisions: each request is authorised before it reads a block.
  */
 import { type GetBlock, IDENTITY, multihashKey } from '@pinset/dag'
 import { LRUCache } from 'lru-cache'
@@ -41,7 +41,7 @@ export class BlockCache {
       const block = await getBlock(cid)
       addedBytes += block.byteLength + ENTRY_BYTES
       if (generation !== this.#generation || addedBytes > MAX_BYTES_PER_READER) return block
-      // The copy lets go of the other blocks of the response.
+      // The block may be a view of a larger buffer, which the cache must not keep alive.
       const copy = Buffer.allocUnsafeSlow(block.byteLength)
       copy.set(block)
       this.#blocks.set(key, copy)

@@ -41,7 +41,7 @@ export function siteTarget(cid: CID, requestUrl = '/'): Target {
 /**
  * The target of a request to the public gateway, or a redirect or an error that needs no content.
  *
- * `X-Forwarded-Host` changes only redirects. If it chose the content, a client could put any page into a shared cache.
+ * Only the header `Host` chooses the content, because it is part of the key of shared caches. `X-Forwarded-Host` changes only redirects.
  *
  * @param subdomainHosts - the names that have a subdomain for each CID, in lower case and without a port.
  * @throws {NotFoundError} when the address names no content.
@@ -80,7 +80,7 @@ export function locate(
   return redirect(301, `${scheme}://${short}.ipfs.${host}/${belowRoot(path)}${searchOf(url)}`)
 }
 
-/** Whether this is an address such as `CID.ipfs.localhost:9094`. */
+/** Whether this is a subdomain of the API listener, such as `CID.ipfs.localhost:9094`. */
 export function isSite(host: string | undefined): boolean {
   return LOCAL_SITE.test(host ?? '')
 }

@@ -66,7 +66,7 @@ export function redirect(status: number, location: string): ApiResponse<never> {
   return { kind: 'empty', status, headers: { location, 'cache-control': 'no-store' } }
 }
 
-/** An error with a status that only the gateway has. It is not logged, because the content or the client is the cause. */
+/** An error response in plain text. It is not logged, because the content or the client is the cause. */
 export function refusal(status: number, message: string, headers: ResponseHeaders = {}): ApiResponse<never> {
   const plain = { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-store', ...headers }
   return { kind: 'text', status, headers: plain, text: `${status}: ${message}\n` }

@@ -6,7 +6,7 @@ import { ForbiddenError } from '../failure.ts'
 const NAMES = 'Pinset has versioned names instead: see `pinset versions` and `pinset publish`'
 const USE_KUBO = 'For this command, let the peer use a Kubo (the setting ipfs.api)'
 
-/** What to use instead, by a command or by its first word. */
+/** What to use instead, for a command or for all commands with this first word. */
 const INSTEAD: ReadonlyMap<string, string> = new Map([
   ['files', 'It has no MFS, because those files would exist on only one peer. Use `add`, `ls` and `cat` instead'],
   ['name', `It has no IPNS. ${NAMES}`],

@@ -74,7 +74,10 @@ export function discardRest(reply: FastifyReply, lingerMs: number): void {
   })
 }
 
-/** Node.js has no option for this limit, so this function wraps the callback of each HTTP parser. The result -1 stops the parser. */
+/**
+ * Node.js has no option for this limit, and its event `request` cannot stop the parser. So this function wraps the undocumented callback
+ * `parser.onIncoming`, whose result -1 does. If a release of Node.js changes the callback, `public-gateway.test.ts` fails.
+ */
 function limitPipelining(server: Server): void {
   type OnIncoming = (request: IncomingMessage, keepAlive: boolean) => number
   const unfinished = new WeakMap<Socket, number>()

@@ -1,11 +1,11 @@
 /**
  * Shares the event loop between visitors and the rest of the peer. Without it, a burst of requests delays the heartbeats of Raft.
  *
- * Only a few requests begin in each turn of the event loop. The others wait in a queue, which the limits for connections and pipelining bound.
+ * Only a few requests begin in each turn of the event loop. The others wait in a queue. The limits for connections and pipelining also limit this queue.
  */
 import type { RequestListener } from 'node:http'
 
-/** They take a few milliseconds together. */
+/** So many requests take a few milliseconds. */
 const MAX_REQUESTS_PER_TURN = 32
 
 export function withAdmission(handler: RequestListener): RequestListener {

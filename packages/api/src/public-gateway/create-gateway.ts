@@ -52,7 +52,7 @@ export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeap
   readonly hosts?: readonly string[]
 }
 
-/** `maxConcurrentFiles` counts only large responses here, and more of them wait. */
+/** Here, `maxConcurrentFiles` counts only large responses. Further responses wait instead of failing. */
 const DEFAULTS = { ...API_DEFAULTS, port: 9098, maxConnections: 1024, maxConcurrentFiles: 128 }
 const ROUTE = get({ path: '/*', summary: 'Public content', scope: 'read', deadline: 'content', response: bytes('*/*') })
 const HEADERS = { ...DEFAULT_HEADERS, ...CORS_HEADERS }
@@ -148,7 +148,7 @@ async function respond(
   throw new NotFoundError('nothing is published at this address')
 }
 
-/** The status and the message for a visitor. Messages of the peer may name members, files and commands, so only those about the request pass. */
+/** The status and the message for a visitor. Errors of the peer may name members, files and commands, so a visitor sees only errors about the request. */
 function visitorError(error: unknown): readonly [status: number, message: string] {
   const { statusCode = 500 } = (error ?? {}) as { readonly statusCode?: number }
   if (statusCode === 405) return [405, 'this server only sends content; use GET or HEAD']

@@ -10,7 +10,7 @@ const EXAMPLE = 'give a host name such as www.example.org'
 /**
  * The form in which a domain is stored: lower case, Punycode, and no dot at the end.
  *
- * @throws {InvalidRequestError} when the text is not a host name, or the public listener uses that host name for something else.
+ * @throws {InvalidRequestError} when the text is not a host name, or the public gateway uses that host name for something else.
  * @see https://url.spec.whatwg.org/#concept-domain-to-ascii
  */
 export function parseDomain(text: string): string {

@@ -1,7 +1,7 @@
 /**
  * The content that everybody may read: public pins, and the blocks in them.
  *
- * The pinset of this peer has the last word. The IPFS node only names the pins above a block, because it learns of changes later. A refusal does not
+ * The pinset of this peer decides. The IPFS node learns of changes later, so it only names the pins that contain a block. A refusal does not
  * read the block, and asks no other peer or node.
  */
 import {
@@ -94,7 +94,7 @@ export class PublicContent implements Startable {
    *
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin may have become private.
-   * @param options.isSite - also before this peer has caught up. `Domains.resolve` has waited for that as long as it could.
+   * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already waited for that.
    */
   async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
     let cache = this.#cache
@@ -135,7 +135,7 @@ export class PublicContent implements Startable {
     const grant = own?.mode === 'recursive' ? own : ((await this.#pinAbove(cid, before, { signal })) ?? own)
     if (grant === undefined) throw notPublic()
     if (cache.size >= MAX_CACHED_CIDS) cache.clear()
-    // A new pin above a direct pin makes more public, and keeps the cache.
+    // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
     if (grant.mode === 'recursive') cache.set(key, grant)
     return grant
   }

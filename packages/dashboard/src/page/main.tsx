@@ -24,7 +24,7 @@ addEventListener('beforeunload', (event) => {
   if (app.uploads.all.value.some(({ state }) => state !== 'failed')) event.preventDefault()
 })
 
-// A message that is closed removes its pin, see `Removals`. A busy browser may skip `pagehide`, and phones skip `beforeunload`.
+// Closing the message completes a pending removal; see `Removals`. A busy browser may skip `pagehide`, and phones skip `beforeunload`.
 for (const event of ['beforeunload', 'pagehide']) addEventListener(event, () => app.notices.close())
 
 // A hidden page does not need news, and browsers allow only six connections to a server. A new login begins anew.

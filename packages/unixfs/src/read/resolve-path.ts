@@ -16,7 +16,7 @@ interface Lookup {
   readonly bits?: number
 }
 
-/** Results of recent searches, by block. They end with the block in the cache of the caller, and they never replace a call of `getBlock`. */
+/** A cache of lookups, by block. It never skips a call of `getBlock`, so the caller still authorises each block. */
 let recent = { lookups: new WeakMap<Uint8Array, Map<string, Lookup>>(), count: 0 }
 
 /** How far a path leads. */
@@ -80,7 +80,7 @@ async function findEntry(getBlock: GetBlock, directory: CID, name: string): Prom
   return lookup?.cid
 }
 
-/** Like `lookUp`. The result is the same object each time, and a CID remembers its text. */
+/** Like `lookUp`. Returns the same CID object each time, so callers can use it as the key of a `WeakMap`. */
 function recentLookup(block: Uint8Array, cid: CID, bits: number, name: string): Lookup | undefined {
   const key = `${bits}/${name}`
   const known = recent.lookups.get(block)?.get(key)
@@ -88,7 +88,7 @@ function recentLookup(block: Uint8Array, cid: CID, bits: number, name: string): 
   const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
   if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
   if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
-  // The copy lets go of the buffer that the CID is in.
+  // The CID is a view of the block, which the cache must not keep alive.
   const lookup = { ...found, cid: CID.decode(new Uint8Array(found.cid.bytes)) }
   recent.lookups.set(block, (recent.lookups.get(block) ?? new Map<string, Lookup>()).set(key, lookup))
   recent.count += 1

@@ -16,7 +16,7 @@ interface PagerProps {
   readonly onTurn: (step: 1 | -1) => void
 }
 
-/** Shows nothing if there is only one page. It follows its list, and scrolls back to the top of it. */
+/** Shows nothing if there is only one page. Put it directly after its list, because it scrolls to the top of that element. */
 export function Pager({
   label,
   first,
@@ -54,7 +54,7 @@ export function Pager({
   )
 }
 
-/** A short time. The pointer shows the exact one. */
+/** A short time. Its tooltip has the exact time. */
 export function Time({ ms }: { readonly ms: number }): JSX.Element {
   return <time title={new Date(ms).toLocaleString()}>{timeText(ms)}</time>
 }

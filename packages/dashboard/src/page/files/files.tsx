@@ -42,7 +42,7 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
   const names = page?.rows.filter(({ id, versions }) => versions > 1 || !removals.has(id)) ?? []
   const isEmpty = page?.filter.kind === 'everything' && page.number === 0 && names.length === 0
   const wasEmpty = useRef(false)
-  // The invitation stays while the person pastes the first CID.
+  // The text for an empty list stays while the person pastes the first CID.
   if (page?.filter.kind === 'everything' || names.length > 0) wasEmpty.current = isEmpty
   return (
     <section class="files" aria-label="Files and folders">

@@ -1,4 +1,4 @@
-/** Dialogs with a form, for administrators. */
+/** Dialogs with a form. */
 import type { JSX, RenderableProps } from 'preact'
 import { useEffect, useId, useRef, useState } from 'preact/hooks'
 

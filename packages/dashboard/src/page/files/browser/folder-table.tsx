@@ -14,7 +14,7 @@ import { type Listing, MAX_ENTRIES } from './listing.ts'
 import { Message } from './unreadable.tsx'
 
 const PAGE_ENTRIES = 100
-/** A person sees fewer entries at a glance. */
+/** A smaller folder needs no filter. */
 const MIN_FILTERED = 10
 
 interface Props {

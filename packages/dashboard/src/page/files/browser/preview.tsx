@@ -72,7 +72,7 @@ function Shown({ url, name, bytes, sample: { type, text } }: ShownProps): JSX.El
   const media = { src: url, onError: () => setHasFailed(true) }
   const [kind] = type.split('/')
   if (kind === 'image' && bytes <= MAX_PICTURE_BYTES && !hasFailed) return <img {...media} alt={name} />
-  // The bytes decide before the type, because `.ts` is the extension of TypeScript and of a video format.
+  // Check the bytes before the media type, because `.ts` is the extension of TypeScript and of a video format.
   if (text !== null && type !== 'application/pdf')
     return (
       <>
