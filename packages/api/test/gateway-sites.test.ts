@@ -177,7 +177,6 @@ describe('content with a defect', () => {
 
 it('closes the reader after each kind of response', async () => {
   const root = await add({ 'a/b.txt': 'b', large: bytesOf(300_000, 6) })
-  const before = openReaders
   for (const path of [
     '',
     '/',
@@ -192,5 +191,5 @@ it('closes the reader after each kind of response', async () => {
       await get(root, path, {}, method)
       await get(root, path, { 'if-none-match': '*' }, method)
     }
-  expect(openReaders).toBeLessThanOrEqual(before)
+  await expect.poll(() => openReaders, { timeout: 10_000 }).toBe(0)
 })
