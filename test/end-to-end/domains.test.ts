@@ -212,7 +212,7 @@ describe('domains on three peers', () => {
     await away.start()
     const page = await visit(away, 'news.test')
     // After five seconds, a peer serves what it knows. A busy machine may need longer to catch up.
-    if (performance.now() - startedMs < 5000) expect(page).toBeNull()
+    expect(performance.now() - startedMs < 5000 ? page : null).toBeNull()
     await allServe([away], 'news.test', null)
     await cluster.allVoters(3)
   })
