@@ -106,8 +106,9 @@ export class PublicBlocks {
       if (work.bytes >= maxBytes || work.links >= maxLinks) return
       await pause()
       using reader = await content.open(pin, { offline: true, signal })
+      const block = await reader.getBlock(cid).catch(() => undefined)
       // A missing block may arrive later.
-      const block = await reader.getBlock(cid).catch(() => void this.outdate())
+      if (block === undefined) this.outdate()
       const links = readableLinks(cid, block)
       this.#pins.add(key, pin, () => links.map(keyOf))
       for (const link of links) enqueue(pin, link)
