@@ -140,7 +140,16 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
     })
     await open('#name=app')
     const [site] = await Promise.all([page.context().waitForEvent('page'), link('Open the site').click()])
-    await site.getByText('it runs').waitFor()
+    await expect
+      .poll(
+        () =>
+          site
+            .locator('body')
+            .innerText()
+            .catch(() => ''),
+        WAIT,
+      )
+      .toBe('it runs')
   })
 
   it('publishes a name on a domain, and unpublishes it', async () => {
