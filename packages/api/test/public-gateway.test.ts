@@ -141,7 +141,7 @@ describe('createGateway()', () => {
     expect((await send(`${url}${path}`)).text).toBe('page')
   })
 
-  it('lets the event loop run between slow steps of requests whose blocks arrive together', async () => {
+  it('lets the event loop run between slow steps of requests whose large blocks arrive together', async () => {
     await using gateway = await startGateway()
     const { cluster, url, add } = gateway
     const path = `${url}/ipfs/${(await add(Buffer.from('page'))).toString()}?format=raw`
@@ -151,12 +151,12 @@ describe('createGateway()', () => {
     const getBlock = async (): Promise<Uint8Array> => {
       waiting += 1
       await arrival.promise
-      const block = Buffer.from('page')
+      const block = Buffer.alloc(65_536)
       // The first use of this block takes longer than a time slice.
       const slowly = (): Uint8Array => {
         turns.push(turn)
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12)
-        return Buffer.from('page')
+        return Buffer.alloc(65_536)
       }
       return Object.assign(block, { subarray: slowly })
     }

@@ -12,11 +12,13 @@ import { getHeapStatistics } from 'node:v8'
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
 /** Every request may read this much in blocks with links, so ordinary sites work while memory is short. */
 const FREE_LINK_BYTES = 32 << 10
+/** Such a block has at most about 200 links, so it is quick to decode. */
+const SMALL_BLOCK_BYTES = 8 << 10
 /** The first byte of the field `Data` of dag-pb. */
 const DATA_KEY = 0x0a
 
 /**
- * Wraps the reads of one request. Each block begins a step of its own, because the caller decodes it at once.
+ * Wraps the reads of one request. Each large block begins a step of its own, because the caller decodes it at once.
  *
  * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than `maxHeapBytes`.
  */
@@ -24,7 +26,7 @@ export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES)
   let linkBytes = 0
   return async (cid) => {
     const block = await getBlock(cid)
-    await pause()
+    if (block.byteLength > SMALL_BLOCK_BYTES) await pause()
     if (isLeaf(cid, block)) return block
     linkBytes += block.byteLength
     if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes)

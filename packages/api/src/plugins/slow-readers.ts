@@ -7,8 +7,9 @@ import type { ApiSettings } from '../api-init.ts'
 export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs }) => {
   app.addHook('onSend', ({ route, socket }, reply, payload, done) => {
     const { raw } = reply
-    // The end of the response is in the buffer of the socket.
+    // The end of the response may still be in the buffer of the socket.
     raw.once('prefinish', () => {
+      if (socket.writableLength === 0) return
       socket.setTimeout(slowReaderMs)
       // Run before the listener of Node.js, which sets the timeout for the next request.
       raw.prependOnceListener('finish', () => socket.setTimeout(0))

@@ -35,10 +35,9 @@ export async function walkPath(getBlock: GetBlock, root: CID, names: readonly st
   /** Defined while the path is inside a block. */
   let value: unknown
   for (const name of names) {
-    await pause()
     if (cid.code === DAG_PB || cid.code === RAW) value = await findEntry(getBlock, cid, name)
     else {
-      if (value === undefined) value = decodeFields(cid, await getBlock(cid))
+      if (value === undefined) value = await decodeFields(cid, await getBlock(cid))
       const isFound = typeof value === 'object' && value !== null && Object.hasOwn(value, name)
       value = isFound ? (value as Record<string, unknown>)[name] : undefined
     }
@@ -65,7 +64,8 @@ export async function resolvePath(
   throw missing(names[cids.length - 1] ?? names.at(-1) ?? '', cid)
 }
 
-function decodeFields(cid: CID, block: Uint8Array): unknown {
+async function decodeFields(cid: CID, block: Uint8Array): Promise<unknown> {
+  await pause()
   try {
     return CODECS.get(cid.code)?.decode(block)
   } catch (cause) {
@@ -76,15 +76,23 @@ function decodeFields(cid: CID, block: Uint8Array): unknown {
 async function findEntry(getBlock: GetBlock, directory: CID, name: string): Promise<CID | undefined> {
   if (directory.code === RAW) return undefined
   let lookup: Lookup | undefined = { cid: directory, bits: HASH_BITS }
-  while (lookup?.bits !== undefined) lookup = recentLookup(await getBlock(lookup.cid), lookup.cid, lookup.bits, name)
+  while (lookup?.bits !== undefined) {
+    const block: Uint8Array = await getBlock(lookup.cid)
+    lookup =
+      recent.lookups.get(block)?.get(keyOf(lookup.bits, name)) ??
+      (await lookUpAndCache(block, lookup.cid, lookup.bits, name))
+  }
   return lookup?.cid
 }
 
-/** Like `lookUp`. Returns the same CID object each time, so callers can use it as the key of a `WeakMap`. */
-function recentLookup(block: Uint8Array, cid: CID, bits: number, name: string): Lookup | undefined {
-  const key = `${bits}/${name}`
-  const known = recent.lookups.get(block)?.get(key)
-  if (known !== undefined) return known
+function keyOf(bits: number, name: string): string {
+  return `${bits}/${name}`
+}
+
+/** Later lookups get the same CID object, so callers can use it as the key of a `WeakMap`. */
+async function lookUpAndCache(block: Uint8Array, cid: CID, bits: number, name: string): Promise<Lookup | undefined> {
+  await pause()
+  const key = keyOf(bits, name)
   const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
   if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
   if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
