@@ -53,6 +53,7 @@ const IPFS_API = text('a URL, or the path of a Unix socket', (value) =>
 const ADDRESSES = list(32, 'addresses', z.regex(/^\/[^\s,]+$/u))
 const ORIGINS = list(32, 'origins without a path or a final slash', z.regex(/^https?:\/\/[^/\s]+$/u))
 const HOST_NAMES = list(32, 'host names', z.regex(/^[^\s/]{1,253}$/u))
+const DNS_NAMES = list(32, 'host names without a port', z.regex(/^[\w.-]{1,253}$/u))
 const WEB_SERVERS = list(8, 'URLs', z.refine(isUrl))
 const TAG_PART = z.string().check(
   z.regex(/^[^=\p{Cc}\p{Cs}]+$/u),
@@ -144,7 +145,7 @@ export const CONFIG = z.strictObject({
       default: DEFAULT_GATEWAY,
       example: '0.0.0.0:9098',
     }),
-    gatewayHosts: setting(HOST_NAMES, {
+    gatewayHosts: setting(DNS_NAMES, {
       about:
         'At these host names, the public gateway gives each CID its own origin, `CID.ipfs.HOST`. Each needs a DNS record for `*.ipfs.HOST`. `localhost` always works.',
       default: [],

@@ -76,6 +76,10 @@ describe('config-file.ts', () => {
       { api: { cors: { origins: ['http://localhost:3000/'] } } },
       'line 5: api.cors.origins must be a list of at most 32 origins without a path or a final slash',
     ],
+    [
+      { api: { gatewayHosts: ['example.org:80'] } },
+      'line 4: api.gatewayHosts must be a list of at most 32 host names without a port',
+    ],
     [{ api: { hostNames: ['nas', 7] } }, 'line 4: api.hostNames must be a list of at most 32 host names'],
     [{ api: 9094 }, 'line 3: api must have the form { "NAME": VALUE }'],
     [{ tags: { site: 'ä'.repeat(33) } }, 'line 3: tags must be at most 8 pairs NAME=VALUE, with at most 64 bytes'],
