@@ -42,9 +42,10 @@ const { values } = parseArgs({
     only: { type: 'string', default: 'small,large,memory' },
   },
 })
+// Blocks leave the cache after 30 seconds. In a short run, reading them all again would decide the result.
 const size = values.quick
   ? { runs: 1, seconds: 0.5, warmUpRequests: 1, files: 60, largeMiB: 8, slowMiB: 32 }
-  : { runs: 3, seconds: 3, warmUpRequests: 40_000, files: 600, largeMiB: 256, slowMiB: 2048 }
+  : { runs: 3, seconds: 8, warmUpRequests: 20_000, files: 600, largeMiB: 256, slowMiB: 2048 }
 const seconds = Number(values.seconds ?? size.seconds)
 
 interface Server {
