@@ -138,7 +138,7 @@ function RemoveButtons({ place, shown, versions, isShared }: Props & { readonly 
 /** Says that the shown version is not the newest one, and offers a rollback. */
 export function OldVersion({ place, shown, versions }: Props): JSX.Element | null {
   const { session, notices, pins } = useApp()
-  // The rollback fails if the newest version is no longer the one that the person has seen.
+  // The newest version when the dialog was opened. The rollback fails if the name has other content by then.
   const [asked, setAsked] = useState<ListedRequest | null>(null)
   const [newest] = versions
   const { name, owner, version } = shown
