@@ -13,6 +13,7 @@ import { hash } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, collect as toArray, must } from '../../kubo-rpc/test/samples.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
@@ -188,6 +189,66 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
         expect(ours).toEqual(kubos)
       })
       await fc.assert(property, { numRuns: Number(process.env['PINSET_RUNS'] ?? 15) })
+    },
+    600_000,
+  )
+})
+
+describe('DAGs in which several paths lead to one block', () => {
+  /** Each block links to the earlier blocks at these positions. The last block is the root. */
+  const shapes = fc.array(
+    fc.record({ links: fc.array(fc.nat(), { maxLength: 4 }), isDamaged: fc.constantFrom(false, false, false, true) }),
+    { minLength: 3, maxLength: 8 },
+  )
+  const shapeOf = (links: number[][], ...damaged: number[]) =>
+    links.map((each, at) => ({ links: each, isDamaged: damaged.includes(at) }))
+  const siblingBelowSibling = shapeOf([[], [0], [1], [2, 1]])
+  const damageBelowTwoParents = shapeOf([[], [0], [0], [1, 2]], 0)
+
+  it.each([
+    ['another node has the damaged blocks', true],
+    ['the damaged blocks are lost', false],
+  ])(
+    'are verified with one read of each block if %s',
+    async (_, hasSource) => {
+      const [node, source] = [await nodes.start(), await nodes.start()]
+      await node.connect(source)
+      let run = 0
+      const property = fc.asyncProperty(shapes, async (shape) => {
+        run += 1
+        const blocks: Block[] = []
+        for (const [at, plan] of shape.entries()) {
+          const links = at === 0 ? [] : plan.links.map((link) => must(blocks[link % at]))
+          const bytes = dagCbor.encode({ run, at, links: links.map(({ cid }) => cid) })
+          blocks.push(blockOf(dagCbor.code, 'sha256', bytes, links))
+        }
+        const root = must(blocks.at(-1))
+        for (const each of hasSource ? [node, source] : [node]) await importBlocks(each, blocks)
+        await node.one(`pin/add?arg=${root.cid.toString()}`)
+        const damaged = hashes(blocks.filter((_block, at) => must(shape[at]).isDamaged))
+        const isDamaged = (block: { readonly cid: CID }): boolean => damaged.has(must([...hashes([block])][0]))
+        packedBlocks(node.directory).filter(isDamaged).forEach(rot)
+
+        // The links of a lost block are unknown.
+        const readable = (block: Block): Block => ({
+          ...block,
+          links: hasSource || !isDamaged(block) ? block.links.map(readable) : [],
+        })
+        const read = [...reachable(readable(root)).values()]
+        const found = read.filter(isDamaged).map(({ cid }) => cid.toString())
+        const { Blocks, Repaired, Lost } = await node.one<{ Blocks: number; Repaired: number; Lost: string[] }>(
+          `pinset/verify?heal-timeout=${hasSource ? '1m' : '1ms'}&arg=${root.cid.toString()}`,
+        )
+        expect({ Blocks, Repaired, Lost: Lost.toSorted() }).toEqual({
+          Blocks: read.length,
+          Repaired: hasSource ? found.length : 0,
+          Lost: hasSource ? [] : found.toSorted(),
+        })
+      })
+      await fc.assert(property, {
+        numRuns: Number(process.env['PINSET_RUNS'] ?? 25),
+        examples: [[siblingBelowSibling], [damageBelowTwoParents]],
+      })
     },
     600_000,
   )

@@ -132,12 +132,13 @@ export class BlockIndex {
     return rows.length > 0
   }
 
-  /** Records that a block and all blocks below it were read. Does nothing unless the DAG is complete. */
-  setChecked(cid: CID, checkedMs: number): void {
+  /** Records that a block and all blocks below it were read. @returns false, and records nothing, if the DAG is incomplete. */
+  setChecked(cid: CID, checkedMs: number): boolean {
     const row = this.find(cid)
-    if (row?.pending !== 0) return
+    if (row?.pending !== 0) return false
     this.#db.run('UPDATE blocks SET checkedMs = ? WHERE id = ?', checkedMs, row.id)
     this.#db.run(SUMMARIZE, row.id)
+    return true
   }
 
   /** Deletes the links of a block. @returns the ids of its former children. */

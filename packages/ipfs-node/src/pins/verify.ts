@@ -4,7 +4,7 @@
  * It follows the links in the blocks, not those in the index. It records the time of the check for each complete
  * sub-DAG. So an interrupted check resumes, and blocks that several pins share are read once.
  */
-import { CidSet, storedLinks } from '@pinset/dag'
+import { CidSet, multihashKey, storedLinks } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
@@ -25,6 +25,12 @@ export interface VerifyOptions {
   readonly onBlock: (cid: CID, state: 'sound' | 'repaired' | 'lost', bytes: number) => void
 }
 
+interface ReadBlock {
+  readonly cid: CID
+  readonly links: readonly CID[]
+  readonly checkedMs: number
+}
+
 const BATCH_BLOCKS = 32
 const FETCH_MS = 30_000
 /** After one block was not found, the next thousand should not take hours. */
@@ -37,6 +43,8 @@ export class Verification {
   #session = new Session()
   /** Visited DAGs that are incomplete. The index has the time of a check only for complete DAGs. */
   readonly #incomplete = new CidSet()
+  /** Blocks that were read in a batch, and whose links were not followed yet. The first path that reaches such a block follows them. */
+  readonly #readAhead = new Map<string, ReadBlock>()
   readonly #startMs = performance.now()
   #bytes = 0
   #fetchMs: number
@@ -63,33 +71,43 @@ export class Verification {
   }
 
   async #checkDags(roots: readonly CID[], parent: CID | undefined, transfer: Transfer): Promise<void> {
-    const { db, index } = this.#store
     const seen = new CidSet()
     const distinct = roots.filter((cid) => seen.add(cid.toV1()))
     for (let at = 0; at < distinct.length; at += BATCH_BLOCKS) {
       const cids = distinct.slice(at, at + BATCH_BLOCKS).filter((cid) => this.#isDue(cid))
-      const checkedMs = Math.max(Date.now(), this.#options.sinceMs + 1)
       const blocks = await Promise.all(
-        cids.map(async (cid) => {
-          const bytes = await this.#checkBlock(cid, parent, transfer)
-          return { cid, links: bytes === undefined ? [] : storedLinks(cid, bytes) }
-        }),
+        cids.map(async (cid) => this.#readAhead.get(keyOf(cid)) ?? (await this.#read(cid, parent, transfer))),
       )
       await this.#throttle()
-      const record = (done: typeof blocks): void =>
-        db.transaction(() => done.forEach(({ cid }) => index.setChecked(cid, checkedMs)))
-      record(blocks.filter(({ links }) => links.length === 0))
-      for (const block of blocks.filter(({ links }) => links.length > 0)) {
+      this.#record(blocks.filter(({ links }) => links.length === 0))
+      const parents = blocks.filter(({ links }) => links.length > 0)
+      for (const block of parents) this.#readAhead.set(keyOf(block.cid), block)
+      for (const block of parents) {
+        if (!this.#readAhead.delete(keyOf(block.cid))) continue
         await this.#checkDags(block.links, block.cid, transfer)
-        record([block])
+        this.#record([block])
       }
     }
+  }
+
+  async #read(cid: CID, parent: CID | undefined, transfer: Transfer): Promise<ReadBlock> {
+    const checkedMs = Math.max(Date.now(), this.#options.sinceMs + 1)
+    const bytes = await this.#checkBlock(cid, parent, transfer)
+    return { cid, links: bytes === undefined ? [] : storedLinks(cid, bytes), checkedMs }
+  }
+
+  /** Records that the DAGs of these blocks were visited. */
+  #record(blocks: readonly ReadBlock[]): void {
+    const { db, index } = this.#store
+    db.transaction(() => {
+      for (const { cid, checkedMs } of blocks) if (!index.setChecked(cid, checkedMs)) this.#incomplete.add(cid.toV1())
+    })
   }
 
   /** A time in the future comes from a clock that was wrong. */
   #isDue(cid: CID): boolean {
     const row = this.#store.index.find(cid)
-    if (row?.pending !== 0) return this.#incomplete.add(cid)
+    if (row?.pending !== 0) return !this.#incomplete.has(cid.toV1())
     const { sinceMs } = this.#options
     return row.checkedMs <= sinceMs || row.checkedMs > Math.max(Date.now(), sinceMs + 1)
   }
@@ -126,4 +144,9 @@ export class Verification {
     const earlyMs = (this.#bytes / maxBytesPerSecond) * 1000 - (performance.now() - this.#startMs)
     if (earlyMs > 0) await delay(earlyMs, undefined, { signal })
   }
+}
+
+/** The same for both versions of a CID. */
+function keyOf({ code, multihash }: CID): string {
+  return `${code}/${multihashKey(multihash)}`
 }
