@@ -53,6 +53,7 @@ export default defineConfig(({ mode }) => ({
         test: {
           name,
           include: filesIn(`packages/${name}/test`, mode),
+          setupFiles: ['test/property-seed.ts'],
           testTimeout: 20_000,
           hookTimeout: 20_000,
           // Load the modules once for all files of a package. Fixtures of these two add their hooks when they are loaded, so each file must load them.
