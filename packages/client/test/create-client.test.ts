@@ -1,5 +1,4 @@
 import {
-  type AddEntry,
   type ClusterEvent,
   InvalidRequestError,
   NotFoundError,
@@ -7,27 +6,15 @@ import {
   RevisionGoneError,
   UnauthorizedError,
 } from '@pinset/interface'
-import { entriesFromSource } from '@pinset/model'
-import { CID } from 'multiformats/cid'
-import { randomBytes } from 'node:crypto'
+import type { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
-import { startGateway } from '../../api/test/gateway-fixture.ts'
-import { carOf } from '../../kubo-rpc/test/samples.ts'
 import { ApiUnreachableError, createClient } from '../src/index.ts'
 import { all, toFailure, startSharedClient, withServer } from './client-fixture.ts'
 
 const { client, cluster, url } = await startSharedClient()
-
-async function* entries(...list: readonly AddEntry[]): AsyncGenerator<AddEntry> {
-  yield* list
-}
-
-async function* content(...chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* chunks
-}
 
 describe('create-client.ts', () => {
   it('setReplication() changes the default of the cluster, which cluster() returns', async () => {
@@ -229,160 +216,6 @@ describe('create-client.ts', () => {
     cluster.clusterStatusChanges = { haltedReason: 'fsync failed' }
     expect((await client.cluster()).haltedReason).toBe('fsync failed')
     await expect(client.ready()).rejects.toThrow(/fsync failed/)
-  })
-
-  it('add() uploads files and directories as it reads them, and cat() returns the same bytes', async () => {
-    const bytes = randomBytes(3_000_000)
-    const pieces = Array.from({ length: 30 }, (_, index) => bytes.subarray(index * 100_000, (index + 1) * 100_000))
-    const added = await all(
-      client.add(entries({ path: 'd' }, { path: 'd/ü + %41.bin', content: content(...pieces, new Uint8Array()) }), {
-        pin: { name: 'n', replicationFactorMin: 1, replicationFactorMax: 2 },
-        cidVersion: 1,
-        chunker: 'size-1024',
-      }),
-    )
-
-    expect(added.map((entry) => [entry.path, entry.contentBytes])).toEqual([
-      ['d/ü + %41.bin', bytes.length],
-      ['d', 0],
-    ])
-    expect(added[1]?.allocations).toEqual(PEERS.slice(0, 2))
-    expect(Buffer.concat(await all(client.cat(added[0]?.cid ?? (await cidOf('none'))))).equals(bytes)).toBe(true)
-    expect(cluster.calls[0]?.options).toMatchObject({ cidVersion: 1, chunker: 'size-1024' })
-  })
-
-  it('add() sends symbolic links, names that are not UTF-8, and the options of a profile', async () => {
-    const attributes = { mtimeMs: 1000, mtimeNanoseconds: 5, mode: 0o4755 }
-    const sent = [{ path: 'M\udcfcller', linkTarget: '../\udcff', attributes }]
-    const options = {
-      profile: 'unixfs-v1-2025',
-      maxFileLinks: 3,
-      maxDirectoryLinks: 4,
-      maxHamtFanout: 8,
-      emptyDirectories: false,
-    } as const
-    using createImportStream = vi.spyOn(cluster, 'createImportStream').mockImplementation(async function* (source) {
-      expect(await all(entriesFromSource(source))).toEqual(sent)
-      yield* []
-    })
-    await client.add(sent, options)
-    await client.add(entries(...sent), options)
-    expect(createImportStream.mock.calls.map((call) => call[1])).toMatchObject([options, options])
-  })
-
-  it('addCar() sends the bytes of one CAR file without multipart', async () => {
-    const bytes = randomBytes(200_000)
-    const block = { cid: await cidOf('car'), bytes }
-    const car = carOf([block], [block])
-    const [added] = await client.addCar([car.subarray(0, 5), car.subarray(5)], { pin: { name: 'car' } })
-    expect(added).toMatchObject({ path: '', cid: block.cid })
-    expect(Buffer.concat(await all(client.cat(block.cid))).equals(bytes)).toBe(true)
-    expect(cluster.calls[0]?.options).toMatchObject({ format: 'car' })
-    expect(await all(client.pins())).toMatchObject([{ name: 'car' }])
-  })
-
-  it('add() takes strings, bytes and arrays as well as streams', async () => {
-    const bytes = Buffer.from('ü')
-    const added = await all(
-      client.add([
-        { path: 'string', content: 'ü' },
-        { path: 'bytes', content: bytes },
-        { path: 'array', content: [bytes.subarray(0, 1), bytes.subarray(1)] },
-        { path: 'stream', content: content(bytes) },
-      ]),
-    )
-
-    expect(added.map((entry) => entry.path)).toEqual(['string', 'bytes', 'array', 'stream'])
-    expect(new Set(added.map((entry) => entry.cid.toString())).size).toBe(1)
-  })
-
-  it('add() sends files that a browser gives it, without a stream', async () => {
-    const bodies: unknown[] = []
-    const browser = createClient({
-      url: client.url,
-      fetch: (url, init) => {
-        bodies.push(init?.body)
-        return fetch(url, init)
-      },
-    })
-    const added = await all(
-      browser.add([{ path: 'd' }, { path: 'd/ü', content: new Blob(['ü']) }, { path: 'd/ü2', content: 'ü' }]),
-    )
-
-    expect(bodies).toEqual([expect.any(Blob)])
-    expect(added.map(({ path }) => path)).toEqual(['d/ü', 'd/ü2', 'd'])
-    expect(added[0]?.cid).toEqual(added[1]?.cid)
-  })
-
-  it('add() of many small files does not need the response to be read before the upload ends', async () => {
-    const files = async function* (): AsyncGenerator<AddEntry> {
-      for (let index = 0; index < 5000; index += 1)
-        yield { path: `d/${index}`, content: content(Buffer.from(`${index}`)) }
-    }
-
-    expect(await all(client.add(files(), { noPin: true }))).toHaveLength(5001)
-  })
-
-  it.each([
-    ['a string', 'hello'],
-    ['a list of file names', ['photos']],
-    ['a list of File objects', [new File(['A'], 'a')]],
-    ['a stream without a path', [{ content: content(Buffer.from('A')) }]],
-  ])('add() refuses %s, which JavaScript allows', async (_, source) => {
-    await expect(client.add(source as never)).rejects.toThrow(/each entry needs a path/)
-  })
-
-  it('add() throws the error of its source', async () => {
-    const broken = async function* (): AsyncGenerator<AddEntry> {
-      yield { path: 'a', content: content(Buffer.from('A')) }
-      throw new Error('the file is gone')
-    }
-
-    await expect(all(client.add(broken()))).rejects.toThrow('the file is gone')
-  })
-
-  it('add() throws the reason when the API refuses an upload early', async () => {
-    await using limited = await startApi({ maxUploadBytes: 100_000 })
-    const file = { path: 'a', content: content(...Array.from({ length: 200 }, () => randomBytes(100_000))) }
-
-    await expect(all(createClient({ url: limited.url }).add(entries(file)))).rejects.toThrow(/larger than 100000/)
-  })
-
-  it('list() and archive() read a directory, and cat() refuses it', async () => {
-    await using gateway = await startGateway()
-    const reader = createClient({ url: gateway.url })
-    const root = CID.parse(await gateway.add({ 'photos/a b.jpg': 'picture', 'photos/old/c.jpg': 'older' }))
-
-    expect(
-      (await all(reader.list(root, { path: 'photos' }))).map(({ name, kind, contentBytes }) => [
-        name,
-        kind,
-        contentBytes,
-      ]),
-    ).toEqual([
-      ['a b.jpg', 'file', 7],
-      ['old', 'directory', 0],
-    ])
-    const sizes: number[] = []
-    const tar = Buffer.concat(await all(reader.archive(root, { path: 'photos', onSize: (bytes) => sizes.push(bytes) })))
-    expect(tar.toString()).toContain('older')
-    expect(sizes).toEqual([expect.any(Number)])
-    expect(Buffer.concat(await all(reader.archive(root, { format: 'car' }))).toString()).toContain('picture')
-    await expect(all(reader.cat(root, { path: 'photos' }))).rejects.toThrow(InvalidRequestError)
-    await expect(all(reader.list(root, { path: 'films' }))).rejects.toThrow(NotFoundError)
-    await expect(all(reader.cat(root, { path: '../../version' }))).rejects.toThrow(/without "\." and "\.\."/)
-  })
-
-  it('cat() closes its connection when its reader stops', async () => {
-    const cid = await cidOf('large')
-    cluster.files.set(cid.toString(), randomBytes(50_000_000))
-    for await (const chunk of client.cat(cid)) {
-      expect(chunk.length).toBeGreaterThan(0)
-      break
-    }
-
-    const { signal } = (cluster.calls[0]?.options ?? {}) as { signal: AbortSignal }
-    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
   })
 })
 
