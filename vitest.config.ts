@@ -22,7 +22,7 @@ const LONG = [
 
 /** Files that take more than 40 seconds. After all others, they would leave a core without work. */
 const FIRST =
-  /\/test\/(?:simulator\/peers\/(?:seeds-to-\d+|crash-points)|end-to-end\/(?:pages|faults|membership|content|dashboard|files-page|problems|recovery|backups|allocations|copies))\.test\.ts$/
+  /\/test\/(?:simulator\/peers\/(?:seeds-to-\d+|crash-points)|end-to-end\/(?:pages|faults|membership|content|dashboard|files-page|file-browser|problems|recovery|backups|allocations|copies))\.test\.ts$/
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
