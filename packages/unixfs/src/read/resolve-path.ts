@@ -76,23 +76,17 @@ async function decodeFields(cid: CID, block: Uint8Array): Promise<unknown> {
 async function findEntry(getBlock: GetBlock, directory: CID, name: string): Promise<CID | undefined> {
   if (directory.code === RAW) return undefined
   let lookup: Lookup | undefined = { cid: directory, bits: HASH_BITS }
-  while (lookup?.bits !== undefined) {
-    const block: Uint8Array = await getBlock(lookup.cid)
-    lookup =
-      recent.lookups.get(block)?.get(keyOf(lookup.bits, name)) ??
-      (await lookUpAndCache(block, lookup.cid, lookup.bits, name))
-  }
+  while (lookup?.bits !== undefined)
+    lookup = await cachedLookUp(await getBlock(lookup.cid), lookup.cid, lookup.bits, name)
   return lookup?.cid
 }
 
-function keyOf(bits: number, name: string): string {
-  return `${bits}/${name}`
-}
-
-/** Later lookups get the same CID object, so callers can use it as the key of a `WeakMap`. */
-async function lookUpAndCache(block: Uint8Array, cid: CID, bits: number, name: string): Promise<Lookup | undefined> {
+/** Like `lookUp`, with a cache. Cache hits return the same CID object, so callers can use it as the key of a `WeakMap`. */
+async function cachedLookUp(block: Uint8Array, cid: CID, bits: number, name: string): Promise<Lookup | undefined> {
+  const key = `${bits}/${name}`
+  const cached = recent.lookups.get(block)?.get(key)
+  if (cached !== undefined) return cached
   await pause()
-  const key = keyOf(bits, name)
   const found = lookUp(asBuffer(block), cid, bits, Buffer.from(name))
   if (found === undefined || key.length + found.cid.byteLength > MAX_LOOKUP_BYTES) return found
   if (recent.count >= MAX_RECENT_LOOKUPS) recent = { lookups: new WeakMap(), count: 0 }
