@@ -195,7 +195,7 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
 })
 
 describe('DAGs in which several paths lead to one block', () => {
-  /** Each block links to the earlier blocks at these positions. The last block is the root. */
+  /** A list of blocks, with the root last. A link is the position of an earlier block, modulo the number of earlier blocks. */
   const shapes = fc.array(
     fc.record({ links: fc.array(fc.nat(), { maxLength: 4 }), isDamaged: fc.constantFrom(false, false, false, true) }),
     { minLength: 3, maxLength: 8 },

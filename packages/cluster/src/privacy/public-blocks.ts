@@ -107,7 +107,7 @@ export class PublicBlocks {
       await pause()
       using reader = await content.open(pin, { offline: true, signal })
       const block = await reader.getBlock(cid).catch(() => undefined)
-      // A missing block may arrive later.
+      // A missing block may arrive later, so the walk must run again.
       if (block === undefined) this.outdate()
       const links = readableLinks(cid, block)
       this.#pins.add(key, pin, () => links.map(keyOf))

@@ -43,7 +43,7 @@ export class Verification {
   #session = new Session()
   /** Visited DAGs that are incomplete. The index has the time of a check only for complete DAGs. */
   readonly #incomplete = new CidSet()
-  /** Blocks that were read in a batch, and whose links were not followed yet. The first path that reaches such a block follows them. */
+  /** Blocks that were read, but whose links were not followed yet. If another path leads to such a block, it is not read again. */
   readonly #readAhead = new Map<string, ReadBlock>()
   readonly #startMs = performance.now()
   #bytes = 0
@@ -83,6 +83,7 @@ export class Verification {
       const parents = blocks.filter(({ links }) => links.length > 0)
       for (const block of parents) this.#readAhead.set(keyOf(block.cid), block)
       for (const block of parents) {
+        // The walk below an earlier sibling may have followed the links of this block already.
         if (!this.#readAhead.delete(keyOf(block.cid))) continue
         await this.#checkDags(block.links, block.cid, transfer)
         this.#record([block])
@@ -96,7 +97,7 @@ export class Verification {
     return { cid, links: bytes === undefined ? [] : storedLinks(cid, bytes), checkedMs }
   }
 
-  /** Records that the DAGs of these blocks were visited. */
+  /** Records the DAGs of these blocks as visited: complete DAGs in the index, the others in `#incomplete`. */
   #record(blocks: readonly ReadBlock[]): void {
     const { db, index } = this.#store
     db.transaction(() => {
@@ -146,7 +147,7 @@ export class Verification {
   }
 }
 
-/** The same for both versions of a CID. */
+/** CIDv0 and CIDv1 of a block have the same key. */
 function keyOf({ code, multihash }: CID): string {
   return `${code}/${multihashKey(multihash)}`
 }
