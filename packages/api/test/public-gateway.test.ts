@@ -169,6 +169,29 @@ describe('createGateway()', () => {
     expect(new Set(turns).size).toBe(5)
   })
 
+  it('lets the event loop run while it follows a long path whose lookups are cached', async () => {
+    await using gateway = await startGateway()
+    const { cluster, url, add } = gateway
+    let root = await add(Buffer.from('page'))
+    for (let depth = 0; depth < 100; depth += 1)
+      root = await add(dagPb.encode({ Data: Uint8Array.of(8, 1), Links: [{ Name: 'd', Hash: root }] }), dagPb.code)
+    const path = `${url}/ipfs/${root.toString()}${'/d'.repeat(100)}`
+    await send(path)
+    const turns = new Set<number>()
+    let turn = 0
+    // The reads together take as long as ten time slices.
+    const getBlock = async (cid: CID): Promise<Uint8Array> => {
+      turns.add(turn)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+      return cluster.files.get(cid.toString()) as Uint8Array
+    }
+    cluster.content.open = async () => ({ getBlock, [Symbol.dispose]() {} })
+    const response = send(path)
+    while ((await Promise.race([response, setImmediate()])) === undefined) turn += 1
+    expect((await response).text).toBe('page')
+    expect(turns.size).toBeGreaterThanOrEqual(5)
+  })
+
   it('refuses to decode many links while memory is short, and still serves files and small folders', async () => {
     const statuses: (number | undefined)[] = []
     for (const maxHeapBytes of [Infinity, 0]) {

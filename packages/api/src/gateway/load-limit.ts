@@ -14,6 +14,8 @@ const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30
 const FREE_LINK_BYTES = 32 << 10
 /** Such a block has at most about 200 links, so it is quick to decode. */
 const SMALL_BLOCK_BYTES = 8 << 10
+/** A path can have thousands of small blocks. If all are cached, nothing else lets the event loop run. */
+const MAX_BLOCKS_PER_STEP = 16
 /** The first byte of the field `Data` of dag-pb. */
 const DATA_KEY = 0x0a
 
@@ -23,10 +25,12 @@ const DATA_KEY = 0x0a
  * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than `maxHeapBytes`.
  */
 export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES): GetBlock {
+  let blocks = 0
   let linkBytes = 0
   return async (cid) => {
     const block = await getBlock(cid)
-    if (block.byteLength > SMALL_BLOCK_BYTES) await pause()
+    blocks += 1
+    if (block.byteLength > SMALL_BLOCK_BYTES || blocks % MAX_BLOCKS_PER_STEP === 0) await pause()
     if (isLeaf(cid, block)) return block
     linkBytes += block.byteLength
     if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes)
