@@ -27,7 +27,8 @@ export class DownloadLimit {
   async acquire(signal: AbortSignal): Promise<() => void> {
     if (this.#free > 0) this.#free -= 1
     else await this.#wait(signal)
-    return () => this.#release()
+    // Many visitors may disconnect together. Without the delay, all queued responses would begin and end in one turn of the event loop.
+    return () => void setImmediate(() => this.#release())
   }
 
   async #wait(signal: AbortSignal): Promise<void> {
