@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 
+import { until } from '../../api/test/api-fixture.ts'
 import { cidOf, FakeCluster } from '../../api/test/fake-cluster.ts'
 
 describe('createIpfsProxy()', () => {
@@ -67,6 +68,20 @@ describe('createIpfsProxy()', () => {
     expect([res.headers['x-stream-output'], res.trailers['x-stream-error']]).toEqual(['1', 'the disk is gone'])
     expect(asked).toEqual(['/api/v0/files/write?arg=/a%20b&create=true'])
     expect(headers.authorization).toBeUndefined()
+  })
+
+  it.each(['refs', 'dag/stat'])('passes on at most 64 calls of %s at the same time', async (command) => {
+    const running: ServerResponse[] = []
+    respond = (_request, res) => void running.push(res)
+    const path = `/api/v0/${command}?arg=${String(await cidOf('photos'))}`
+    const calls = Array.from({ length: 65 }, () => call(path))
+    let refused = 0
+    for (const each of calls) void each.then(() => (refused += 1))
+    await until(() => running.length + refused === calls.length)
+    for (const res of running) res.end()
+    const responses = await Promise.all(calls)
+    await Promise.all(responses.map((res) => text(res)))
+    expect(responses.map(({ statusCode }) => statusCode).filter((status) => status !== 200)).toEqual([503])
   })
 
   it('pin/add keeps an existing pin for ever, with its other options', async () => {

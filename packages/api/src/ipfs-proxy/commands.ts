@@ -139,6 +139,8 @@ const READ_COMMANDS = [
   'refs',
   'resolve',
 ]
+/** The node remembers the blocks that these commands have visited, so they count as files in the limits. */
+const WALK_COMMANDS = new Set(['dag/stat', 'refs'])
 /** Commands that change or inspect this one node. */
 const ADMIN_COMMANDS = [
   'bitswap/*',
@@ -172,6 +174,7 @@ function nodeCommand(name: string, scope: Permission): RouteDefinition {
     summary: 'Passed on to the IPFS node of this peer',
     scope,
     deadline: 'none',
+    ...(WALK_COMMANDS.has(name) ? { stream: 'file' } : {}),
     body: 'upload',
     response: bytes('*/*'),
   })
