@@ -1,5 +1,5 @@
 /** The commands that read DAGs of any codec: `dag/get`, `dag/export`, `dag/resolve`, `dag/stat`, `refs` and `resolve`. */
-import { blockLinks, CidSet, codecOf, DAG_PB, DagWalk, exportDag, type GetBlock } from '@pinset/dag'
+import { blockLinks, CidSet, codecOf, DAG_PB, DagWalk, exportDag, type GetBlock, multihashKey } from '@pinset/dag'
 import { createCidFormat } from '@pinset/kubo-rpc'
 import { ExpansionLimit } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -149,17 +149,18 @@ async function* edgesOf(
   isUnique: boolean,
 ): AsyncGenerator<Required<Edge>> {
   /** With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels below it. */
+  // The keys are the bytes of the CIDs. The text of a CID is made of many small strings, and needs about 1.5 KiB.
   const depths = new Map<string, number>()
   const skip = ({ cid, depth }: Edge): boolean =>
-    depth > 0 && (depths.get(cid.toString()) ?? Infinity) <= (maxDepth === Infinity ? Number.MAX_VALUE : depth)
+    depth > 0 && (depths.get(multihashKey(cid)) ?? Infinity) <= (maxDepth === Infinity ? Number.MAX_VALUE : depth)
   const limit = new ExpansionLimit()
   const walk = new DagWalk<Edge>(getBlock, { skip })
   walk.add(roots.map((cid) => ({ cid, name: '', depth: 0 })))
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const { parent, cid, name, depth } = next.step
     if (parent !== undefined) {
-      if (!depths.has(cid.toString())) yield { parent, cid, name, depth }
-      if (isUnique) depths.set(cid.toString(), depth)
+      if (!depths.has(multihashKey(cid))) yield { parent, cid, name, depth }
+      if (isUnique) depths.set(multihashKey(cid), depth)
     }
     if (depth >= maxDepth) continue
     const links = namedLinks(cid, next.block)
