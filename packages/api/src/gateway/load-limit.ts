@@ -12,7 +12,7 @@ import { getHeapStatistics } from 'node:v8'
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
 /** Every request may read this much in blocks with links, so ordinary sites work while memory is short. */
 const FREE_LINK_BYTES = 32 << 10
-/** Such a block has at most about 200 links, so it is quick to decode. */
+/** Such a block is quick to decode. */
 const SMALL_BLOCK_BYTES = 8 << 10
 /** A path can have thousands of small blocks. If all are cached, nothing else lets the event loop run. */
 const MAX_BLOCKS_PER_STEP = 16
@@ -20,7 +20,7 @@ const MAX_BLOCKS_PER_STEP = 16
 const DATA_KEY = 0x0a
 
 /**
- * Wraps the reads of one request. Each large block begins a step of its own, because the caller decodes it at once.
+ * Wraps the reads of one request. Lets the event loop run before the caller decodes a large block, and after several small blocks.
  *
  * The result throws `OverloadedError` if the request reads more than a few links while the heap is larger than `maxHeapBytes`.
  */

@@ -148,8 +148,8 @@ async function* edgesOf(
   maxDepth: number,
   isUnique: boolean,
 ): AsyncGenerator<Required<Edge>> {
-  /** With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels below it. */
-  // The keys are the bytes of the CIDs. The text of a CID is made of many small strings, and needs about 1.5 KiB.
+  // With `isUnique`: the least depth of each listed block. With a limit, a block nearer to the root has more levels below it.
+  // The keys are the bytes of the whole CIDs, because the result of `cid.toString()` needs about 1.5 KiB of heap.
   const depths = new Map<string, number>()
   const skip = ({ cid, depth }: Edge): boolean =>
     depth > 0 && (depths.get(multihashKey(cid)) ?? Infinity) <= (maxDepth === Infinity ? Number.MAX_VALUE : depth)
