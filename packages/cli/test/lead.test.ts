@@ -22,11 +22,14 @@ describe('pinset lead', () => {
 
   const written = (text: string): Promise<void> =>
     vi.waitFor(() => expect(readFileSync(journal, 'utf8')).toBe(text), { timeout: 10_000, interval: 10 })
-  /** Writes to the journal when it begins and ends. The shell starts another program, which has to end, too. */
+  /**
+   * Writes to the journal when it begins and ends. The shell starts another program, which has to end, too.
+   * That program writes the first line, because a child of the shell loses SIGTERM between fork and exec.
+   */
   const service = (): readonly string[] => [
     'sh',
     '-c',
-    `trap 'echo ends >> ${journal}; exit 0' TERM; echo "begins $PINSET_TERM" >> ${journal}; sleep 1000 & wait`,
+    `trap 'echo ends >> ${journal}; exit 0' TERM; sh -c 'echo "begins $PINSET_TERM" >> ${journal}; exec sleep 1000' & wait`,
   ]
 
   it('ends with the exit code of a command that ends by itself', async () => {
