@@ -68,7 +68,7 @@ export function newConfigFile(path: string, given: Readonly<Record<string, unkno
  *
  * @param value - undefined: removes the setting, so its default counts.
  */
-export function withSetting(file: ConfigFile, { path }: NamedSetting, value: unknown): ConfigFile {
+export function withSetting(file: ConfigFile, { path }: Pick<NamedSetting, 'path'>, value: unknown): ConfigFile {
   const edits = modify(file.text, [...path], value, { formattingOptions: { insertSpaces: true, tabSize: 2 } })
   return { ...parseConfigFile(file.path, applyEdits(file.text, edits)), migration: file.migration }
 }

@@ -6,6 +6,7 @@ export {
   newConfigFile,
   readConfigFile,
   unknownSetting,
+  valueInFile,
   withSetting,
   writeConfigFile,
 } from './config-file.ts'

@@ -1,6 +1,6 @@
 import { effectiveConfig, newConfigFile } from '@pinset/config'
 import { silentLogger } from '@pinset/interface'
-import { copyFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -152,6 +152,59 @@ describe('init-peer.ts', () => {
     await writeFile(join(root, 'b', 'config.json'), JSON.stringify(older))
     const running = await startPeer({ directory: join(root, 'b'), logger: silentLogger })
     await running.stop()
+  })
+})
+
+describe('a directory with a prepared config.json', () => {
+  const text = `{
+  "version": 2,
+  // Written by a tool.
+  "name": "nas",
+  "cluster": { "listen": ["/ip4/127.0.0.1/tcp/0"] },
+  "api": { "listen": "127.0.0.1:0", "ipfsProxy": "off", "pinningService": "off", "gateway": "off" },
+  "ipfs": { "api": "http://127.0.0.1:1" }
+}`
+  const config = (): Promise<string> => readFile(join(root, 'config.json'), 'utf8')
+  beforeEach(() => writeFile(join(root, 'config.json'), text))
+
+  it('gets a peer with these settings', async () => {
+    await expect(startPeer({ directory: root, logger: silentLogger })).rejects.toThrow('`pinset init`')
+    await initPeer({ directory: root })
+    const peer = await startPeer({ directory: root, logger: silentLogger })
+    const { members } = peer.cluster.clusterStatus()
+    await peer.stop()
+
+    expect(members).toMatchObject([{ name: 'nas' }])
+  })
+
+  it.each([{}, { ifMissing: true }, { force: true }])('keeps the file as it is: %j', async (options) => {
+    expect(await initPeer({ directory: root, ...options })).toMatchObject({ isNew: true, movedAside: null })
+    expect(await config()).toBe(text)
+    await expect(initPeer({ directory: root })).rejects.toThrow('already contains a peer')
+  })
+
+  it('changes only the settings that the options name', async () => {
+    await initPeer({ directory: root, name: 'attic', api: '127.0.0.1:7000' })
+    expect(await config()).toMatch(/a tool\.\s+"name": "attic".*"127.0.0.1:7000",\s+"ipfsProxy": "off"/su)
+  })
+
+  it('gets no peer while a setting is wrong', async () => {
+    await writeFile(join(root, 'config.json'), text.replace('"name"', '"nam"'))
+    await expect(initPeer({ directory: root })).rejects.toThrow('line 4')
+    expect(await readdir(root)).toEqual(['config.json'])
+  })
+
+  it('begins again after a kill, but never replaces a peer that has lost identity.json', async () => {
+    const { peerId } = await initPeer({ directory: root })
+    await mkdir(join(root, '.initialising'))
+    await writeFile(join(root, '.initialising', 'config.json'), JSON.stringify({ version: 2, peerId }))
+    expect(await initPeer({ directory: root, ifMissing: true })).toMatchObject({ isNew: true })
+
+    await rm(join(root, 'identity.json'))
+    await expect(initPeer({ directory: root, ifMissing: true })).rejects.toThrow('identity.json is missing')
+    await rm(join(root, 'consensus'), { recursive: true })
+    await writeFile(join(root, 'config.json'), JSON.stringify({ version: 2, peerId }))
+    await expect(initPeer({ directory: root, ifMissing: true })).rejects.toThrow('identity.json is missing')
   })
 })
 

@@ -9,7 +9,7 @@ import type { Io, PeerModule } from '../io.ts'
 import { collected, example, keysAndValues, listenAddresses } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
-import { aborted, errorWithDataOption, hasPeer, withDataOption } from './start.ts'
+import { aborted, errorWithDataOption, withDataOption } from './start.ts'
 
 interface InitFlags {
   readonly join?: string
@@ -62,10 +62,10 @@ export function initCommand(context: Context): Command {
 }
 
 async function init(context: Context, flags: InitFlags): Promise<void> {
+  const { hasPeer, initPeer } = await context.io.loadPeer()
   // The invitation of an existing peer may be deleted.
-  const exists = flags.ifMissing === true && hasPeer(context.directory)
+  const exists = flags.ifMissing === true && (await hasPeer(context.directory))
   const mode = exists ? ({ kind: 'found' } as const) : await initMode(flags, context.io)
-  const { initPeer } = await context.io.loadPeer()
   const { api } = context.options
   const made = await initPeer({
     directory: context.directory,

@@ -2,8 +2,6 @@
 import type { Logger } from '@pinset/interface'
 import { Command } from 'commander'
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import process from 'node:process'
 import { promisify } from 'node:util'
 
@@ -106,15 +104,11 @@ async function bootstrapFrom(flags: StartFlags, io: Io): Promise<Bootstrap> {
 }
 
 async function createIfMissing({ directory, io }: Context): Promise<void> {
-  if (hasPeer(directory)) return
+  const { hasPeer, initPeer } = await io.loadPeer()
+  if (await hasPeer(directory)) return
   const invitation = io.env['PINSET_JOIN']?.trim()
   const mode = invitation ? ({ kind: 'join', token: await invitationFrom(invitation, io) } as const) : undefined
-  const { initPeer } = await io.loadPeer()
   await initPeer({ directory, env: io.env, mode, ifMissing: true })
-}
-
-export function hasPeer(directory: string): boolean {
-  return existsSync(join(directory, 'config.json'))
 }
 
 /** Messages of a peer name commands for the default directory. */

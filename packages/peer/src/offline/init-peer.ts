@@ -2,9 +2,19 @@
  * Creates the data directory of a new peer. Only this module creates a cluster.
  *
  * - All files are created in a temporary directory and then moved, `config.json` last. A directory without `config.json` contains no peer.
+ * - A prepared `config.json` stays as it is, unless the options change it. It may be read-only, or belong to a tool such as Ansible.
  * - Existing files are never deleted. `force` moves them to another directory.
  */
-import { type Config, effectiveConfig, type Environment, newConfigFile, writeConfigFile } from '@pinset/config'
+import {
+  type Config,
+  type ConfigFile,
+  effectiveConfig,
+  type Environment,
+  newConfigFile,
+  readConfigFile,
+  withSetting,
+  writeConfigFile,
+} from '@pinset/config'
 import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
 import { InvalidRequestError, type PeerId, type StoredInvitation } from '@pinset/interface'
 import { createStorage, LevelEnvironment, lockDirectory, openStorage, readClusterFile } from '@pinset/storage'
@@ -17,14 +27,13 @@ import { basename, join } from 'node:path'
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
 import { type Bootstrap, isEmpty } from '../bootstrap/bootstrap.ts'
 import { preparedInvitation } from '../bootstrap/prepared-secret.ts'
-import { newSettings } from '../repo/config.ts'
+import { hasPeer, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
   type DataDirectory,
   isErrno,
   makeDirectory,
   syncDirectory,
-  tryReadFile,
   unwritable,
   writeFileAtomic,
 } from '../repo/data-directory.ts'
@@ -42,7 +51,7 @@ export type InitMode =
 
 /** The options of `initPeer`. They are those of `pinset init`. */
 export interface InitPeerOptions {
-  /** The data directory. It must be missing or empty, unless `force` or `ifMissing` is true. */
+  /** The data directory. It must be missing, empty, or have only a prepared `config.json`, unless `force` or `ifMissing` is true. */
   readonly directory: string
   /** @default the name of this machine */
   readonly name?: string | undefined
@@ -82,9 +91,8 @@ export interface InitializedPeer {
   readonly ipfsHint: string | null
 }
 
-/** The files of a peer, in the order in which they are moved to their final place. */
-const PIECES = ['cluster.key', 'invitation', 'identity.json', 'consensus', 'config.json'] as const
-const BUILDING = '.initialising'
+/** The files of a peer besides `config.json`, in the order in which they are moved to their final place. */
+const PIECES = ['cluster.key', 'invitation', 'identity.json', 'consensus'] as const
 /** Entries that a new volume or share may have: from ext4, ZFS, Btrfs, NetApp, Synology, QNAP, macOS and Windows. */
 const VOLUME_ENTRY =
   /^(?:lost\+found|\.zfs|\.snapshots?|[#@]snapshot|#recycle|@eaDir|@Recycle|@Recently-Snapshot|\.DS_Store|\.fseventsd|\.Spotlight-V100|\.Trash.*|System Volume Information|\$RECYCLE\.BIN)$/u
@@ -105,19 +113,19 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
   const directory = dataDirectory(options.directory)
   if (options.ifMissing === true && options.force === true)
     throw new InvalidRequestError('use --force or --if-missing, not both')
-  if (options.ifMissing === true && (await tryReadFile(directory.config)) !== undefined) {
+  const exists = await hasPeer(directory.path)
+  if (options.ifMissing === true && exists) {
     const { peerId } = await readIdentity(directory)
     const nothing = { movedAside: null, keepsContent: false, isSecond: false, replacedPeerId: null, ipfsHint: null }
     return { peerId, directory: directory.path, isNew: false, ...nothing }
   }
   // Check all options before writing anything.
   const mode = options.mode ?? { kind: 'found' }
-  const made = prepare(options, mode)
+  const made = prepare(options, mode, exists ? undefined : await readConfigFile(directory.config))
   await makeDirectory(directory.path)
   try {
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
-    if (options.force !== true && (await tryReadFile(directory.config)) !== undefined)
-      throw occupied(directory, ['config.json'])
+    if (options.force !== true && exists) throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
     try {
       await undoInterrupted(directory)
@@ -164,8 +172,10 @@ export async function foundPrepared(
 }
 
 interface NewPeer {
-  /** The content of `config.json`. */
-  readonly fields: Readonly<Record<string, unknown>>
+  /** `config.json`, without the peer id. */
+  readonly file: ConfigFile
+  /** The data directory has this file already. */
+  readonly isInPlace: boolean
   /** The settings that count, also those from the environment. */
   readonly config: Config
   readonly secret: Uint8Array
@@ -173,20 +183,24 @@ interface NewPeer {
   readonly invitation: InvitationText | null
 }
 
-function prepare(options: InitPeerOptions, mode: InitMode): NewPeer {
-  const settings = newSettings({ ...options, name: options.name ?? (hostname() || 'pinset') })
-  const config = effectiveConfig(newConfigFile('the options', settings), options.env ?? {})
+function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile | undefined): NewPeer {
+  const file =
+    prepared === undefined
+      ? newConfigFile('the options', newSettings({ ...options, name: options.name ?? (hostname() || 'pinset') }))
+      : withInitSettings(prepared, options)
+  const config = effectiveConfig(file, options.env ?? {})
+  const settings = { file, isInPlace: file === prepared, config }
   for (const address of config.cluster.listen) parseMultiaddr(address)
   switch (mode.kind) {
     case 'found':
-      return { fields: settings, config, secret: generateSecret(), invitation: null }
+      return { ...settings, secret: generateSecret(), invitation: null }
     case 'join': {
       const { mayBeAway = false, token } = mode
       const invitation = { ...tokenToInvitation(token), mayBeAway }
-      return { fields: settings, config, secret: invitation.secret, invitation }
+      return { ...settings, secret: invitation.secret, invitation }
     }
     case 'wait':
-      return { fields: settings, config, secret: parseSecret(mode.secret), invitation: null }
+      return { ...settings, secret: parseSecret(mode.secret), invitation: null }
   }
 }
 
@@ -205,10 +219,11 @@ async function formerCluster({ path }: DataDirectory): Promise<string | null> {
 
 /** An earlier call was killed. If it was already moving its files, it has left its `config.json` behind, and the moved files were never used. */
 async function undoInterrupted(directory: DataDirectory): Promise<void> {
-  const building = dataDirectory(join(directory.path, BUILDING))
-  const wasMoving =
-    (await tryReadFile(building.config)) !== undefined && (await tryReadFile(directory.config)) === undefined
-  if (wasMoving) for (const piece of PIECES) await rm(join(directory.path, piece), { recursive: true, force: true })
+  const building = dataDirectory(directory.building)
+  const newId = (await readConfigFile(building.config))?.fields['peerId']
+  const wasMoving = newId !== undefined && !(await hasPeer(directory.path))
+  if (wasMoving && ((await tryReadPeerId(directory)) ?? newId) === newId)
+    for (const piece of PIECES) await rm(join(directory.path, piece), { recursive: true, force: true })
   await rm(building.path, { recursive: true, force: true })
 }
 
@@ -219,7 +234,8 @@ async function clear(
 ): Promise<string | null> {
   // `ipfs` may be a second volume that is still empty.
   const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
-  const there = (await namesIn(directory.path)).filter((name) => name !== 'lock' && !(name === 'ipfs' && isIpfsEmpty))
+  const staying = ['lock', isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json']
+  const there = (await namesIn(directory.path)).filter((name) => !staying.includes(name))
   if (there.length === 0) return null
   if (!force) throw occupied(directory, there)
   const aside = join(directory.path, `replaced-${randomUUID()}`)
@@ -261,10 +277,10 @@ function occupied({ path }: DataDirectory, there: readonly string[]): InvalidReq
 
 async function build(
   directory: DataDirectory,
-  { fields, config, secret, invitation }: NewPeer,
+  { file, isInPlace, config, secret, invitation }: NewPeer,
   mode: InitMode,
 ): Promise<PeerId> {
-  const building = dataDirectory(join(directory.path, BUILDING))
+  const building = dataDirectory(directory.building)
   await mkdir(building.path, { mode: 0o700 })
   try {
     await writeClusterKey(building, secret)
@@ -275,11 +291,14 @@ async function build(
       storageId,
       cluster: mode.kind === 'found' ? found(peerId, storageId, secret, config) : null,
     })
-    await writeConfigFile(newConfigFile(building.config, { peerId, ...fields }))
+    await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
     for (const piece of PIECES)
       if (piece !== 'invitation' || invitation !== null)
         await rename(join(building.path, piece), join(directory.path, piece))
+    // The peer exists as soon as this file is gone from the temporary directory.
     await syncDirectory(directory.path)
+    await (isInPlace ? rm(building.config) : rename(building.config, directory.config))
+    for (const { path } of [building, directory]) await syncDirectory(path)
     return peerId
   } finally {
     await undoInterrupted(directory)

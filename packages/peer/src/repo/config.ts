@@ -1,18 +1,23 @@
 /** The part of `config.json` that belongs to the making and starting of a peer. The settings are in `@pinset/config`. */
 import {
+  ALL_SETTINGS,
   apiAddress,
   type Config,
   type ConfigFile,
   effectiveConfig,
   type Environment,
+  newConfigFile,
   readConfigFile,
+  valueInFile,
+  withSetting,
 } from '@pinset/config'
 import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { existsSync } from 'node:fs'
 
-import type { DataDirectory } from './data-directory.ts'
+import { dataDirectory, type DataDirectory } from './data-directory.ts'
 
 export interface InitSettings {
-  readonly name: string
+  readonly name?: string | undefined
   readonly tags?: Config['tags'] | undefined
   readonly listen?: readonly string[] | undefined
   readonly api?: string | undefined
@@ -20,6 +25,8 @@ export interface InitSettings {
   readonly ipfs?: string | undefined
 }
 
+/** The settings that `InitSettings` name. `newSettings` derives the others from them. */
+const NAMED_SETTINGS = ['name', 'tags', 'cluster.listen', 'api.listen', 'ipfs.api']
 const MAX_PORT = 65_535
 const DEFAULT_CLUSTER_PORT = '9096'
 const DEFAULT_IPFS_PORT = '4001'
@@ -32,7 +39,7 @@ const DEFAULT_IPFS_PORT = '4001'
  */
 export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings): Readonly<Record<string, unknown>> {
   return {
-    name,
+    ...(name === undefined ? {} : { name }),
     ...(tags === undefined ? {} : { tags }),
     ...(listen.length === 0 ? {} : { cluster: { listen } }),
     ...(api === undefined
@@ -51,6 +58,29 @@ export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings
         ? {}
         : { ipfs: { listen: listen.map(ipfsListenBeside), ...(listen.every(isLocal) ? { routing: [] } : {}) } }),
   }
+}
+
+/** A prepared file with these options. A setting that is only derived from an option does not replace a prepared one. */
+export function withInitSettings(prepared: ConfigFile, options: InitSettings): ConfigFile {
+  const wanted = newConfigFile('the options', newSettings(options))
+  return ALL_SETTINGS.reduce((file, setting) => {
+    const value = valueInFile(setting, wanted)
+    const mayChange = NAMED_SETTINGS.includes(setting.name) || valueInFile(setting, file) === undefined
+    return value !== undefined && mayChange ? withSetting(file, setting, value) : file
+  }, prepared)
+}
+
+/**
+ * Whether this data directory contains a peer, or what is left of one. A `config.json` that somebody has prepared for `initPeer` is no peer.
+ *
+ * @throws {InvalidRequestError} when a `config.json` without other files is wrong.
+ */
+export async function hasPeer(path: string): Promise<boolean> {
+  const { config, identity, consensus, building } = dataDirectory(path)
+  if (!existsSync(config)) return false
+  const isUnfinished = existsSync(dataDirectory(building).config)
+  if (!isUnfinished && (existsSync(identity) || existsSync(consensus))) return true
+  return (await readConfigFile(config))?.fields['peerId'] !== undefined
 }
 
 function isLocal(address: string): boolean {
@@ -76,7 +106,7 @@ export async function readConfig(
   env: Environment,
 ): Promise<{ readonly file: ConfigFile; readonly config: Config }> {
   const file = await readConfigFile(directory.config)
-  if (file === undefined) {
+  if (file === undefined || !(await hasPeer(directory.path))) {
     throw new InvalidRequestError(`there is no peer in ${directory.path}; create one with \`pinset init\``)
   }
   return { file, config: effectiveConfig(file, env) }

@@ -14,6 +14,8 @@ export interface DataDirectory {
   readonly clusterKey: string
   /** The invitation with which the peer joins. Deleted when it has joined. */
   readonly invitation: string
+  /** `initPeer` creates the files here, and then moves them. */
+  readonly building: string
   readonly consensus: string
   readonly ipfs: string
   /** Backups of the pinset. */
@@ -34,6 +36,7 @@ export function dataDirectory(path: string): DataDirectory {
     identity: join(path, 'identity.json'),
     clusterKey: join(path, 'cluster.key'),
     invitation: join(path, 'invitation'),
+    building: join(path, '.initialising'),
     consensus: join(path, 'consensus'),
     ipfs: join(path, 'ipfs'),
     backups: join(path, 'backups'),
