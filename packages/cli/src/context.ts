@@ -22,10 +22,20 @@ export interface GlobalOptions {
   readonly owner?: string
 }
 
+/**
+ * What a command does when nobody reads its output any more, as in `pinset … | head`.
+ *
+ * - `continue`: it finishes its work without output, and ends with its usual exit code.
+ * - `end`: it only prints, so it ends at once with 0.
+ * - `fail`: its output is a backup or a secret, which is lost.
+ */
+export type OnClosedOutput = 'continue' | 'end' | 'fail'
+
 export class Context {
   readonly io: Io
   readonly progress: ProgressLine
   #options: GlobalOptions = {}
+  #onClosedOutput: OnClosedOutput = 'continue'
   #signal: AbortSignal | null = null
   /** Why nothing more can be written to standard output. */
   #outputError: Error | null = null
@@ -39,7 +49,8 @@ export class Context {
   }
 
   /** Called after the command line was parsed, before the command runs. */
-  configure(options: GlobalOptions): void {
+  configure(options: GlobalOptions, onClosedOutput: OnClosedOutput): void {
+    this.#onClosedOutput = onClosedOutput
     this.#options = options
   }
 
@@ -86,16 +97,17 @@ export class Context {
       this.note(`still waiting: ${quorumText(status)}`)
   }
 
-  /** @throws {OutputClosedError} when standard output is closed, {CommandError} when its disk is full. */
+  /** @throws {CommandError} when the disk of standard output is full. For a closed output, see `OnClosedOutput`. */
   async write(chunk: string | Uint8Array): Promise<void> {
     const { stdout } = this.io
-    if (this.#outputError !== null || stdout.destroyed) throw this.#outputError ?? new OutputClosedError()
+    if (this.#outputError !== null || stdout.destroyed)
+      return this.#handle(this.#outputError ?? new OutputClosedError())
     const write = (): boolean => stdout.write(chunk)
     if (stdout.isTTY === true ? this.progress.above(write) : write()) return
     try {
       await once(stdout, 'drain', { signal: this.io.interrupt })
     } catch (error) {
-      throw this.#outputError ?? error
+      this.#handle(this.#outputError ?? error)
     }
   }
 
@@ -105,7 +117,13 @@ export class Context {
     if (stdout.writableLength > 0) await new Promise((resolve) => stdout.write('', resolve))
     // A stream reports its error a moment after the write.
     await new Promise((resolve) => setImmediate(resolve))
-    if (this.#outputError !== null) throw this.#outputError
+    if (this.#outputError !== null) this.#handle(this.#outputError)
+  }
+
+  #handle(error: unknown): void {
+    if (!(error instanceof OutputClosedError) || this.#onClosedOutput === 'end') throw error
+    if (this.#onClosedOutput === 'fail')
+      throw new CommandError('the output was closed before its end; send it to a file, or to a program that reads all')
   }
 
   /** Prints a value: with `--json` as one line of JSON, otherwise as text. */

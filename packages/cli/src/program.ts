@@ -29,12 +29,25 @@ import { verifyCommand } from './commands/verify.ts'
 import { versionCommand } from './commands/version.ts'
 import { diffCommand, rollbackCommand, versionsCommand } from './commands/versions.ts'
 import { watchCommand } from './commands/watch.ts'
-import type { Context, GlobalOptions } from './context.ts'
+import type { Context, GlobalOptions, OnClosedOutput } from './context.ts'
 import { type CommandGroups, helpLayout } from './help.ts'
 import { duration, example } from './options/arguments.ts'
 
 const { version: VERSION } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
   version: string
+}
+
+/** All other commands continue. So a new command is never cut short by mistake. */
+const ON_CLOSED_OUTPUT: Readonly<Record<string, OnClosedOutput>> = {
+  'pinset cat': 'end',
+  'pinset diff': 'end',
+  'pinset ls': 'end',
+  'pinset pin ls': 'end',
+  'pinset status': 'end',
+  'pinset watch': 'end',
+  'pinset invite': 'fail',
+  'pinset state export': 'fail',
+  'pinset users add': 'fail',
 }
 
 /** `onUsageError` gets the messages of commander about a wrong command line. */
@@ -61,7 +74,7 @@ export function createProgram(context: Context, onUsageError: (text: string) => 
     .exitOverride()
     .hook('preAction', (_program, command) => {
       const options = command.optsWithGlobals<GlobalOptions>()
-      context.configure(options)
+      context.configure(options, ON_CLOSED_OUTPUT[wordsOf(command)] ?? 'continue')
       checkNotEmpty(command, options)
     })
     .addHelpText('afterAll', ({ command }) =>
@@ -124,6 +137,10 @@ function rareCommands(context: Context): CommandGroups {
     ],
     'system:': [configCommand(context), serviceCommand(context), completionCommand(context), leadCommand(context)],
   }
+}
+
+function wordsOf(command: Command): string {
+  return command.parent === null ? command.name() : `${wordsOf(command.parent)} ${command.name()}`
 }
 
 /** For example, `pinset init --data "$DIR"` must not use the current directory. */

@@ -151,22 +151,6 @@ describe('commands/add.ts', () => {
       expect([...cluster.records.values()].map(({ pin }) => pin.name)).toEqual(['a.jpg', 'c.jpg'])
     }))
 
-  it('add goes on when somebody deletes a file meanwhile, and marks the pin', async () => {
-    const tree = join(directory, 'busy')
-    await mkdir(tree)
-    for (const name of ['a.jpg', 'b.jpg']) await writeFile(join(tree, name), name)
-    // The note about the pipe comes after the list of names, and before the files are read.
-    execFileSync('mkfifo', [join(tree, '.pipe')])
-    const ran = await pinset(['add', tree], { onNote: () => rmSync(join(tree, 'b.jpg'), { force: true }) })
-
-    expect(ran.code).toBe(1)
-    expect(ran.stderr).toContain('busy/b.jpg: there is no such file or directory\n')
-    expect(ran.stderr).toContain('added 1 file, 5 B')
-    expect([...cluster.records.values()].flatMap(({ requests }) => requests)).toMatchObject([
-      { name: 'busy', isPartial: true },
-    ])
-  })
-
   it('add goes on with the next file when somebody deletes a file meanwhile', async () => {
     const paths = ['first', 'second', 'third'].map((name) => join(directory, name))
     for (const path of paths) await writeFile(path, path)

@@ -7,6 +7,7 @@ import { PassThrough, Readable, Writable } from 'node:stream'
 
 import { isRoot } from '../../../test/tools.ts'
 import type { ApiFixture } from '../../api/test/api-fixture.ts'
+import { hasPeer } from '../../peer/src/repo/config.ts'
 import type { Io, PeerModule } from '../src/index.ts'
 import { run } from '../src/index.ts'
 
@@ -27,6 +28,8 @@ export interface RunOptions {
   readonly stdoutFd?: number
   readonly stderrFd?: number
   readonly terminal?: boolean
+  /** Writes to standard output fail, as after the end of `head`. */
+  readonly isOutputClosed?: boolean
   /** Called for each write to standard output. */
   readonly onOutput?: (text: string) => void
   /** Called for each write to standard error. */
@@ -45,11 +48,14 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
       },
     })
   const stderr = collect(err, options.onNote)
+  const closed = new Writable({
+    write: (_chunk, _encoding, done) => done(Object.assign(new Error('write EPIPE'), { code: 'EPIPE' })),
+  })
   const io: Io = {
     env: { HOME: '/nonexistent', ...options.env },
     stdin: options.stdin === undefined ? new PassThrough() : Readable.from([Buffer.from(options.stdin)]),
     stdout: Object.assign(
-      collect(out, options.onOutput),
+      options.isOutputClosed === true ? closed : collect(out, options.onOutput),
       options.stdoutFd === undefined ? {} : { fd: options.stdoutFd },
     ),
     stderr: Object.assign(
@@ -59,6 +65,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
     ),
     interrupt: options.interrupt ?? new AbortController().signal,
     loadPeer: async () => ({
+      hasPeer,
       initPeer: unexpected,
       startPeer: unexpected,
       recoverCluster: unexpected,

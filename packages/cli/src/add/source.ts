@@ -3,7 +3,8 @@
  *
  * Names are bytes, and need not be UTF-8. So names and paths here are strings with one character for each byte.
  */
-import { type FileAttributes, messageOf } from '@pinset/interface'
+import { isErrno } from '@pinset/config'
+import type { FileAttributes } from '@pinset/interface'
 import ignore from 'ignore'
 import fs, { type Stats } from 'node:fs'
 import { basename, resolve } from 'node:path'
@@ -27,6 +28,8 @@ export interface Found {
   /** The path in the upload. */
   readonly path: string
   readonly stats: Stats
+  /** Undefined: the user has named this path. */
+  readonly parent?: Found
 }
 
 /** A file or directory cannot be read. The others can still be added. */
@@ -44,6 +47,8 @@ export interface SourceOptions {
 export interface ListEvents {
   /** @param what - what the entry is, such as a socket. */
   readonly onSkip: (source: string, what: string) => void
+  /** The entry was deleted after its directory was listed. It is not missing. */
+  readonly onVanished: (source: string) => void
   readonly onUnreadable: (reason: string) => void
 }
 
@@ -94,7 +99,7 @@ export class Source {
       if (!found.stats.isDirectory()) continue
       await pause()
       try {
-        bytes += await this.totalBytes(this.list(found, { onSkip() {}, onUnreadable() {} }), pause)
+        bytes += await this.totalBytes(this.list(found, { onSkip() {}, onVanished() {}, onUnreadable() {} }), pause)
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
       }
@@ -125,7 +130,7 @@ export class Source {
     }
   }
 
-  *#entries(directory: Found, names: readonly string[], { onSkip, onUnreadable }: ListEvents): Generator<Found> {
+  *#entries(directory: Found, names: readonly string[], events: ListEvents): Generator<Found> {
     for (const name of names) {
       const source = `${directory.source}/${name}`
       const path = `${directory.path}/${name}`
@@ -133,13 +138,14 @@ export class Source {
       try {
         stats = reading(source, (native) => fs.lstatSync(native))
       } catch (error) {
-        if (!this.#isExcluded(path, false)) onUnreadable(messageOf(error))
+        if (!this.#isExcluded(path, false))
+          reportFailure(error as UnreadableError, { source, parent: directory }, events)
         continue
       }
       if (this.#isExcluded(path, stats.isDirectory())) continue
       const what = this.#unwanted(stats)
-      if (what === undefined) yield { name, source, path, stats }
-      else onSkip(toText(source), what)
+      if (what === undefined) yield { name, source, path, stats, parent: directory }
+      else events.onSkip(toText(source), what)
     }
   }
 
@@ -160,6 +166,38 @@ export class Source {
 
 export const NOT_A_FILE = 'neither a file nor a directory'
 
+/** An entry of a directory. It has no `stats` if they could not be read. */
+type Listed = Pick<Found, 'source' | 'parent'> & Partial<Pick<Found, 'stats'>>
+
+/** Reports an entry that could not be read, either as vanished or as unreadable. */
+export function reportFailure(error: UnreadableError, entry: Listed, events: ListEvents): void {
+  if (isGone(error) && wasDeleted(entry)) events.onVanished(toText(entry.source))
+  else events.onUnreadable(error.message)
+}
+
+function isGone(error: unknown): boolean {
+  return error instanceof UnreadableError && isErrno(error.cause, 'ENOENT', 'ENOTDIR')
+}
+
+/** Files also disappear when their disk is unmounted, or when the named folder is moved away. Those files are missing. */
+function wasDeleted({ parent, stats }: Listed): boolean {
+  if (parent === undefined) return false
+  const wasMountPoint = stats?.isDirectory() === true && stats.dev !== parent.stats.dev
+  if (wasMountPoint) return false
+  try {
+    const { dev, ino } = presentStats(parent)
+    if (dev !== parent.stats.dev) return false
+    return ino === parent.stats.ino || wasDeleted(parent)
+  } catch (error) {
+    return isGone(error) && wasDeleted(parent)
+  }
+}
+
+/** @throws {UnreadableError} */
+function presentStats({ source, parent }: Found): Stats {
+  return reading(source, (path) => (parent === undefined ? fs.statSync(path) : fs.lstatSync(path)))
+}
+
 /** @throws {UnreadableError} */
 export function targetOfLink({ source }: Found): Uint8Array {
   return reading(source, (path) => fs.readlinkSync(path, 'buffer'))
@@ -167,8 +205,7 @@ export function targetOfLink({ source }: Found): Uint8Array {
 
 /** The same file, in its present state. @throws {UnreadableError} */
 export function refreshed(found: Found): Found {
-  const isNamed = !found.path.includes('/')
-  const stats = reading(found.source, (path) => (isNamed ? fs.statSync(path) : fs.lstatSync(path)))
+  const stats = presentStats(found)
   if (!stats.isFile()) throw new UnreadableError(`cannot read ${toText(found.source)}: it is no longer a file`)
   return { ...found, stats }
 }

@@ -15,6 +15,7 @@ import {
   type ListEvents,
   racyMs,
   refreshed,
+  reportFailure,
   type Source,
   targetOfLink,
   toText,
@@ -30,8 +31,8 @@ export interface WalkEvents extends ListEvents {
   readonly onChanged: (source: string) => void
   /** Bytes of files that were read or found in the cache. */
   readonly onBytes: (bytes: number) => void
-  /** @param isNew - the cache had another CID for this path, or none. */
-  readonly onEntry: (found: Found, entry: () => AddedEntry, isNew: boolean) => void
+  /** @param state - `new`: the cache had another CID for this path, or none. Otherwise: whether the peer had its DAG. */
+  readonly onEntry: (found: Found, entry: () => AddedEntry, state: 'new' | 'stored' | 'missing') => void
 }
 
 export interface TreeWalkInit extends WalkEvents {
@@ -71,7 +72,7 @@ export class TreeWalk {
 
   /** Makes the entries of the cache equal to those on the disk. @param isStored - the peer has all cached entries. */
   async #update(directory: CachedDirectory, children: Iterable<Found>, isStored: boolean): Promise<boolean> {
-    const { onEntry, onUnreadable, pause } = this.#init
+    const { onEntry, pause } = this.#init
     const { entries } = directory
     const missing = isStored ? undefined : await this.#missing(directory)
     const gone = new Set(entries.keys())
@@ -87,10 +88,10 @@ export class TreeWalk {
         if (isNew) directory.cid = null
         if (entry !== old) entries.set(found.name, entry)
         hasChanged ||= entry !== old
-        onEntry(found, () => addedOf(found, entry), isNew)
+        onEntry(found, () => addedOf(found, entry), isNew ? 'new' : known.isStored ? 'stored' : 'missing')
       } catch (error) {
         if (!(error instanceof UnreadableError)) throw error
-        onUnreadable(error.message)
+        reportFailure(error, found, this.#init)
       }
     }
     for (const name of gone) entries.delete(name)
@@ -130,7 +131,7 @@ export class TreeWalk {
       const stamp = racyMs(first.stats) === 0 ? stampOf(first.stats) : ''
       return entryOf(await builder.symlink(targetOfLink(first), attributesOf(first.stats)), stamp)
     }
-    for (let found = first, reads = 1; ; found = refreshed(found), reads += 1) {
+    for (let found = first, reads = 1; ; reads += 1) {
       // After this wait, every write changes the timestamps. So they show a change during the read, and any later change.
       const waitMs = racyMs(found.stats)
       if (waitMs > 0 && waitMs < Infinity) await sleep(waitMs + 1, undefined, { signal })
@@ -145,11 +146,14 @@ export class TreeWalk {
       })
       const built = await builder.file(pieces, attributesOf(found.stats))
       if (read.stamp === stamp) return entryOf(built, waitMs < Infinity ? stamp : '')
+      onBytes(-read.bytes)
+      // This throws if the change was a deletion.
+      found = refreshed(found)
       if (reads === MAX_READS) {
+        onBytes(read.bytes)
         onChanged(toText(found.source))
         return entryOf(built, '')
       }
-      onBytes(-read.bytes)
     }
   }
 }

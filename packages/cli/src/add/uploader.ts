@@ -35,6 +35,8 @@ export interface UploaderInit {
   readonly unixfs: UnixfsOptions
   readonly exclude: readonly string[]
   readonly isWrapped: boolean
+  /** Also print the entries that the peer has from an earlier upload of these paths. */
+  readonly printsAll: boolean
   /** Prints entries below a root. Undefined: nobody wants to see them. */
   readonly print: ((entries: readonly AddedEntry[]) => Promise<void>) | undefined
 }
@@ -59,18 +61,18 @@ interface Upload {
   readonly paths: readonly Found[]
   readonly cache: StatCache
   readonly optionsOf: (counts: Counts) => ClientAddOptions
-  /** The number of files that earlier attempts have printed. */
-  printed: number
+  /** The number of files that earlier attempts have collected for printing. */
+  seen: number
+  /** Entries that are not printed yet. Directories come last, as in `ipfs add`. */
+  readonly files: AddedEntry[]
+  readonly directories: Map<string, AddedEntry>
   /** Send all blocks without asking, so that one request protects all of them from garbage collection. */
   sendsAll: boolean
 }
 
 interface Collected {
   readonly events: WalkEvents
-  /** Entries that are not printed yet. */
-  readonly files: AddedEntry[]
-  readonly directories: readonly AddedEntry[]
-  readonly skipped: { readonly count: number }
+  readonly leftOut: Readonly<Record<'skipped' | 'vanished', number>>
 }
 
 export class Uploader {
@@ -103,6 +105,7 @@ export class Uploader {
     const builder = createBuilder(this.#init.unixfs, () => this.#pause(this.#context.signal))
     const events = {
       onSkip() {},
+      onVanished() {},
       onUnreadable(reason: string) {
         throw new UnreadableError(reason)
       },
@@ -141,7 +144,15 @@ export class Uploader {
     const key = [paths.map(({ source }) => resolve(toText(source))), resolveOptions(this.#init.unixfs)]
     const cache = new StatCache(isSmall ? null : cacheDirectoryOf(io.env), key)
     try {
-      const uploaded = await this.#retrying({ paths, cache, optionsOf, printed: 0, sendsAll: false })
+      const uploaded = await this.#retrying({
+        paths,
+        cache,
+        optionsOf,
+        seen: 0,
+        files: [],
+        directories: new Map(),
+        sendsAll: false,
+      })
       this.#doneBytes += uploaded.bytes
       return uploaded
     } finally {
@@ -174,7 +185,7 @@ export class Uploader {
 
   async #attempt(upload: Upload): Promise<Uploaded> {
     const { unixfs, isWrapped, print } = this.#init
-    const { paths, cache, optionsOf } = upload
+    const { paths, cache, optionsOf, files, directories } = upload
     const counts: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
     const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
@@ -189,7 +200,7 @@ export class Uploader {
       signal: this.#context.signal,
     })
     const { signal } = sender
-    const { files, directories, skipped, events } = this.#events(upload, counts)
+    const { leftOut, events } = this.#events(upload, counts)
     const pause = (): Promise<void> | undefined =>
       this.#pause(signal, async () => {
         cache.saveIfDue()
@@ -200,10 +211,12 @@ export class Uploader {
     try {
       const walk = new TreeWalk({ ...events, source: this.#source, cache, builder, hasDags, pause, signal })
       const built = await walk.build(paths, isWrapped)
-      if (skipped.count > MAX_NAMED) this.#note(`left out ${skipped.count - MAX_NAMED} more sockets, pipes or devices`)
+      const { skipped, vanished } = leftOut
+      if (skipped > MAX_NAMED) this.#note(`left out ${skipped - MAX_NAMED} more sockets, pipes or devices`)
+      if (vanished > MAX_NAMED) this.#note(`left out ${vanished - MAX_NAMED} more files that were deleted meanwhile`)
       if (built === undefined) return { ...counts, roots: [] }
       const added = await sender.finish(built.cid, optionsOf(counts))
-      await print?.([...files, ...directories])
+      await print?.([...files, ...directories.values()])
       const only = isWrapped ? undefined : paths[0]
       const contentBytes = only?.stats.isFile() === true ? counts.bytes : 0
       return {
@@ -212,22 +225,22 @@ export class Uploader {
       }
     } catch (error) {
       const reason: unknown = signal.aborted ? signal.reason : error
-      upload.printed -= files.length
       throw reason
     } finally {
       sender.close()
     }
   }
 
-  /** Counts the entries of one attempt, and collects those that have to be printed. Directories come last, as in `ipfs add`. */
+  /** Counts the entries of one attempt, and collects those that have to be printed. */
   #events(upload: Upload, counts: Counts): Collected {
-    const { isWrapped, print } = this.#init
-    const files: AddedEntry[] = []
-    const directories: AddedEntry[] = []
-    const skipped = { count: 0 }
+    const { isWrapped, print, printsAll } = this.#init
+    const leftOut = { skipped: 0, vanished: 0 }
     const events: WalkEvents = {
       onSkip: (source, what) => {
-        if ((skipped.count += 1) <= MAX_NAMED) this.#note(`left out ${source}: it is ${what}`)
+        if ((leftOut.skipped += 1) <= MAX_NAMED) this.#note(`left out ${source}: it is ${what}`)
+      },
+      onVanished: (source) => {
+        if ((leftOut.vanished += 1) <= MAX_NAMED) this.#note(`left out ${source}: it was deleted meanwhile`)
       },
       onUnreadable: (reason) => {
         counts.unreadable += 1
@@ -238,15 +251,17 @@ export class Uploader {
         this.#note(`${source} changed while it was read; the added copy may mix old and new bytes`)
       },
       onBytes: (bytes) => this.#report(this.#doneBytes + (counts.bytes += bytes), this.#totalBytes),
-      onEntry: ({ path, stats }, entry, isNew) => {
+      onEntry: ({ path, stats }, entry, state) => {
         if (!stats.isDirectory()) counts.files += 1
         if (print === undefined || !(isWrapped || path.includes('/'))) return
-        if (stats.isDirectory()) directories.push(entry())
-        else if (isNew || counts.files > upload.printed) files.push(entry())
-        upload.printed = Math.max(upload.printed, counts.files)
+        const isRepeated = state !== 'new' && counts.files <= upload.seen
+        upload.seen = Math.max(upload.seen, counts.files)
+        if (state === 'stored' && !printsAll) return
+        if (stats.isDirectory()) upload.directories.set(path, entry())
+        else if (!isRepeated) upload.files.push(entry())
       },
     }
-    return { files, directories, skipped, events }
+    return { leftOut, events }
   }
 
   /** Lets the event loop and `meanwhile` run, if the command has been busy for long enough. */

@@ -40,6 +40,7 @@ import { limitOf } from './wait-flags.ts'
 
 interface AddFlags extends PinFlags, SafetyFlags {
   readonly keep?: number
+  readonly recursive?: boolean
   readonly wrapWithDirectory?: boolean
   readonly exclude?: readonly string[]
   readonly profile?: ProfileName
@@ -73,7 +74,7 @@ export function addCommand(context: Context): Command {
     .addOption(ownerOption())
     .option('--new-source', 'add a version although the name came from another folder or machine')
     .option('--allow-empty', 'add a version although the file or folder is empty now')
-    // These two have no effect. Scripts that were written for ipfs-cluster-ctl use them.
+    // Scripts that were written for ipfs-cluster-ctl use these two. With -r, they get its output: a line for each file.
     .addOption(new Option('-r, --recursive').hideHelp())
     .addOption(new Option('-H, --hidden').hideHelp())
     .option('-w, --wrap-with-directory', 'put everything into one new directory, and pin that directory')
@@ -222,12 +223,13 @@ async function* uploads(
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
   const { Uploader } = await import('../add/uploader.ts')
-  // A folder may have thousands of files. A person sees only the folder, a script sees all of them.
+  // A folder may have thousands of files. A person sees only the folder, a script also sees the files.
   const isHidden = flags.quieter === true || (context.io.stdout.isTTY === true && isForPerson(context, flags))
   const uploader = new Uploader(context, client, paths, {
     unixfs: unixfsOptions(flags),
     exclude: flags.exclude ?? [],
     isWrapped,
+    printsAll: flags.recursive === true || !isForPerson(context, flags),
     print: isHidden ? undefined : (entries) => printAdded(context, entries, flags),
   })
   const pins = planned.map((pin, at) => {

@@ -49,6 +49,7 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
   if (path === undefined) {
     try {
       for await (const chunk of chunks()) await context.write(chunk)
+      await context.flush()
     } catch (error) {
       context.note('the output is not complete; do not use it')
       throw error

@@ -119,9 +119,15 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
     { name, scope, owner, password, expireAtMs, ...quotaOf(flags) },
     { signal: context.signal },
   )
-  await context.print(added, ADDED_USER.write, ({ token }) =>
-    password === undefined ? token : visible(`added ${name}`),
-  )
+  try {
+    await context.print(added, ADDED_USER.write, ({ token }) =>
+      password === undefined ? token : visible(`added ${name}`),
+    )
+    await context.flush()
+  } catch (error) {
+    context.note(`${name} was added; for a new token, run \`pinset users rm ${name}\`, and add the user again`)
+    throw error
+  }
   if (context.json) return
   const how =
     password === undefined

@@ -1,0 +1,93 @@
+/** Files that somebody deletes while `pinset add` runs. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+
+import { checkAbility } from '../../../test/tools.ts'
+import { startApiWithNode } from './add-fixture.ts'
+import { against, type Ran } from './cli-fixture.ts'
+
+const fixture = await startApiWithNode()
+const pinset = against(fixture)
+let directory: string
+let tree: string
+beforeEach(() => {
+  directory = fs.mkdtempSync(join(tmpdir(), 'pinset-vanished-'))
+  tree = join(directory, 'busy')
+  fs.mkdirSync(join(tree, 'sub'), { recursive: true })
+})
+afterEach(() => fs.rmSync(directory, { recursive: true }))
+
+const requests = (): unknown[] => [...fixture.cluster.records.values()].flatMap((record) => record.requests)
+const remove = (path: string): void => fs.rmSync(join(tree, path), { recursive: true, force: true })
+
+/**
+ * Adds the tree. Its folder `sub` has a file, a pipe and the entry `z`.
+ *
+ * @param moment - `listed`: after the list of names. `examined`: also after the look at `z`.
+ */
+async function addWhile(moment: 'listed' | 'examined', change: () => void): Promise<Ran> {
+  fs.writeFileSync(join(tree, 'sub', 'a.jpg'), 'a.jpg')
+  execFileSync('mkfifo', [join(tree, 'sub', 'pipe')])
+  let next: typeof change | undefined = change
+  const once = (): void => {
+    next?.()
+    next = undefined
+  }
+  // The note is about the pipe. After a slow note, the command prints the file before it opens `z`.
+  const slowNote = (): void => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+  return await pinset(['add', tree], moment === 'listed' ? { onNote: once } : { onNote: slowNote, onOutput: once })
+}
+
+const KINDS = {
+  file: (path: string) => fs.writeFileSync(path, 'temporary'),
+  link: (path: string) => fs.symlinkSync('a.jpg', path),
+  folder: (path: string) => fs.mkdirSync(path),
+}
+
+describe('pinset add of a folder in use', () => {
+  it.each([
+    ['file', 'listed', 'sub/z'],
+    ['file', 'examined', 'sub/z'],
+    ['link', 'examined', 'sub/z'],
+    ['folder', 'examined', 'sub/z'],
+    ['file', 'listed', 'sub'],
+  ] as const)('names a %s that was %s when %s is deleted, and makes a complete version', async (kind, moment, path) => {
+    KINDS[kind](join(tree, 'sub', 'z'))
+    const ran = await addWhile(moment, () => remove(path))
+
+    expect(ran).toMatchObject({ code: 0, stderr: expect.stringContaining('busy/sub/z: it was deleted meanwhile\n') })
+    expect(ran.stderr).toContain('added 1 file, 5 B')
+    expect(requests()).toMatchObject([{ name: 'busy', isPartial: false }])
+  })
+
+  it.each(['deleted', 'replaced'])('goes on when the named folder is %s, and marks the pin', async (what) => {
+    KINDS.file(join(tree, 'sub', 'z'))
+    const ran = await addWhile('listed', () => {
+      fs.renameSync(tree, `${tree}-old`)
+      if (what === 'replaced') fs.mkdirSync(tree)
+    })
+
+    expect(ran.code).toBe(1)
+    expect(ran.stderr).toContain('busy/sub/z: there is no such file or directory\n')
+    expect(ran.stderr).toContain('added 1 file, 5 B')
+    expect(requests()).toMatchObject([{ name: 'busy', isPartial: true }])
+  })
+
+  it.for(['stays', 'goes'])('marks the pin when a disk is unmounted, and its mount point %s', async (what, test) => {
+    const sub = join(tree, 'sub')
+    const isMounted = spawnSync('mount', ['-t', 'tmpfs', 'none', sub]).status === 0
+    test.skip(!checkAbility('tests with a mount', isMounted, 'they need root'))
+    using _ = { [Symbol.dispose]: () => void spawnSync('umount', [sub]) }
+    KINDS.file(join(sub, 'z'))
+    const ran = await addWhile('listed', () => {
+      execFileSync('umount', [sub])
+      if (what === 'goes') remove('sub')
+    })
+
+    expect(ran.code).toBe(1)
+    expect(requests()).toMatchObject([{ name: 'busy', isPartial: true }])
+  })
+})
