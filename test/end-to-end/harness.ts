@@ -133,6 +133,11 @@ export class TestPeer {
     return this.#child?.pid
   }
 
+  /** The signal that has ended the process, unless `stop` or `kill` has sent it. */
+  get signal(): NodeJS.Signals | null {
+    return this.#child?.signalCode ?? null
+  }
+
   get log(): string {
     return this.#stderr
   }

@@ -31,9 +31,11 @@ describe('fault: a byte of the Raft log changes while a peer is stopped (N=3, fo
     await follower.must('cluster', 'new-secret')
     await follower.stop()
     flipByte(follower)
-    // The peer chooses a new storage id, moves the old database away, and creates a new database. It dies after each step.
-    for (const KILL_AFTER_RENAME of ['cluster.json', 'consensus.set-aside', 'consensus']) {
-      await expect(follower.start({ NODE_OPTIONS, KILL_AFTER_RENAME })).rejects.toThrow('ended with SIGKILL')
+    // The peer finds a leader, chooses a new storage id, moves the old database away, and creates a new database. It dies after each step.
+    for (const KILL_AFTER_RENAME of ['cluster.replaceable.json', 'cluster.json', 'consensus.set-aside', 'consensus']) {
+      await follower.start({ NODE_OPTIONS, KILL_AFTER_RENAME }).catch(() => {})
+      await until(`the peer dies after ${KILL_AFTER_RENAME}`, async () => !follower.isReady)
+      expect(follower.signal).toBe('SIGKILL')
     }
     const { membershipIndex } = await leader.cluster()
     await follower.start()
@@ -51,5 +53,31 @@ describe('fault: a byte of the Raft log changes while a peer is stopped (N=3, fo
     // Without one of the other peers, its vote is needed.
     await (await cluster.leader()).stop()
     await follower.must('pin', 'add', cidOf('with its vote'))
+  })
+})
+
+describe('fault: the Raft logs of a majority are damaged (N=3)', () => {
+  it('the peers keep their databases and show their pins, and one of them can go on alone', async () => {
+    await using cluster = await PinsetCluster.of(3)
+    const stream = streamOfPins(await cluster.leader(), 'majority')
+    await until('pins are acknowledged', async () => stream.acknowledged.length >= 20)
+    await stream.stop()
+    await cluster.agree()
+    const damaged = cluster.peers.slice(0, 2)
+    await Promise.all(damaged.map((peer) => peer.stop()))
+    damaged.forEach(flipByte)
+    await Promise.all(damaged.map((peer) => peer.start({ PINSET_LOG: 'debug' })))
+    for (const peer of damaged) {
+      expect(await peer.cluster()).toMatchObject({ role: 'halted', relation: 'member' })
+      await until('it has asked for a leader', async () => peer.log.includes('has confirmed no leader'))
+      expect([...(await peer.pins())]).toEqual(expect.arrayContaining([...stream.acknowledged]))
+      expect(existsSync(join(peer.directory, 'consensus.set-aside'))).toBe(false)
+    }
+    await Promise.all(cluster.peers.map((peer) => peer.stop()))
+    const survivor = cluster.peer(1)
+    await survivor.must('cluster', 'recover', '--yes')
+    await survivor.start()
+    await survivor.must('pin', 'add', cidOf('alone'))
+    await expectAllHold([survivor], stream.acknowledged)
   })
 })

@@ -260,11 +260,18 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-lost-data-is-not-abandoned',
-    breaks: 'P10, P18',
+    breaks: 'P18',
     file: `${src}/replica.ts`,
     find: 'if (cause instanceof DataLossError || this.#isDuplicated) {',
     replace: 'if (this.#isDuplicated) {',
-    harm: 'A peer whose disk has failed votes after its restart, although it may have lost its earlier vote.',
+    harm: 'A peer that has lost confirmed entries votes after its restart.',
+  },
+  {
+    id: 'c-database-is-given-up-without-a-leader',
+    file: `${src}/membership/leader-search.ts`,
+    find: 'CONSENSUS_METHODS.confirmLeader',
+    replace: 'CONSENSUS_METHODS.membership',
+    harm: 'When a majority has damaged databases, their peers show no pins any more.',
   },
   {
     id: 'c-healthy-peer-is-replaced',

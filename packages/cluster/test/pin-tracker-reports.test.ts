@@ -94,7 +94,7 @@ describe('PinTracker: reports', () => {
         }),
       )
       await eventually(() => expect(consensus.listenerCount()).toBe(0))
-      expect(tracker.isDiskFull, 'so the peer starts a new tracker when there is room').toBe(true)
+      expect(tracker.hasFailedWrite, 'so the peer starts a new tracker when there is room').toBe(true)
     })
 
     it('shows why a pin has failed and how often, even during the next attempt', async () => {

@@ -48,6 +48,7 @@ import { handOver, leadAlone, MembershipChanges, newcomerAt, transferLeadership 
 import { ClusterMembers } from './membership/cluster-members.ts'
 import { DivergenceWatch } from './membership/compare.ts'
 import { Joiner } from './membership/joiner.ts'
+import { LeaderSearch } from './membership/leader-search.ts'
 import { describeSelf, promotions, SelfRecord } from './membership/leader-tasks.ts'
 import { MemberClocks } from './membership/member-clocks.ts'
 import type { Newcomer } from './membership/membership-change.ts'
@@ -93,6 +94,7 @@ export class PinsetConsensus implements Consensus {
   readonly #changes: MembershipChanges
   readonly #reader: Reader
   readonly #joiner: Joiner
+  readonly #leaderSearch: LeaderSearch
   readonly #members: ClusterMembers
   readonly #leaderTasks: LeaderTasks
   readonly #selfRecord: SelfRecord
@@ -121,7 +123,8 @@ export class PinsetConsensus implements Consensus {
       applied: (applied) => this.#applied(applied),
       restored: (meta) => this.#restored(meta),
       halted: (cause) => this.#halted(cause),
-      abandoned: (cause) => this.#events.emit('database:abandon', { reason: cause.message }),
+      abandoned: (cluster, { message: reason }) =>
+        this.#leaderSearch.abandoned(cluster, () => this.#events.emit('database:abandon', { reason })),
     })
     const clocks = new MemberClocks(replica)
     this.#replica = replica
@@ -142,6 +145,8 @@ export class PinsetConsensus implements Consensus {
     this.#leaderTasks.add(expiry(this, clocks, components))
     this.#selfRecord = new SelfRecord(replica, self, this.#requests)
     this.#divergenceWatch = new DivergenceWatch(replica, clocks, rpc)
+    this.#leaderSearch = new LeaderSearch(replica, rpc)
+    replica.haltOnFailure()
   }
 
   get events(): Emitter<ConsensusEvents> {
@@ -170,9 +175,11 @@ export class PinsetConsensus implements Consensus {
       replica,
       self: () => describeSelf(this.#components, this.#init),
       change: (change, signal) => this.#change(change, signal),
+      reader: this.#reader,
       proposer: this.#proposer,
       changes: this.#changes,
     })
+    this.#leaderSearch.start()
     this.#members.follow()
     const { commitIndex } = replica.status()
     await replica.start()
@@ -314,6 +321,7 @@ export class PinsetConsensus implements Consensus {
     this.#proposer.close(cause.message)
     await Promise.all([
       this.#joiner.stop(),
+      this.#leaderSearch.stop(),
       this.#members.stop(),
       this.#divergenceWatch.stop(),
       this.#leaderTasks.stop(),

@@ -2,12 +2,13 @@
  * The log and the state of one peer, with everything that keeps the state up to date: the Raft core and its driver, applying, snapshots, ticks.
  * The parts above (writes, reads, membership) talk to other peers and use the replica.
  *
- * A database that may have lost data is never used again: the peer halts, and its next start makes a new database and joins the cluster again.
+ * A database that may have lost data is never used again: the peer halts, and waits for a leader that can replace it (`leader-search.ts`).
  */
 import {
   type ClusterStatus,
   DataLossError,
   type Dialer,
+  type KnownCluster,
   type LinkReport,
   type Logger,
   type PeerId,
@@ -58,7 +59,7 @@ interface ReplicaHandler {
   restored(meta: StateMeta): void
   halted(cause: Error): void
   /** This peer never uses its database again. */
-  abandoned(cause: Error): void
+  abandoned(cluster: KnownCluster, cause: Error): void
 }
 
 /** For callers of a peer that has halted. */
@@ -245,10 +246,14 @@ export class Replica {
     return this.#core.describe()
   }
 
-  async start(): Promise<void> {
+  /** Call this before the first message can arrive, because a damaged storage must not answer any. */
+  haltOnFailure(): void {
     this.storage.onFailure((failure) => {
       if (!this.#isStopped) this.driver.halt(failure)
     })
+  }
+
+  async start(): Promise<void> {
     const reading = buildIndexes(this.storage.state)
       .then(() => this.#applier.loadCaches())
       .then(() => this.#countKeys())
@@ -375,16 +380,16 @@ export class Replica {
   }
 
   async #abandon(cause: Error): Promise<void> {
-    const isAbandoned = await this.storage.abandon()
+    const cluster = await this.storage.abandon()
     // If two processes run with copies of one database, this peer does not restart by itself: the other process would do the same.
-    if (isAbandoned && !this.#isDuplicated) this.#handler.abandoned(cause)
+    if (cluster !== null && !this.#isDuplicated) this.#handler.abandoned(cluster, cause)
   }
 
   /** Store the addresses of the other members, in case the database is lost. */
   #rememberCluster(): void {
     const { storage } = this
     const { membership, membershipIndex } = storage.state.meta
-    if (membershipIndex > 0) {
+    if (membershipIndex > 0 && this.driver.haltCause === null) {
       const cluster = knownCluster(storage.identity, membershipOf(membership), this.peerId)
       this.#inBackground('the members of the cluster could not be written down', () => storage.rememberCluster(cluster))
     }

@@ -4,7 +4,14 @@
  * The connection identifies the caller: a request in the name of another peer is refused. Requests for the leader are handled only by the leader.
  * Other peers do not forward them.
  */
-import { NotAdmittedError, type PeerId, RefusedError, type Rpc, type RpcContext } from '@pinset/interface'
+import {
+  NoLeaderError,
+  NotAdmittedError,
+  type PeerId,
+  RefusedError,
+  type Rpc,
+  type RpcContext,
+} from '@pinset/interface'
 
 import { type AdmissionRecord, membershipOf, membershipOrNone } from './codec/membership-codec.ts'
 import {
@@ -16,7 +23,7 @@ import {
 import type { ChangeMembershipRequest, LeaderResponse } from './codec/rpc-messages.ts'
 import type { MembershipChanges } from './membership/changes.ts'
 import type { Newcomer } from './membership/membership-change.ts'
-import { confirmCommitIndex } from './reads.ts'
+import { confirmCommitIndex, type Reader } from './reads.ts'
 import type { Replica } from './replica.ts'
 import type { Proposer } from './writes/proposer.ts'
 
@@ -25,6 +32,7 @@ interface Served {
   readonly self: () => Newcomer
   /** Ask for a change of the membership; resolves once it is applied here. */
   readonly change: (change: ChangeMembershipRequest['change'], signal: AbortSignal) => Promise<unknown>
+  readonly reader: Pick<Reader, 'find'>
   readonly proposer: Proposer
   readonly changes: MembershipChanges
 }
@@ -40,6 +48,11 @@ export function serve(rpc: Rpc, served: Served): () => void {
     }),
     rpc.handle(m.join, (request, context) => join(served, request, context)),
     rpc.handle(m.membership, async () => committedMembership(replica)),
+    rpc.handle(m.confirmLeader, async (_, { signal }) => {
+      if (replica.leader === null || replica.driver.haltCause !== null) throw new NoLeaderError('there is no leader')
+      await served.reader.find([], { consistency: 'linearizable', signal })
+      return committedMembership(replica)
+    }),
     rpc.handle(m.propose, ({ operations }, { from }) => propose(served, operations, from)),
     rpc.handle(m.readIndex, () => confirmCommitIndex(replica)),
     rpc.handle(m.checkpoints, async () => ({

@@ -71,16 +71,23 @@ describe('a peer of three that has lost data', () => {
     expect(peer.disk.databases()).toContain('consensus.set-aside/log')
   })
 
-  it.each(['consensus/log', 'consensus/state'])('is a voter again after a write of %s has failed', async (database) => {
-    const { peer, formerId } = await start()
-    peer.disk.intercept = (event) => {
-      if (!event.database.startsWith(database)) return
-      peer.disk.intercept = null
-      throw EIO
-    }
-    await (await cluster.leader()).consensus.logPin(await requestOf('b'))
-    await expectBack(peer, formerId, ['a', 'b'])
-  })
+  it.each(['consensus/log', 'consensus/state'])(
+    'is a voter again with the same database after a write of %s has failed',
+    async (database) => {
+      const { peer, formerId } = await start()
+      peer.disk.intercept = (event) => {
+        if (!event.database.startsWith(database)) return
+        peer.disk.intercept = null
+        throw EIO
+      }
+      await (await cluster.leader()).consensus.logPin(await requestOf('b'))
+      await until(() => peer.status.haltedReason)
+      await peer.stop()
+      await peer.start()
+      expect(peer.running?.storage.identity.storageId).toBe(formerId)
+      await expectBack(peer, undefined, ['a', 'b'])
+    },
+  )
 
   it('is a voter again after a damaged pin was read', async () => {
     const { peer, formerId } = await start()

@@ -93,6 +93,7 @@ const samples: readonly [RpcMethod<never, never>, readonly unknown[], readonly u
     [{ operations: [pinIt, unpinIt].map(encodeProposedOperation) }, { operations: [] }],
     [replies],
   ),
+  sample(CONSENSUS_METHODS.confirmLeader, [null], [{ ...record, appliedIndex: 3, appliedTerm: 1 }]),
   sample(CONSENSUS_METHODS.readIndex, [null], [17]),
   sample(
     CONSENSUS_METHODS.checkpoints,
@@ -154,9 +155,14 @@ describe('rpc-methods', () => {
     }
   })
 
-  it('only identify, join and membership are open', () => {
+  it('only the methods for a peer that wants to join are open', () => {
     const open = Object.values(CONSENSUS_METHODS).filter(({ policy }) => policy === 'open')
-    expect(open.map(({ name }) => name)).toEqual(['consensus.identify', 'consensus.join', 'consensus.membership'])
+    expect(open.map(({ name }) => name)).toEqual([
+      'consensus.identify',
+      'consensus.join',
+      'consensus.membership',
+      'consensus.confirmLeader',
+    ])
   })
 
   it('every method decodes or refuses mutated bytes', () => {

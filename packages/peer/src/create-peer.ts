@@ -43,7 +43,7 @@ import { metricsText } from './metrics/metrics-text.ts'
 import { openAddressBook } from './repo/address-book.ts'
 import { ClusterSecret } from './repo/cluster-secret.ts'
 import type { DataDirectory } from './repo/data-directory.ts'
-import { freeBytesOf, startDiskCheck, waitForFreeSpace } from './repo/disk-check.ts'
+import { freeBytesOf, startDiskCheck, waitForWritableDisk } from './repo/disk-check.ts'
 import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
@@ -69,8 +69,8 @@ export interface Peer {
   /** Whoever starts the public gateway sets its URL here, for `PeerInfo.gateway`. */
   readonly gateway: { url?: string }
   readonly addresses: readonly string[]
-  /** Resolves when the peer has to be stopped and started again, because its database is damaged, a full disk has free space again, or it may create the cluster. */
-  readonly ended: Promise<'damaged' | 'has-free-space' | 'founds'>
+  /** Resolves when the peer has to be stopped and started again, because its database is damaged, its disk accepts writes again, or it may create the cluster. */
+  readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
   stop(): Promise<void>
@@ -178,8 +178,8 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       owned,
     )
     owned.push(async () => endJournal())
-    const waiting = waitForFreeSpace([storage, tracker], [directory.consensus, directory.path], () =>
-      ended.resolve('has-free-space'),
+    const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], () =>
+      ended.resolve('is-writable'),
     )
     owned.push(() => waiting.stop())
     return {

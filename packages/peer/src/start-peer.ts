@@ -4,15 +4,20 @@ import { InvalidRequestError, type Cluster, type LeaderTask, type Logger, type P
 import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
+import { setTimeout as delay } from 'node:timers/promises'
 
 import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
 import { foundPrepared, initPeer } from './offline/init-peer.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, isErrno, unwritable, writeFileAtomic } from './repo/data-directory.ts'
+import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
 import { stopAll } from './stop-all.ts'
+
+/** After so many failed restarts in a row, the peer ends. */
+const MAX_RESTARTS = 12
 
 /** The options of `startPeer`. */
 export interface StartPeerOptions {
@@ -63,8 +68,8 @@ export interface RunFile extends ApiUrls {
  * Starts the peer. Resolves when its API responds and `run.json` is written. Does not wait for a leader, because a peer without quorum can serve
  * reads.
  *
- * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a full disk, they start again with
- * the same database when there is free space. The API does not respond during this time.
+ * If the database of the peer must not be used any more, all parts stop and start again with a new database. After a failed write, they start again with
+ * the same database when the disk accepts writes. The API does not respond during this time.
  *
  * @throws {LockedError} when another process runs this peer.
  * @throws {InvalidRequestError} when the directory contains no peer, or its files are wrong.
@@ -107,8 +112,8 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
       for (;;) {
         const reason = await Promise.race([parts.peer.ended, stopped])
         if (stopping.signal.aborted) return
-        if (reason === 'has-free-space') {
-          logger.info('The disk has free space again, so this peer takes part again')
+        if (reason === 'is-writable') {
+          logger.info('The disk accepts writes again, so this peer takes part again')
         } else if (reason === 'damaged' && hasNewDatabase) {
           // The disk may damage every new database, so this peer creates only one.
           logger.error('The new database of this peer is damaged, too. Check the disk, and start the peer again')
@@ -120,7 +125,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
           const isFounded = await foundPrepared(directory, { peerId: identity.peerId, config, bootstrap })
           if (isFounded) logger.info('All listed peers were empty, so this peer has created a new cluster')
         }
-        parts = await startParts(init, stopping.signal)
+        parts = await restartParts(init, stopping.signal)
         for (const leaderTask of leaderTasks) parts.peer.whileLeading(leaderTask)
       }
     }
@@ -157,6 +162,19 @@ interface Parts {
   readonly peer: Peer
   readonly api: string
   readonly owned: (() => Promise<unknown>)[]
+}
+
+/** A disk that has just failed may fail again while the databases are opened. */
+async function restartParts(init: Parameters<typeof startParts>[0], signal: AbortSignal): Promise<Parts> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await startParts(init, signal)
+    } catch (err) {
+      if (signal.aborted || attempt === MAX_RESTARTS) throw err
+      init.logger.warn('This peer could not start again. It tries again in a few seconds; check its disk', { err })
+      await delay(REOPEN_PAUSE_MS, undefined, { signal })
+    }
+  }
 }
 
 /** The parts that run while the directory is locked. */

@@ -9,38 +9,55 @@ import type { KnownCluster } from '@pinset/interface'
 
 import type { KeyValueEnvironment } from './key-value.ts'
 
-const NAME = 'cluster.json'
-/** The file has this name if the present database must not be used again. A rename works even on a full disk. */
-const ABANDONED_NAME = 'cluster.abandoned.json'
+/** The name of the file says what happens to the database, because a rename works even on a full disk. */
+const NAMES = {
+  'in-use': 'cluster.json',
+  /** The database must not be used again. It stays in place, and can be read. */
+  abandoned: 'cluster.abandoned.json',
+  /** A leader can replace the abandoned database, so the next start sets it aside. */
+  replaceable: 'cluster.replaceable.json',
+} as const
+
+type DatabaseStatus = keyof typeof NAMES
 
 export interface ClusterRecord extends KnownCluster {
-  /** The id of the database to use; null if the present database must not be used again. */
-  readonly storageId: string | null
+  /** The id of the last database of this peer. */
+  readonly storageId: string
 }
 
-/** Null if there is no valid file. Then the peer cannot rejoin its cluster by itself. */
+/** Null if there is no valid file. */
 export async function readClusterFile(environment: KeyValueEnvironment): Promise<ClusterRecord | null> {
-  const content = await environment.readFile(NAME)
-  if (content !== null) return parse(content)
-  const abandoned = await environment.readFile(ABANDONED_NAME)
-  const record = abandoned === null ? null : parse(abandoned)
-  return record === null ? null : { ...record, storageId: null }
+  return (await ClusterFile.read(environment)).record
 }
 
 /** The only writer of the file. Its changes wait for each other. */
 export class ClusterFile {
   readonly #environment: KeyValueEnvironment
   #record: ClusterRecord | null
+  #status: DatabaseStatus
   #last: Promise<unknown> = Promise.resolve()
 
-  /** @param record - the present content. */
-  constructor(environment: KeyValueEnvironment, record: ClusterRecord | null) {
+  private constructor(environment: KeyValueEnvironment, record: ClusterRecord | null, status: DatabaseStatus) {
     this.#environment = environment
     this.#record = record
+    this.#status = status
   }
 
+  static async read(environment: KeyValueEnvironment): Promise<ClusterFile> {
+    for (const status of ['in-use', 'abandoned', 'replaceable'] as const) {
+      const content = await environment.readFile(NAMES[status])
+      if (content !== null) return new ClusterFile(environment, parse(content), status)
+    }
+    return new ClusterFile(environment, null, 'in-use')
+  }
+
+  /** Null if there is no valid file. Then the peer cannot rejoin its cluster by itself. */
   get record(): ClusterRecord | null {
     return this.#record
+  }
+
+  get status(): DatabaseStatus {
+    return this.#status
   }
 
   async write(record: ClusterRecord): Promise<void> {
@@ -50,21 +67,23 @@ export class ClusterFile {
   /** Store where the cluster is now. Changes nothing if the database must not be used again. */
   async remember(record: ClusterRecord): Promise<void> {
     await this.#change(async () => {
-      const isNews = this.#record?.storageId !== null && JSON.stringify(record) !== JSON.stringify(this.#record)
+      const isNews = this.#status === 'in-use' && JSON.stringify(record) !== JSON.stringify(this.#record)
       if (isNews) await this.#write(record)
     })
   }
 
-  /** Note that the present database must not be used again. Returns false if the peer cannot rejoin its cluster: then it keeps the database. */
-  async abandon(): Promise<boolean> {
+  /** Note that the present database must not be used again. Returns null if the peer cannot rejoin its cluster: then it keeps the database. */
+  async abandon(): Promise<KnownCluster | null> {
     return await this.#change(async () => {
-      if (this.#record?.canRejoin === true && this.#record.storageId !== null) {
-        await this.#environment.remove(ABANDONED_NAME)
-        await this.#environment.rename(NAME, ABANDONED_NAME)
-        this.#record = { ...this.#record, storageId: null }
-      }
-      return this.#record?.storageId === null
+      if (this.#record?.canRejoin !== true) return null
+      await this.#rename('in-use', 'abandoned')
+      return this.#record
     })
+  }
+
+  /** Changes nothing unless the database is abandoned. */
+  async allowReplacement(): Promise<void> {
+    await this.#change(() => this.#rename('abandoned', 'replaceable'))
   }
 
   /** Resolves once all changes have ended. */
@@ -73,9 +92,17 @@ export class ClusterFile {
   }
 
   async #write(record: ClusterRecord): Promise<void> {
-    await this.#environment.writeFile(NAME, new TextEncoder().encode(`${JSON.stringify(record, null, 2)}\n`))
-    await this.#environment.remove(ABANDONED_NAME)
+    await this.#environment.writeFile(NAMES['in-use'], new TextEncoder().encode(`${JSON.stringify(record, null, 2)}\n`))
+    if (this.#status !== 'in-use') await this.#environment.remove(NAMES[this.#status])
     this.#record = record
+    this.#status = 'in-use'
+  }
+
+  async #rename(from: DatabaseStatus, to: DatabaseStatus): Promise<void> {
+    if (this.#status !== from) return
+    await this.#environment.remove(NAMES[to])
+    await this.#environment.rename(NAMES[from], NAMES[to])
+    this.#status = to
   }
 
   #change<Result>(change: () => Promise<Result>): Promise<Result> {

@@ -22,7 +22,7 @@ export class StorageFormatError extends Error {
   }
 }
 
-/** A write has failed because the disk is full. Nothing more is written until the process starts again. */
+/** A write has failed. Nothing more is written until the storage is opened again. */
 export class StorageFailedError extends Error {
   override readonly name = 'StorageFailedError'
   readonly code = 'ERR_STORAGE_FAILED'

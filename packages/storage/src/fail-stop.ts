@@ -1,8 +1,8 @@
 /**
  * After the first failed write, nothing more is written (P10): a second sync may succeed although data is lost.
  *
- * If the disk was only full, no data is lost, and the database can be used again after a restart. After any other failed write, and after a read
- * that has found damage, the database must not be used again.
+ * A failed write was never acknowledged, so the database can be opened again: `open` checks it, and writes what it finds to new files. After a read that
+ * has found damage, the database must not be used again.
  */
 import { CorruptError, DataLossError, messageOf } from '@pinset/interface'
 
@@ -19,8 +19,8 @@ export class FailStop {
     this.#location = location
   }
 
-  /** True if a write has failed because the disk was full. */
-  get isDiskFull(): boolean {
+  /** True if a write has failed, and no damage was found before. */
+  get hasFailedWrite(): boolean {
     return this.#failure instanceof StorageFailedError
   }
 
@@ -38,13 +38,8 @@ export class FailStop {
   /** A write failed. Returns the error to throw. */
   writeFailed(what: string, cause: unknown): Failure {
     const why = `cannot write ${what} in ${this.#location}: ${messageOf(cause)}`
-    return this.fail(
-      isOutOfSpace(cause)
-        ? new StorageFailedError(`${why}; this peer is read-only until there is room. Free some disk space`, {
-            cause,
-          })
-        : new DataLossError(why, { cause }),
-    )
+    const advice = isOutOfSpace(cause) ? 'there is room. Free some disk space' : 'its disk works again. Check the disk'
+    return this.fail(new StorageFailedError(`${why}; this peer is read-only until ${advice}`, { cause }))
   }
 
   /** Return the result of a read. If the read has found damage, nothing more is written. */
@@ -71,7 +66,12 @@ export class FailStop {
   }
 }
 
-/** Whether a write has failed because the disk is full. Then no older data is lost. */
+/** Whether a write has failed because the disk is full. */
 export function isOutOfSpace(err: unknown): boolean {
   return err instanceof Error && 'code' in err && (err.code === 'ENOSPC' || err.code === 'EDQUOT')
+}
+
+/** Whether the disk has reported an error, to Node.js or to LevelDB. */
+export function isIoError(err: unknown): boolean {
+  return err instanceof Error && 'code' in err && (err.code === 'EIO' || err.code === 'LEVEL_IO_ERROR')
 }

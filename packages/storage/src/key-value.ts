@@ -94,7 +94,7 @@ export interface KeyValueEnvironment {
   /** Sorted names of the databases in a directory; null if the directory does not exist. */
   list(directory: string): Promise<readonly string[] | null>
   /**
-   * Open `<directory>/<name>`.
+   * Open `<directory>/<name>`. Everything in the open database is on disk, also a batch whose sync has failed before.
    *
    * @throws {DatabaseMissingError} it does not exist.
    * @throws {LockedError} another process uses it.

@@ -1,16 +1,16 @@
 /**
  * Opens the databases of a peer.
  *
- * A damaged database is not repaired. The peer moves it to another directory, and joins its cluster again with an empty database, which has a new
- * storage id. But if the other members cannot decide without this peer, the peer keeps its database and becomes read-only.
+ * A damaged database is not repaired. It is read-only until a leader can replace it (`allowReplacement`). Then the peer moves it to another directory,
+ * and joins its cluster again with an empty database, which has a new storage id.
  */
-import { CorruptError, DataLossError, messageOf, NotFoundError, type StateMeta } from '@pinset/interface'
+import { CorruptError, DataLossError, NotFoundError, type StateMeta } from '@pinset/interface'
 import { randomUUID } from 'node:crypto'
 
-import { ClusterFile, readClusterFile } from './cluster-file.ts'
+import { ClusterFile } from './cluster-file.ts'
 import type { ClusterRecord } from './cluster-file.ts'
 import { createStorage } from './create-storage.ts'
-import { DatabaseMissingError } from './errors.ts'
+import { DatabaseMissingError, StorageFormatError } from './errors.ts'
 import { FailStop } from './fail-stop.ts'
 import type { KeyValueEnvironment, KeyValueStore, OpenOptions } from './key-value.ts'
 import { bootLog, readRoots } from './log/log-boot.ts'
@@ -42,8 +42,15 @@ interface OpenContext {
   readonly clusterFile: ClusterFile
 }
 
+const MAY_HAVE_LOST = 'it may have lost data that this peer had confirmed'
+const WAITS_FOR_LEADER =
+  'It gets a new database as soon as the other peers have a leader. If most voters have lost data, stop all peers, and run "pinset cluster recover" on the healthiest one'
+const ONLY_COPY =
+  'No other peer has all of its data. Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there'
+
 /**
- * Open the databases that `createStorage` has made, or new ones if they are damaged.
+ * Open the databases that `createStorage` has made. If they are damaged, only their state can be read. New ones replace them after `allowReplacement`,
+ * or if nothing can be read.
  *
  * @throws {NotFoundError} there are none: run "pinset init".
  * @throws {StorageFormatError} another program or a newer version has made them.
@@ -51,12 +58,19 @@ interface OpenContext {
  * @throws {LockedError} another process uses them.
  */
 export async function openStorage(environment: KeyValueEnvironment, init: OpenStorageInit = {}): Promise<Storage> {
-  const file = await readClusterFile(environment)
-  const context = { environment, clusterFile: new ClusterFile(environment, file) }
+  const clusterFile = await ClusterFile.read(environment)
+  const context = { environment, clusterFile }
+  const file = clusterFile.record
   const isThere = (await environment.list(DIRECTORY)) !== null
   if (file?.canRejoin === true && init.mayReplace !== false) {
-    const found = isThere ? await tryOpen(context, file) : 'it is missing'
-    return typeof found === 'string' ? await replace(context, file, found, init) : found
+    if (!isThere) return await replace(context, file, 'it is missing', init)
+    if (clusterFile.status === 'replaceable') return await replace(context, file, MAY_HAVE_LOST, init)
+    const found = await tryOpen(context, file)
+    if (typeof found !== 'string') return found
+    const failure = `the database cannot be used: ${found}. This peer is read-only. ${WAITS_FOR_LEADER}`
+    return (
+      (await openReadOnly(context, new DataLossError(failure), init)) ?? (await replace(context, file, found, init))
+    )
   }
   if (!isThere) {
     throw new NotFoundError(
@@ -66,14 +80,17 @@ export async function openStorage(environment: KeyValueEnvironment, init: OpenSt
   try {
     return await openDatabases(context, null)
   } catch (err) {
-    if (isDamage(err)) return await openReadOnly(context, err, init)
-    throw err
+    if (!isDamage(err)) throw err
+    const failure = new DataLossError(`${err.message}. This peer is read-only. ${ONLY_COPY}`, { cause: err })
+    const storage = await openReadOnly(context, failure, init)
+    if (storage === null) throw new CorruptError(`${err.message}. ${ONLY_COPY}`, { cause: err })
+    return storage
   }
 }
 
 /** The storage, or the reason why it must not be used. */
 async function tryOpen(context: OpenContext, file: ClusterRecord): Promise<Storage | string> {
-  if (file.storageId === null) return 'it may have lost data that this peer had confirmed'
+  if (context.clusterFile.status !== 'in-use') return MAY_HAVE_LOST
   try {
     const storage = await openDatabases(context, null)
     if (storage.identity.storageId === file.storageId) return storage
@@ -144,36 +161,34 @@ async function removeLeftovers(environment: KeyValueEnvironment, current: string
   await environment.remove(CREATING_DIRECTORY)
 }
 
-/**
- * Open the newest state that is not damaged. Every write fails.
- *
- * @throws {CorruptError} all states are damaged.
- */
+/** Open the newest state that is not damaged. Every write fails with `failure`. Null: all states are damaged. */
 async function openReadOnly(
   { environment, clusterFile }: OpenContext,
-  damage: Error,
+  failure: DataLossError,
   { mayReplace = true, newStorageId = randomUUID }: OpenStorageInit,
-): Promise<Storage> {
-  const advice =
-    'No other peer has all of its data. Restore a copy of the data directory; or run "pinset init" in another directory and pin the content there'
+): Promise<Storage | null> {
   const file = clusterFile.record
+  if (file === null) return null
   const names = (await environment.list(DIRECTORY)) ?? []
-  const numbers = names.flatMap((name) => stateNumberOf(name) ?? []).sort((a, b) => b - a)
-  for (const number of file === null ? [] : numbers) {
-    const store = await environment.open(databasePath(stateName(number)), { create: false }).catch(() => null)
-    const meta = await (store === null ? null : readStateMeta(store).catch(() => null))
-    if (file !== null && store !== null && meta !== null) {
+  for (const number of names.flatMap((name) => stateNumberOf(name) ?? []).sort((a, b) => b - a)) {
+    let store: KeyValueStore | undefined
+    try {
+      store = await environment.open(databasePath(stateName(number)), { create: false })
+      const meta = await readStateMeta(store)
       const failStop = new FailStop(environment.location)
-      failStop.fail(new DataLossError(`${damage.message}. This peer is read-only. ${advice}`, { cause: damage }))
+      failStop.fail(failure)
       // Whoever goes on with this state has lost confirmed entries, so this must be another database.
       const log = logOfState(mayReplace ? file : { ...file, storageId: newStorageId() }, number, meta)
       // The log is never read, so any open database can take its place.
       const stores = { logStore: store, stateStore: store }
       return new PeerStorage({ environment, clusterFile, setAside: null, failStop, log, meta, ...stores })
+    } catch (err) {
+      await store?.close()
+      // An I/O error says nothing about the data.
+      if (!isDamage(err) && !(err instanceof StorageFormatError)) throw err
     }
-    await store?.close()
   }
-  throw new CorruptError(`${messageOf(damage)}. ${advice}`, { cause: damage })
+  return null
 }
 
 /** An empty log that begins after the state. */
@@ -185,7 +200,7 @@ function logOfState(file: ClusterRecord, stateNumber: number, meta: StateMeta): 
   const checksums = { lastChecksum: 0, baseChecksum: 0, identityChecksum: 0 }
   const head = { seq: 1, hardState, lastIndex: index, commitIndex: index, stateNumber, serialFloor: 1, ...checksums }
   return {
-    state: { head, base, identity: { storageId: storageId ?? '', clusterId, epoch, admission: EMPTY }, lastTerm: term },
+    state: { head, base, identity: { storageId, clusterId, epoch, admission: EMPTY }, lastTerm: term },
     boot: { hardState, base, termRuns: [], lastIndex: index, memberships: [], commitIndex: index },
     lowestStored: index + 1,
   }

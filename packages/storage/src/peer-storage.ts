@@ -124,8 +124,12 @@ export class PeerStorage implements Storage {
     await this.#clusterFile.remember({ ...cluster, storageId: this.identity.storageId })
   }
 
-  async abandon(): Promise<boolean> {
+  async abandon(): Promise<KnownCluster | null> {
     return await this.#clusterFile.abandon()
+  }
+
+  async allowReplacement(): Promise<void> {
+    await this.#clusterFile.allowReplacement()
   }
 
   async check(options: CheckOptions): Promise<void> {
@@ -138,8 +142,8 @@ export class PeerStorage implements Storage {
     }
   }
 
-  get isDiskFull(): boolean {
-    return this.#failStop.isDiskFull
+  get hasFailedWrite(): boolean {
+    return this.#failStop.hasFailedWrite
   }
 
   onFailure(listener: (failure: Error) => void): void {

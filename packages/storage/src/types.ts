@@ -8,8 +8,8 @@ export interface Storage extends PeerDatabase {
   readonly log: RaftLogStore
   /** Why this start has replaced the database of the peer; null if it has not. */
   readonly setAside: string | null
-  /** True if a write has failed because the disk was full. When there is free space again, close and open the storage. */
-  readonly isDiskFull: boolean
+  /** True if a write has failed. When the disk accepts writes again, close and open the storage. */
+  readonly hasFailedWrite: boolean
   /** Slowly compare the data on disk with its checksums. Damage is reported to `onFailure`, not thrown. */
   check(options: CheckOptions): Promise<void>
   /** Make this empty database the first one of a new cluster. After a crash, this has happened completely or not at all. Then close and open the storage. */

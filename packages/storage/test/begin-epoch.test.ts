@@ -61,7 +61,7 @@ describe('beginEpoch()', () => {
     await before.close()
     const storage = await openStorage(disk.mount())
     expect(storage).toMatchObject({ setAside: null, identity: { storageId: 'storage-a', epoch: 2 } })
-    expect(await storage.abandon()).toBe(false)
+    expect(await storage.abandon()).toBeNull()
   })
 
   it('a damaged log is replaced by one that begins after the state; after a crash, this can be repeated', async () => {

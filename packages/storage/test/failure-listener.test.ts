@@ -1,8 +1,8 @@
 /** The storage reports its first failure, whoever has asked for the write or read. */
-import { CorruptError, DataLossError } from '@pinset/interface'
+import { CorruptError } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { openStorage } from '../src/index.ts'
+import { StorageFailedError, openStorage } from '../src/index.ts'
 import type { Storage } from '../src/index.ts'
 import type { KeyValueStore } from '../src/key-value.ts'
 import type { MemoryDisk } from '../src/testing/index.ts'
@@ -51,7 +51,7 @@ describe('onFailure()', () => {
     await write(compact)
     await settle()
     expect(failures).toHaveLength(1)
-    expect(failures[0]).toBeInstanceOf(DataLossError)
+    expect(failures[0]).toBeInstanceOf(StorageFailedError)
     expect(failures[0]?.message).toMatch(/cannot write the log.*EIO/)
     await storage.close()
   })

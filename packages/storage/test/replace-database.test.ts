@@ -2,7 +2,7 @@
 import { CorruptError, DataLossError, type KnownCluster } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { StorageFormatError, openStorage } from '../src/index.ts'
+import { type Storage, StorageFormatError, openStorage } from '../src/index.ts'
 import { HEAD_KEY, entryKey } from '../src/log/log-records.ts'
 import { toRecord } from '../src/record/record.ts'
 import type { MemoryDisk } from '../src/testing/index.ts'
@@ -18,16 +18,20 @@ async function closedPeer(cluster: KnownCluster | null, abandon = false) {
   await write({ entries: entries(2, 5) })
   await storage.state.write({ puts: [row('a', 'value of a')], deletes: [], meta: meta(3) }, { sync: true })
   if (cluster !== null) await storage.rememberCluster(cluster)
-  if (abandon) await storage.abandon()
+  if (abandon) await giveUp(storage)
   await storage.close()
   return disk
+}
+
+async function giveUp(storage: Storage): Promise<void> {
+  await storage.abandon()
+  await storage.allowReplacement()
 }
 
 const open = (disk: MemoryDisk, newStorageId = () => 'storage-new') => openStorage(disk.mount(), { newStorageId })
 
 describe('openStorage() of a peer that can rejoin its cluster', () => {
   it.each<[string, (disk: MemoryDisk) => unknown, RegExp]>([
-    ['a damaged log', (disk) => disk.flipByte(LOG, entryKey(4), 5), /entry 4 .* is damaged/],
     ['a damaged state', (disk) => disk.setDamage(STATE, 'a bad sector'), /a bad sector/],
     ['a missing state', (disk) => disk.mount().remove(STATE), /no database at/],
     ['no database', (disk) => disk.mount().remove('consensus'), /missing/],
@@ -49,7 +53,36 @@ describe('openStorage() of a peer that can rejoin its cluster', () => {
     expect(again.rejoin).toBeNull()
   })
 
-  it('replaces the database after abandon(), and keeps the old one for people', async () => {
+  it.each<[string, (disk: MemoryDisk) => unknown, RegExp]>([
+    ['a damaged log', (disk) => disk.flipByte(LOG, entryKey(4), 5), /entry 4 .* is damaged/],
+    [
+      'an abandoned database',
+      async (disk) => {
+        const storage = await open(disk)
+        await storage.abandon()
+        await storage.close()
+      },
+      /may have lost data/,
+    ],
+  ])('keeps %s read-only until a leader can replace it', async (_, harm, why) => {
+    const disk = await closedPeer(CLUSTER)
+    await harm(disk)
+    for (const isReplaceable of [false, true]) {
+      const storage = await open(disk)
+      expect(storage).toMatchObject({ setAside: null, identity: { storageId: 'storage-a' } })
+      expect(await collect((await storage.state.snapshot()).rows())).toEqual([row('a', 'value of a')])
+      await expect(storage.reserveSerials({ count: 1, above: 0 })).rejects.toThrow(isReplaceable ? 'read-only' : why)
+      expect(await storage.abandon()).toMatchObject(CLUSTER)
+      if (isReplaceable) await storage.allowReplacement()
+      await storage.close()
+    }
+    const storage = await open(disk)
+    expect(storage.identity).toMatchObject({ storageId: 'storage-new', clusterId: null })
+    expect(storage.rejoin).toMatchObject(CLUSTER)
+    expect(storage.log.boot).toMatchObject({ lastIndex: 0, hardState: { term: 0, vote: null } })
+  })
+
+  it('replaces the database after allowReplacement(), and keeps the old one for people', async () => {
     const disk = await closedPeer(CLUSTER, true)
     const before = disk.records(LOG)
     const storage = await open(disk)
@@ -62,6 +95,10 @@ describe('openStorage() of a peer that can rejoin its cluster', () => {
     await (await open(disk)).close()
     await disk.mount().remove('consensus')
     await disk.mount().rename('consensus.set-aside', 'consensus')
+    const restored = await open(disk)
+    await expect(restored.reserveSerials({ count: 1, above: 0 })).rejects.toThrow('not the last database')
+    await giveUp(restored)
+    await restored.close()
     const storage = await open(disk, () => 'storage-3')
     expect(storage.identity.storageId).toBe('storage-3')
   })
@@ -102,7 +139,7 @@ describe('openStorage() of a peer that cannot rejoin its cluster', () => {
   it('abandon() changes nothing', async () => {
     const disk = await closedPeer(needed)
     const before = await open(disk)
-    expect(await before.abandon()).toBe(false)
+    expect(await before.abandon()).toBeNull()
     await before.close()
     const storage = await open(disk)
     expect(storage.identity.storageId).toBe('storage-a')

@@ -5,7 +5,7 @@
  *   A crash keeps the first N unsynced batches of each database; by default, none.
  * - `write …`: one operation, or one in each indented line, in one write (storage-words.ts).
  * - `apply N [term=T] [sync] [row=name:value]` · `serials N [above=M]` · `bind cluster=c [epoch=N]`.
- * - `remember [needed]`: the cluster of this peer, and whether the cluster needs this peer to decide · `abandon`.
+ * - `remember [needed]`: the cluster of this peer, and whether the cluster needs this peer to decide · `abandon` · `allow-replacement`.
  * - `receive [row=(a b)]` · `finish N [term=T]` · `abort` · `adopt`: a state from another peer.
  * - `fail write|sync N [ENOSPC]`: the N-th write or sync from now fails. `flip`, `remove`, `damage`, `forget` (restore a record
  *   from the copy): the disk damages or loses data. `backup`, `restore [log]`: copy the disk, and restore the copy.
@@ -141,7 +141,10 @@ class StorageInterpreter implements Interpreter {
         })
         return ''
       case 'abandon':
-        return (await storage.abandon()) ? 'abandoned' : 'nobody can replace it'
+        return (await storage.abandon()) === null ? 'nobody can replace it' : 'abandoned'
+      case 'allow-replacement':
+        await storage.allowReplacement()
+        return ''
       case 'receive':
       case 'finish':
       case 'abort':
@@ -193,10 +196,15 @@ class StorageInterpreter implements Interpreter {
     this.#storage = storage
     const { boot } = storage.log
     const { setAside } = storage
+    const failures: string[] = []
+    storage.onFailure(({ message }) =>
+      failures.push(`read-only: ${message.replace(/\. This peer is read-only.*/u, '')}`),
+    )
     return [
       describeBoot(boot),
       `${describeIdentity(storage)} applied=${storage.state.meta.appliedTerm}/${storage.state.meta.appliedIndex}`,
       ...(setAside === null ? [] : [`a new database, for ${setAside}`]),
+      ...failures,
     ].join('\n')
   }
 

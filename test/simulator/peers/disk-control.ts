@@ -5,6 +5,7 @@
  * - After a failed write, the peer writes nothing more until it restarts. Then the disk works again.
  * - A failed read fails only once, and loses no data.
  */
+import type { KnownCluster } from '@pinset/interface'
 import { diskError, MemoryDisk, readError, type DiskEvent, type DiskRead } from '@pinset/storage/testing'
 
 import type { Process } from './process.ts'
@@ -21,8 +22,6 @@ export type DiskFault =
       /** Part of the name of the database; empty for any. */
       readonly database: string
       readonly code: 'EIO' | 'ENOSPC'
-      /** Asked when it is about to strike. */
-      readonly mayStrike: () => boolean
     }
 
 export interface ReadFault {
@@ -52,7 +51,7 @@ export class DiskControl {
   events = 0
   /** A write of the present run has failed, or a read that the peer cannot do without. */
   hasFailed = false
-  /** It has failed, so that its next start may find that it must not vote. */
+  /** A read of the log has failed, so that its next start may find that it must not vote. */
   isInDoubt = false
   /** What has failed to be read in the present run. */
   readonly unread = { log: false, state: false }
@@ -81,12 +80,11 @@ export class DiskControl {
         crash(point, event.database)
         return neverEnding()
       }
-      if (this.fault?.kind === 'failure' && fits(this.fault, event) && this.fault.mayStrike()) {
+      if (this.fault?.kind === 'failure' && fits(this.fault, event)) {
         const { code } = this.fault
         this.fault = null
         this.#world.count(`${event.phase} failed, ${databaseOf(event)}`)
         this.hasFailed = true
-        this.isInDoubt = true
         throw diskError(code)
       }
       const waited = this.#wait(process, event)
@@ -110,6 +108,13 @@ export class DiskControl {
     if (process.random.chance(0.2)) {
       await process.delay(latencyMin + process.random.exponential(latencyMean))
     }
+  }
+
+  /** Whether the peer has noted that the others can give it a new database. */
+  get canRejoin(): boolean {
+    const files = this.disk.databases().filter((name) => name.endsWith('.json'))
+    const texts = files.flatMap((name) => this.disk.records(name)).map(({ value }) => Buffer.from(value).toString())
+    return texts.some((text) => (JSON.parse(text) as KnownCluster).canRejoin)
   }
 
   get isFull(): boolean {

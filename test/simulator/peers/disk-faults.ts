@@ -12,15 +12,18 @@ import type { World } from './world.ts'
 /** Time until a check finds damage that no read has found. */
 const checkedAfter = 10 * second
 
-/** The next write or sync fails, in any database or only in the state. The peer halts. */
-export function failWrite(operator: Operator, peer: SimulatedPeer, random: Random): string | null {
-  if (peer.process === null || peer.control.fault !== null || !operator.mayBreak(peer)) {
-    return null
-  }
+/** The next write or sync fails, in any database or only in the state. The peer halts. This loses no promised data, so it may happen to all peers at once. */
+export function failWrite(world: World, peer: SimulatedPeer, random: Random): string | null {
+  const failing = (random.chance(0.3) ? world.peers : [peer]).filter(
+    ({ process, control }) => process !== null && control.fault === null,
+  )
   const phase = random.pick(['write', 'sync'] as const)
   const database = random.chance(0.5) ? 'state' : 'log'
-  peer.control.fault = { kind: 'failure', phase, database, code: 'EIO', mayStrike: () => operator.mayBreak(peer) }
-  return `${peer.name}, its next ${phase} of the ${database}`
+  for (const { control } of failing) control.fault = { kind: 'failure', phase, database, code: 'EIO' }
+  if (failing.length > 1) world.count('several disks fail')
+  return failing.length === 0
+    ? null
+    : `${failing.map(({ name }) => name).join(' ')}, the next ${phase} of the ${database}`
 }
 
 /** One of the next reads fails, in this run or at the next start. Only a failed read of the log can cost the peer its vote. */

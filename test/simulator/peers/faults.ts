@@ -23,7 +23,7 @@ export function startFaults(world: World, operator: Operator): void {
   start('reset', faults.reset, (random) => reset(world, random))
   start('clock-jump', faults.clockJump, (random) => jumpClock(world, victim(world, random), random))
   start('ipfs-down', faults.ipfsDown, (random) => stopIpfs(world, victim(world, random), random))
-  start('write-failure', faults.writeFailure, (random) => failWrite(operator, victim(world, random), random))
+  start('write-failure', faults.writeFailure, (random) => failWrite(world, victim(world, random), random))
   start('read-failure', faults.readFailure, (random) => failRead(world, operator, victim(world, random), random))
   start('disk-full', faults.diskFull, (random) => fillDisk(world, victim(world, random), random))
   start('damage', faults.damage, (random) => damage(world, operator, victim(world, random), random))

@@ -5,7 +5,7 @@
  * - At a restart, the disk contains what was synced, either with or without the last write.
  * - What the peer reports about itself is true (`complaints.ts`).
  * - After a restart, the peer shows at least the pins that its disk knew to be committed.
- * - A peer that has lost data comes back by itself, as a new member with another database.
+ * - A peer that has lost data comes back by itself, as a new member with another database. No other peer gives up its database.
  */
 import type { PinsetConsensus } from '@pinset/consensus'
 import { CorruptError, type LogFields, type PeerId, type StateStore } from '@pinset/interface'
@@ -91,7 +91,7 @@ export class SimulatedPeer implements Observed {
   /** It has lost something, or may at any moment: no other peer should. */
   get isWeak(): boolean {
     const { control, isLost } = this
-    return isLost || control.isFull || control.isInDoubt || control.fault?.kind === 'failure'
+    return isLost || control.isFull || control.isInDoubt
   }
 
   get disk(): Promises {
@@ -297,7 +297,7 @@ export class SimulatedPeer implements Observed {
     await consensus.start()
     if (process.alive) {
       startAllocation()
-      this.isStuck = this.isLost && storage.rejoin === null && consensus.status().haltedReason !== null
+      this.isStuck = this.isLost && consensus.status().haltedReason !== null && !this.control.canRejoin
       this.isStarting = false
       this.guard(() => checkShown(this, consensus, shown))
       world.count(this.run === 1 ? 'first start' : 'restart')
@@ -309,6 +309,7 @@ export class SimulatedPeer implements Observed {
     const { promises } = this
     this.control.isInDoubt = false
     if (storage.identity.storageId !== this.storageId) {
+      if (!this.isLost) throw new Violation('lost databases', `${this.id} gives up a database that has lost nothing`)
       this.#world.count('database replaced')
       this.#replaced(storage.identity.storageId)
     }

@@ -67,6 +67,7 @@ export const required: readonly string[] = [
   'snapshot resumed',
   'snapshot stream broken',
   'state restored',
+  'several disks fail',
   'write failed, log',
   'sync failed, log',
   'sync failed, state',

@@ -72,8 +72,12 @@ export class WatchedStorage implements ConsensusStorage {
     return this.#storage.rememberCluster(cluster)
   }
 
-  abandon(): Promise<boolean> {
+  abandon(): Promise<KnownCluster | null> {
     return this.#storage.abandon()
+  }
+
+  allowReplacement(): Promise<void> {
+    return this.#storage.allowReplacement()
   }
 
   onFailure(listener: (failure: Error) => void): void {

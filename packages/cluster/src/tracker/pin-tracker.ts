@@ -12,7 +12,7 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { isOutOfSpace, type KeyValueEnvironment } from '@pinset/storage'
+import { isIoError, isOutOfSpace, type KeyValueEnvironment } from '@pinset/storage'
 import type { CID } from 'multiformats/cid'
 
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
@@ -76,7 +76,7 @@ export class PinTracker implements Startable {
   #loop: Promise<unknown> | null = null
   /** Why the tracker has stopped by itself. */
   #failure: string | null = null
-  #isDiskFull = false
+  #hasFailedWrite = false
   #hasCaughtUp = false
 
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
@@ -272,9 +272,9 @@ export class PinTracker implements Startable {
     return this.#failure !== null || this.#reconciler.isBehind || isComparing
   }
 
-  /** True if the tracker has stopped because the disk was full. When there is free space again, create a new tracker. */
-  get isDiskFull(): boolean {
-    return this.#isDiskFull
+  /** True if the tracker has stopped because its table has failed. When the disk accepts writes again, create a new tracker. */
+  get hasFailedWrite(): boolean {
+    return this.#hasFailedWrite
   }
 
   /** This content was just added to the IPFS node. If only other peers are to hold its pin, this peer keeps it until they have it. */
@@ -355,8 +355,12 @@ export class PinTracker implements Startable {
         await this.#pause.wait(Math.min(Math.min(slotsMs, readMs) - performance.now(), restMs))
       }
     } catch (error) {
-      this.#isDiskFull = isOutOfSpace(error)
-      const advice = this.#isDiskFull ? 'free some disk space' : 'restart this peer'
+      this.#hasFailedWrite = isOutOfSpace(error) || isIoError(error)
+      const advice = isOutOfSpace(error)
+        ? 'free some disk space'
+        : this.#hasFailedWrite
+          ? 'check the disk'
+          : 'restart this peer'
       this.#failure = `the list of what has to be pinned cannot be read or written: ${messageOf(error)}; ${advice}`
       jobs.changed.addAll()
       this.#components.logger.error(`The pin tracker has stopped; ${advice}`, { err: error })

@@ -162,6 +162,8 @@ export const CONSENSUS_METHODS = Object.freeze({
   join: method('join', 'open', joinRequest, admissionRecord, 30_000),
   /** Ask for the newest committed membership. */
   membership: method('membership', 'open', nothing, committedMembership, 2_000),
+  /** The same, but the member responds only after a quorum has confirmed its leader. */
+  confirmLeader: method('confirmLeader', 'open', nothing, committedMembership, 5_000),
   /** Ask the leader to append operations to its log. It answers before they are committed, in the order of the operations. */
   propose: method('propose', 'member', proposal, proposeResponse, 15_000),
   /** Ask the leader for the index that a linearizable read must wait for. */

@@ -251,8 +251,8 @@ export interface ConsensusEvents {
   'snapshot:install': { readonly revision: number }
   'status:change': ClusterStatus
   /**
-   * The database of this peer must not be used again, because it has lost data that this peer had confirmed. Restart the peer. It then joins the
-   * cluster with a new database.
+   * The database of this peer must not be used again, because it has lost data that this peer had confirmed, and a leader can replace it. Restart
+   * the peer. It then joins the cluster with a new database.
    */
   'database:abandon': { readonly reason: string }
 }

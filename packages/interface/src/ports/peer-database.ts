@@ -39,8 +39,10 @@ export interface PeerDatabase {
   adoptState(): Promise<void>
   /** Store this outside the database, in case the database is lost. Resolves once it is on disk. */
   rememberCluster(cluster: KnownCluster): Promise<void>
-  /** Never use this database again: the next start creates a new one. Returns false if the cluster cannot add this peer again. */
-  abandon(): Promise<boolean>
+  /** Never use this database again, except to read it. Returns where to ask for a new one. Null: the cluster cannot add this peer again, and nothing has changed. */
+  abandon(): Promise<KnownCluster | null>
+  /** A leader can replace the abandoned database, so the next start creates a new one. */
+  allowReplacement(): Promise<void>
   /**
    * Set the listener for the first failed write, or the first read that finds damage. It is called at once if this has already happened. Nothing is
    * written afterwards. After a `DataLossError`, the database must never be used again.

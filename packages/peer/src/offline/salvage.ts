@@ -16,7 +16,7 @@ import { dataDirectory } from '../repo/data-directory.ts'
 
 const MAX_LINE_CHARACTERS = 16 << 20
 /** The parts of a data directory that `storedPins` reads. */
-const PINSET_FILES = ['consensus', 'cluster.json']
+const PINSET_FILES = ['consensus', 'cluster.json', 'cluster.abandoned.json']
 
 /** The blocks in a folder of packs, such as `ipfs/blocks`. The caller disposes of the result. */
 export async function salvageBlocks({

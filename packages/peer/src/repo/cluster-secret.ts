@@ -85,8 +85,9 @@ export class ClusterSecret implements Startable {
 
   async #save(): Promise<void> {
     const { consensus, directory, logger } = this.#components
-    // The log of a new peer begins with older secrets.
-    if (consensus.status().relation === 'joining') return
+    // The log of a new peer begins with older secrets. So may the state of a damaged database.
+    const { relation, haltedReason } = consensus.status()
+    if (relation === 'joining' || haltedReason !== null) return
     const [secret] = consensus.settings().secrets
     const saved = await readClusterKey(directory).catch(() => null)
     if (secret === undefined || (saved !== null && Buffer.compare(saved, secret) === 0)) return

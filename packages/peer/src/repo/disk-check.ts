@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
 const PAUSE_MS = 60_000
-const FREE_SPACE_PAUSE_MS = 5_000
+export const REOPEN_PAUSE_MS = 5_000
 /** To open, the two databases need up to 16 MB. */
 const FREE_SPACE_BYTES = 32e6
 /** Each round checks the new files. The first round, and then one round per day, checks all files. */
@@ -28,16 +28,16 @@ export function startDiskCheck(storage: Pick<Storage, 'check'>, logger: Logger):
   })
 }
 
-/** Calls `report` when a database has stopped because of a full disk, and all paths have free space again. */
-export function waitForFreeSpace(
-  databases: readonly { readonly isDiskFull: boolean }[],
+/** Calls `report` when a database has stopped because of a failed write, and all paths accept writes again. */
+export function waitForWritableDisk(
+  databases: readonly { readonly hasFailedWrite: boolean }[],
   paths: readonly string[],
   report: () => void,
 ): Background {
   return inBackground(async (signal) => {
     for (;;) {
-      await delay(FREE_SPACE_PAUSE_MS, undefined, { signal, ref: false })
-      if (!databases.some(({ isDiskFull }) => isDiskFull)) continue
+      await delay(REOPEN_PAUSE_MS, undefined, { signal, ref: false })
+      if (!databases.some(({ hasFailedWrite }) => hasFailedWrite)) continue
       const results = await Promise.all(paths.map((path) => hasCapacity(path)))
       if (!results.includes(false)) return report()
     }

@@ -81,7 +81,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
     const db = new LevelDatastore(path, settings).db as unknown as ClassicLevel<string, Uint8Array>
     try {
       await db.open(settings)
-      // LevelDB has moved the write-ahead log to new files.
+      // LevelDB has copied the write-ahead log and the manifest to new, synced files. So nothing that a failed sync has left only in the page cache is used.
       await syncDirectory(path)
     } catch (err) {
       await db.close().catch(() => {})

@@ -251,19 +251,19 @@ describe('Raft log', () => {
       await write({ entries: [entry(2)] })
       disk.failAt(phase, 1)
       await expect(write({ hardState: { term: 2, vote: 'a' }, entries: [entry(3, 2)] })).rejects.toBeInstanceOf(
-        DataLossError,
+        StorageFailedError,
       )
       const { writes } = disk.counts
 
-      await expect(write({ entries: [entry(3)] })).rejects.toBeInstanceOf(DataLossError)
-      await expect(storage.log.read(1, 2, 100)).rejects.toBeInstanceOf(DataLossError)
+      await expect(write({ entries: [entry(3)] })).rejects.toBeInstanceOf(StorageFailedError)
+      await expect(storage.log.read(1, 2, 100)).rejects.toBeInstanceOf(StorageFailedError)
       await expect(
         storage.bind({ clusterId: 'c0ffee', epoch: 1, admission: new Uint8Array(1) }),
-      ).rejects.toBeInstanceOf(DataLossError)
-      await expect(storage.receiveState()).rejects.toBeInstanceOf(DataLossError)
+      ).rejects.toBeInstanceOf(StorageFailedError)
+      await expect(storage.receiveState()).rejects.toBeInstanceOf(StorageFailedError)
       await expect(
         storage.state.write({ puts: [], deletes: [], meta: meta(1) }, { sync: false }),
-      ).rejects.toBeInstanceOf(DataLossError)
+      ).rejects.toBeInstanceOf(StorageFailedError)
       expect(disk.counts.writes).toBe(writes)
       expect((await storage.state.snapshot()).meta.appliedIndex).toBe(0)
       await storage.close()
@@ -291,15 +291,20 @@ describe('Raft log', () => {
   })
 
   it.each([
-    ['ENOSPC', StorageFailedError],
-    ['EDQUOT', StorageFailedError],
-    ['EIO', DataLossError],
-  ])('a sync that fails with %s is a $1.name', async (code, kind) => {
+    ['ENOSPC', 'Free some disk space'],
+    ['EDQUOT', 'Free some disk space'],
+    ['EIO', 'Check the disk'],
+  ])('a sync that fails with %s says "%s", and the database can be opened again', async (code, advice) => {
     const { disk, storage, write } = await memoryPeer()
     disk.intercept = ({ phase }) => {
       if (phase === 'sync') throw Object.assign(new Error(`${code}: it failed`), { code })
     }
-    await expect(write({ hardState: { term: 3, vote: 'b' } })).rejects.toBeInstanceOf(kind)
+    const writing = write({ hardState: { term: 3, vote: 'b' } })
+    await expect(writing).rejects.toBeInstanceOf(StorageFailedError)
+    await expect(writing).rejects.toThrow(advice)
+    expect(storage.hasFailedWrite).toBe(true)
     await storage.close()
+    disk.intercept = null
+    await (await openStorage(disk.mount())).close()
   })
 })

@@ -2,7 +2,7 @@ import { DataLossError, MAX_ROW_BYTES, type Row, StoppedError } from '@pinset/in
 import { InvariantViolation } from '@pinset/raft'
 import { describe, expect, it } from 'vitest'
 
-import { LevelEnvironment, openStorage } from '../../src/index.ts'
+import { StorageFailedError, LevelEnvironment, openStorage } from '../../src/index.ts'
 import { rowKeyToKey } from '../../src/state/state-records.ts'
 import {
   bytes,
@@ -89,8 +89,8 @@ describe('StateDatabase', () => {
     await storage.state.write({ puts: [row('a', '1')], deletes: [], meta: meta(1) }, NO_SYNC)
     disk.failAt('write', 1)
     const failing = storage.state.write({ puts: [row('a', '2')], deletes: [], meta: meta(1) }, NO_SYNC)
-    await expect(failing).rejects.toBeInstanceOf(DataLossError)
-    await expect(write({ entries: entries(2, 2) })).rejects.toBeInstanceOf(DataLossError)
+    await expect(failing).rejects.toBeInstanceOf(StorageFailedError)
+    await expect(write({ entries: entries(2, 2) })).rejects.toBeInstanceOf(StorageFailedError)
     expect(await storage.state.getMany([row('a', '')])).toEqual([text('1')])
     await storage.close()
   })
