@@ -23,6 +23,7 @@ import {
   type SettingsChange,
   type StateMeta,
   StoppedError,
+  type UnappliedEntries,
   type UnpinOutcome,
   type Domain,
   type DomainChange,
@@ -58,6 +59,7 @@ import { haltedError, Replica } from './replica.ts'
 import { serve } from './rpc-service.ts'
 import type { PinsetConsensusInit } from './settings.ts'
 import { StatusWatch } from './status.ts'
+import { readUnapplied } from './unapplied.ts'
 import { expiry } from './writes/expiry.ts'
 import { Forwarder } from './writes/forwarder.ts'
 import { Proposer } from './writes/proposer.ts'
@@ -106,6 +108,7 @@ export class PinsetConsensus implements Consensus {
   #stopped: Promise<void> | null = null
   #endService: () => void = () => {}
   #nextCheckMs = 0
+  #unapplied: Promise<UnappliedEntries> | undefined
 
   constructor(components: PinsetConsensusComponents, init: PinsetConsensusInit) {
     const { storage, rpc, logger, scheduler = turnScheduler } = components
@@ -285,6 +288,11 @@ export class PinsetConsensus implements Consensus {
   async ready(options: AbortOptions = {}): Promise<void> {
     this.#checkRunning()
     await this.#reader.ready(options)
+  }
+
+  async unapplied(): Promise<UnappliedEntries> {
+    this.#checkRunning()
+    return await (this.#unapplied ??= readUnapplied(this.#replica))
   }
 
   async find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins> {

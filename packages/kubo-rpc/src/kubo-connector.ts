@@ -3,10 +3,10 @@ import {
   type AbortOptions,
   type AddedEntry,
   type AddEntry,
-  type AddOptions,
   type BlocksOptions,
   type HasOptions,
   type IpfsAccess,
+  type IpfsAddOptions,
   type IpfsResponse,
   type IpfsCall,
   type IpfsConnector,
@@ -34,7 +34,7 @@ import { builtInAccess } from './built-in-access.ts'
 import { BuiltInCopies } from './built-in-copies.ts'
 import { KuboContent } from './kubo-content.ts'
 import { KuboCopies } from './kubo-copies.ts'
-import { ADDED, hidesPinNames, KuboPins, NOT_FOUND, tooOldText } from './kubo-pins.ts'
+import { hidesPinNames, KuboPins, NOT_FOUND, tooOldText } from './kubo-pins.ts'
 import { RpcClient } from './rpc-client.ts'
 import type { RpcCall } from './rpc-client.ts'
 import { limitText, StorageLimit } from './storage-limit.ts'
@@ -171,15 +171,18 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   // ---- pins ----
 
   async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
-    const copy = await this.#withinLimit(cid, options, (signal) => this.#copies.pin(cid, { ...options, signal }))
-    await this.#uploads.end(cid.toString())
-    return copy
+    return await this.#withinLimit(cid, options, (signal) => this.#copies.pin(cid, { ...options, signal }))
   }
 
-  readonly pinPresent: IpfsCopies['pinPresent'] = async (pins, options) => {
-    const copies = await this.#copies.pinPresent(pins, options)
-    await Promise.all(pins.flatMap(({ cid }, at) => (copies[at] ? this.#uploads.end(cid.toString()) : [])))
-    return copies
+  async makeDirect(cid: CID, options: AbortOptions & { readonly name: string }): Promise<void> {
+    const [state] = await this.statuses([cid], options)
+    if (state?.kind !== 'pinned' || state.mode === 'direct' || !state.isOwn) return
+    // Kubo cannot do this in one call.
+    const change = async (): Promise<void> => {
+      await this.unpin(cid, options)
+      await this.#copies.pin(cid, { ...options, mode: 'direct' })
+    }
+    await this.#uploads.protectBlock(cid, change, options)
   }
 
   /** The built-in node keeps its limit by itself. */
@@ -223,6 +226,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     return await this.#pins.lookUp(cids, options)
   }
 
+  readonly pinPresent: IpfsCopies['pinPresent'] = (pins, options) => this.#copies.pinPresent(pins, options)
   readonly unpinMany: IpfsCopies['unpinMany'] = (cids, options) => this.#copies.unpinMany(cids, options)
   readonly storeHealth: IpfsCopies['storeHealth'] = (options) => this.#copies.storeHealth(options)
   readonly copies: IpfsCopies['copies'] = (pins, options) => this.#copies.copies(pins, options)
@@ -235,13 +239,13 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     return await this.#pins.statuses(cids, options)
   }
 
-  pins(options?: AbortOptions): AsyncGenerator<IpfsPin> {
-    return this.#pins.pins(options)
+  async *pins(options?: AbortOptions): AsyncGenerator<IpfsPin> {
+    for await (const pin of this.#pins.pins(options)) if (!(pin.isUpload && this.#uploads.isInUse(pin.cid))) yield pin
   }
 
   // ---- content ----
 
-  add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncGenerator<AddedEntry> {
+  add(entries: AsyncIterable<AddEntry>, options?: IpfsAddOptions): AsyncGenerator<AddedEntry> {
     return this.#uploads.add(this.#isKubo ? this.#limit.upload(entries) : entries, options)
   }
 
@@ -286,10 +290,6 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const response = await this.#rpc.forward(request)
     if (request.command.startsWith('block/rm')) this.forgetBlocks()
     return response
-  }
-
-  async keep(cid: CID, options: AbortOptions = {}): Promise<void> {
-    await this.#pins.pin(cid, { ...options, mode: 'recursive', name: ADDED }, this)
   }
 
   // ---- the node ----

@@ -59,7 +59,7 @@ const CLUSTER_ID_DIGITS = 8
 /** The oldest Kubo that returns the names of single pins. */
 const OLDEST_KUBO_MINOR = 38
 export const NOT_FOUND = `Maybe no IPFS node that can be reached has it. ${CHECK_THE_CID}`
-/** The name of the temporary pin that protects added content until it is in the pinset. */
+/** The name of the temporary pin that protects an upload. */
 export const ADDED = 'added'
 
 export class KuboPins {

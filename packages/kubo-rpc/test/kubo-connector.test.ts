@@ -255,7 +255,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     const { ipfs, pins, removing, removed } = await slowNode(rawCid('x'))
     const unpinning = ipfs.unpin(rawCid('x'))
     await removing
-    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1, onTemporaryPin: () => {} }))
     await unpinning
     await removed()
     expect(pins.size).toBe(1)

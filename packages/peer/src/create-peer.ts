@@ -266,7 +266,7 @@ async function startAboveConsensus(
     },
   )
   const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
-  const users = new ClusterUsers(consensus, await localToken(directory))
+  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied())
   const clusterSecret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
   const { every, keep } = config.backups
   const backups = startBackups(

@@ -27,7 +27,7 @@ let users: ClusterUsers
 beforeEach(async () => {
   cluster = await TestCluster.start(1)
   ;({ consensus } = await cluster.leader())
-  users = new ClusterUsers(consensus, local)
+  users = new ClusterUsers(consensus, local, await consensus.unapplied())
 })
 afterEach(async () => {
   vi.useRealTimers()
@@ -63,7 +63,7 @@ describe('ClusterUsers', () => {
     const peer = await cluster.leader()
     await peer.crash()
     await peer.start()
-    const restarted = new ClusterUsers(peer.consensus, local)
+    const restarted = new ClusterUsers(peer.consensus, local, await peer.consensus.unapplied())
     expect(tokens.filter((token, at) => restarted.authenticate(token)?.name !== `user-${at}`)).toEqual([])
     expect(restarted.signerOf(linkWith(tokens[9999] ?? ''))?.name).toBe('user-9999')
   })

@@ -86,10 +86,10 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     verify: async (options) => ({ ...(await cluster.verify(options)), pins: await countOwnPins(owned, options) }),
     content: ownContent(owned, mayChange),
     async *createImportStream(source, options = {}) {
-      const meter = await createQuotaMeter(cluster, owner, options)
+      using meter = await createQuotaMeter(cluster, owner, options)
       const entries = async function* (): AsyncGenerator<AddEntry> {
         for await (const entry of entriesFromSource(source))
-          yield entry.content === undefined ? entry : { ...entry, content: meter(entry.content) }
+          yield entry.content === undefined ? entry : { ...entry, content: meter.count(entry.content) }
       }
       yield* cluster.createImportStream(entries(), options)
     },

@@ -8,7 +8,7 @@ import { isReadable, notOwn } from '../access/owner-content.ts'
 import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
-import { createQuotaMeter } from '../upload/quota.ts'
+import { withinQuota } from '../upload/quota.ts'
 import { absentCommand } from './absent-commands.ts'
 import { API_PATH, argumentsOf, commandOf, searchOf } from './options.ts'
 
@@ -60,7 +60,7 @@ export async function askNode(
   checkCommandPath(raw.url)
   const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
   const chunks = bodyChunks(raw, { signal, idleMs, maxBytes })
-  const body = onlyOwner === undefined ? chunks : (await createQuotaMeter(cluster, onlyOwner, { signal }))(chunks)
+  const body = onlyOwner === undefined ? chunks : withinQuota(cluster, onlyOwner, chunks, { signal })
   return await ipfs.call({ command, headers: pick(headers, [...BODY_HEADERS, ...CLIENT_HEADERS]), body, signal })
 }
 

@@ -1,9 +1,11 @@
 /** The commands `add`, `block/put`, `dag/put` and `dag/import`. What they add is pinned in the cluster. */
+import { carHeader } from '@pinset/dag'
 import { unixfsOptionsFromQuery } from '@pinset/endpoints'
 import {
   type AddEntry,
   type AddOptions,
   type Cluster,
+  IncompleteDagError,
   InvalidRequestError,
   IpfsError,
   type IpfsResponse,
@@ -11,6 +13,7 @@ import {
 } from '@pinset/interface'
 import { parseAnyCid } from '@pinset/kubo-rpc'
 import { versionsIn } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
 
@@ -28,6 +31,7 @@ type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
 
 /** Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response is their CID. */
 const UNNAMED = /^unnamed file \(\d+\)$/u
+const FETCH_LINKS_TIME = '10m'
 const STREAM = { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat: true } as const
 
 export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> {
@@ -134,15 +138,31 @@ async function put(
   if (response.status !== 200) return toResponse(response)
   const { signal } = call
   const pinRoot = createRootPinner(context.cluster, call)
+  // A CAR file without blocks gives its root a temporary pin.
+  const pinStored = async (cid: CID): Promise<void> => {
+    const car = [{ path: '', content: carHeader([cid]) }]
+    for await (const _ of context.cluster.createImportStream(car, { format: 'car', signal }))
+      await pinRoot({ cid, owner: call.owner })
+  }
   const stored = async function* (): AsyncGenerator {
     for await (const value of valuesOf(response)) {
       const cid = parseAnyCid(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
-      await ipfs.keep(cid, { signal })
-      await pinRoot({ cid, owner: call.owner })
+      await pinStored(cid).catch(async (error: unknown) => {
+        if (!(error instanceof IncompleteDagError)) throw error
+        await fetchDag(ipfs, cid, signal)
+        await pinStored(cid)
+      })
       yield value
     }
   }
   return { ...STREAM, items: stored() }
+}
+
+/** Gets the blocks that a new block links to. */
+async function fetchDag(ipfs: IpfsRpc, cid: CID, signal: AbortSignal): Promise<void> {
+  const command = `dag/stat?arg=${cid.toString()}&progress=false&timeout=${FETCH_LINKS_TIME}`
+  const { bytes } = await ipfs.call({ command, headers: {}, body: Readable.from([]), signal })
+  for await (const _ of bytes);
 }
 
 interface Stored {

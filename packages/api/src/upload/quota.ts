@@ -1,28 +1,71 @@
-/** Ends an upload as soon as it is larger than the rest of its owner's quota. The state machine checks the exact size later, when the root is pinned. */
+/**
+ * Ends an upload as soon as the running uploads of its owner on this peer are larger than the rest of the quota. Garbage collection cannot delete
+ * their blocks. The state machine checks the exact size later, when a root is pinned.
+ */
 import { type AbortOptions, type Cluster, QuotaExceededError } from '@pinset/interface'
 import { bytesText, ownerToName } from '@pinset/model'
 
 /** For the header of a CAR file, and the CIDs of its blocks. */
 const OVERHEAD_BYTES = 64 << 10
 
-/** Passes on chunks, and counts the chunks of all calls together. @throws {QuotaExceededError} when they are too many. */
-export type ByteMeter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
+/** The bytes of running uploads, by peer and owner. All listeners of a peer share them. */
+const runningBytes = new Map<string, number>()
 
-/** Creates the meter for one upload. */
-export async function createQuotaMeter(cluster: Cluster, owner: string, options: AbortOptions): Promise<ByteMeter> {
+/** Counts the bytes of one upload, until it is disposed of. */
+export interface QuotaMeter extends Disposable {
+  /** Passes on chunks. @throws {QuotaExceededError} when they are too many. */
+  count(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
+}
+
+export async function createQuotaMeter(cluster: Cluster, owner: string, options: AbortOptions): Promise<QuotaMeter> {
   await using view = await cluster.state({ signal: options.signal })
   const { bytes, maxBytes } = await view.usage(owner)
-  if (maxBytes === null) return (chunks) => chunks
+  if (maxBytes === null) return { count: (chunks) => chunks, [Symbol.dispose]: () => {} }
+  const key = `${cluster.clusterStatus().peerId} ${owner}`
   const leftBytes = Math.max(0, maxBytes - bytes)
-  let receivedBytes = 0
-  return async function* (chunks) {
-    for await (const chunk of chunks) {
-      receivedBytes += chunk.byteLength
-      if (receivedBytes > leftBytes + OVERHEAD_BYTES)
-        throw new QuotaExceededError(
-          `the upload is too large for the quota of ${ownerToName(owner)}, which has ${bytesText(leftBytes)} of ${bytesText(maxBytes)} left; ${bytes === 0 ? '' : 'remove some pins, or '}ask an administrator for a larger quota`,
-        )
-      yield chunk
-    }
+  let ownBytes = 0
+  let hasEnded = false
+  const add = (change: number): number => {
+    const sum = (runningBytes.get(key) ?? 0) + change
+    ownBytes += change
+    if (sum === 0) runningBytes.delete(key)
+    else runningBytes.set(key, sum)
+    return sum
   }
+  const refusal = (): QuotaExceededError => {
+    const fitsAlone = ownBytes <= leftBytes + OVERHEAD_BYTES
+    const advice = fitsAlone ? 'wait for your other uploads, or ' : bytes === 0 ? '' : 'remove some pins, or '
+    return new QuotaExceededError(
+      `the upload is too large for the quota of ${ownerToName(owner)}, which has ${bytesText(leftBytes)} of ${bytesText(maxBytes)} left; ${advice}ask an administrator for a larger quota`,
+    )
+  }
+  const end = (): void => {
+    hasEnded = true
+    add(-ownBytes)
+  }
+  return {
+    async *count(chunks) {
+      for await (const chunk of chunks) {
+        if (hasEnded) throw new Error('the upload has ended')
+        if (add(chunk.byteLength) > leftBytes + OVERHEAD_BYTES) {
+          const error = refusal()
+          end() // at once, so that the other uploads can finish
+          throw error
+        }
+        yield chunk
+      }
+    },
+    [Symbol.dispose]: end,
+  }
+}
+
+/** Counts the body of a request that goes to the IPFS node as it is. */
+export async function* withinQuota(
+  cluster: Cluster,
+  owner: string,
+  chunks: AsyncIterable<Uint8Array>,
+  options: AbortOptions,
+): AsyncGenerator<Uint8Array> {
+  using meter = await createQuotaMeter(cluster, owner, options)
+  yield* meter.count(chunks)
 }

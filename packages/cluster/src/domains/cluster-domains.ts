@@ -8,6 +8,7 @@ import {
   type DomainStatus,
   InvalidRequestError,
   type ListedRequest,
+  NoLeaderError,
   NotFoundError,
   type OwnedName,
   RefusedError,
@@ -21,7 +22,7 @@ import { hostToDomain, parseDomain } from './host-name.ts'
 import { isWhole, type ServedVersions } from './served-versions.ts'
 
 interface DomainsComponents extends Pick<VersionComponents, 'pin'> {
-  readonly consensus: Pick<Consensus, 'domains' | 'find' | 'logDomainChange' | 'state'>
+  readonly consensus: Pick<Consensus, 'domains' | 'find' | 'logDomainChange' | 'state' | 'unapplied'>
   readonly served: ServedVersions
 }
 
@@ -39,7 +40,15 @@ export function clusterDomains(components: DomainsComponents): Domains {
     async resolve(host, options) {
       await served.started
       const domain = find(host)
-      return (domain && (await status(domain, options)).served) ?? undefined
+      const version = domain && (await status(domain, options)).served
+      if (!domain || !version) return undefined
+      const unapplied = await consensus.unapplied()
+      const mayBeTakenDown =
+        unapplied.mayChange({ kind: 'domain', host: domain.domain }) ||
+        unapplied.mayChange({ kind: 'name', owner: domain.owner, name: domain.name }) ||
+        unapplied.mayChange({ kind: 'pin', cid: version.cid })
+      if (mayBeTakenDown) throw new NoLeaderError('this peer is not up to date; use another peer')
+      return version
     },
 
     async publish({ owner, name, replace = false, ...given }, options = {}) {

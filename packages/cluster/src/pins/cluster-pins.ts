@@ -11,6 +11,7 @@ import {
   RefusedError,
   type RpcMethod,
   type PinWriteOptions,
+  type TemporaryPin,
 } from '@pinset/interface'
 import { entriesFromSource, ownedBy } from '@pinset/model'
 
@@ -95,9 +96,17 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     },
 
     async *createImportStream(entries, options) {
-      for await (const entry of ipfs.add(entriesFromSource(entries), options)) {
-        if (!entry.path.includes('/')) tracker.added(entry.cid)
-        yield entry
+      let temporary: TemporaryPin | undefined
+      let isOutcomeKnown = false
+      const onTemporaryPin = (pin: TemporaryPin): void => {
+        temporary = pin
+        for (const root of pin.roots) tracker.added(root)
+      }
+      try {
+        yield* ipfs.add(entriesFromSource(entries), { ...options, onTemporaryPin })
+        isOutcomeKnown = true
+      } finally {
+        if (temporary !== undefined) await tracker.endUpload(temporary, isOutcomeKnown)
       }
     },
     content: ipfs,

@@ -47,7 +47,6 @@ export class JobRunner {
   #isStopped = false
   #mayUnpin = false
   #batch: { readonly abort: AbortController; readonly done: Promise<void> } | null = null
-  #lastBatchQueue: 'new' | 'unpin' = 'unpin'
   /** When the next batch of pins may begin, as in `performance.now()`. */
   #nextPinsMs = 0
   /** The revision of the pinset at the end of the last batch. */
@@ -67,7 +66,7 @@ export class JobRunner {
     if (watch.store === null) return nextMs
     const mayPin = performance.now() >= this.#nextPinsMs
     if (!mayPin) nextMs = this.#nextPinsMs
-    this.#startBatch({ new: mayPin, unpin: mayUnpin })
+    this.#startBatch({ mayPin, mayUnpin })
     for (const name of LINE_NAMES) {
       const queue = jobs.queues[name]
       if (name === 'unpin' && !mayUnpin) continue
@@ -100,48 +99,36 @@ export class JobRunner {
     await this.abort(reason)
   }
 
-  /** Pins and unpins take turns. */
-  #startBatch(isAllowed: Readonly<Record<'new' | 'unpin', boolean>>): void {
-    const { jobs } = this.#components
-    for (const name of this.#lastBatchQueue === 'new' ? (['unpin', 'new'] as const) : (['new', 'unpin'] as const)) {
-      if (this.#batch !== null || !isAllowed[name]) continue
-      const batch = jobs.queues[name].takeBatch(BATCH_JOBS)
-      if (batch.length === 0) continue
-      const abort = new AbortController()
-      this.#lastBatchQueue = name
-      this.#batch = { abort, done: this.#runBatch(batch, name, abort.signal) }
-    }
+  #startBatch({ mayPin, mayUnpin }: { readonly mayPin: boolean; readonly mayUnpin: boolean }): void {
+    if (this.#batch !== null) return
+    const { queues } = this.#components.jobs
+    const unpins = mayUnpin ? queues.unpin.takeBatch(BATCH_JOBS) : []
+    const pins = mayPin || unpins.length > 0 ? queues.new.takeBatch(BATCH_JOBS) : []
+    if (pins.length + unpins.length === 0) return
+    const abort = new AbortController()
+    this.#batch = { abort, done: this.#runBatch(pins, unpins, abort.signal) }
   }
 
-  async #runBatch(batch: readonly Job[], name: 'new' | 'unpin', signal: AbortSignal): Promise<void> {
+  /** The pins come first, because they may need blocks of the removed pins. */
+  async #runBatch(pins: readonly Job[], unpins: readonly Job[], signal: AbortSignal): Promise<void> {
     const { ipfs, jobs } = this.#components
+    const batch = [...pins, ...unpins]
     const works = batch.map(({ work }) => work)
     for (const job of batch) job.state = 'running'
+    const wanted = pins.map(({ pin }) => pin as Pin)
     // After an error, each job gets a call of its own, which reports the reason.
-    const [copies, areUnpinned] = await Promise.all([
-      name === 'new'
-        ? this.#pinPresent(
-            batch.map(({ pin }) => pin as Pin),
-            signal,
-          ).catch(() => [])
-        : [],
-      name === 'unpin' &&
-        ipfs
-          .unpinMany(
-            works.map(({ cid }) => cid),
-            { signal },
-          )
-          .catch(() => false),
-    ])
+    const copies = await this.#pinPresent(wanted, signal).catch(() => [])
+    const removed = unpins.flatMap(({ work }, at) => (work === works[pins.length + at] ? work.cid : []))
+    const areUnpinned = removed.length > 0 && (await ipfs.unpinMany(removed, { signal }).catch(() => false))
     this.#batch = null
     if (this.#isStopped) return
-    if (name === 'new' && jobs.revision !== this.#batchRevision && copies.every((copy) => copy === undefined))
-      this.#nextPinsMs = performance.now() + Math.max(EMPTY_BATCH_MS.least, batch.length * EMPTY_BATCH_MS.perJob)
+    if (pins.length > 0 && jobs.revision !== this.#batchRevision && copies.every((copy) => copy === undefined))
+      this.#nextPinsMs = performance.now() + Math.max(EMPTY_BATCH_MS.least, pins.length * EMPTY_BATCH_MS.perJob)
     this.#batchRevision = jobs.revision
     for (const [at, job] of batch.entries()) {
       if (job.work !== works[at]) continue // a change of the pinset has queued the job again
       job.wasInBatch = true
-      if (areUnpinned || copies[at] !== undefined) jobs.done(job, copies[at])
+      if (at < pins.length ? copies[at] !== undefined : areUnpinned) jobs.done(job, copies[at])
       else jobs.queue(job)
     }
     this.#components.onFree()
@@ -149,6 +136,7 @@ export class JobRunner {
 
   /** Leaves out the pins that need more than a call of the node. */
   async #pinPresent(pins: readonly Pin[], signal: AbortSignal): Promise<readonly (CompleteCopy | undefined)[]> {
+    if (pins.length === 0) return []
     const { ipfs, jobs, quotas } = this.#components
     const areLimited = await quotas.areLimited(pins)
     const direct = pins.filter(({ mode }) => mode === 'direct')
@@ -207,7 +195,7 @@ export class JobRunner {
       if (isWeakened) {
         // The last recursive request was removed. The node would keep its recursive pin, and all blocks.
         if (!this.#mayUnpin) throw new Error('this peer has not caught up with the cluster yet')
-        await ipfs.unpin(cid, { signal })
+        await ipfs.makeDirect(cid, { name, signal })
       }
       const fetch: Fetch = (fetching, onBytes) =>
         ipfs.pin(cid, {

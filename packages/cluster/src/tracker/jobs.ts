@@ -36,6 +36,8 @@ export interface JobsInit {
   readonly hasDisconnections: () => boolean
   /** Called when this peer has a complete copy of a pin. */
   readonly onCopy: (pin: Pin, copy: CompleteCopy) => void
+  /** Called with the key of a job that is done, or whose attempt has failed. */
+  readonly onResult: (key: string) => void
   /** Called after every change. */
   readonly onChange: () => void
   readonly signal: AbortSignal
@@ -48,7 +50,7 @@ const READ_AGAIN_MS = 1_000
 
 const PAGE_ROWS = 256
 
-/** If more content is added and not pinned, the oldest has only its temporary pin. */
+/** If more content is added and not pinned, the oldest is forgotten. */
 const MAX_ADDED = 10_000
 
 const CHANGED = new Error('the pinset has changed')
@@ -260,6 +262,7 @@ export class Jobs {
     const { retryDelayMs, maxRetryDelayMs } = this.#init
     const nowMs = Date.now()
     const { attempts, sinceMs, cid } = job.work
+    this.#init.onResult(job.key)
     if (error !== '' && error !== job.work.error) this.changed.add(cid)
     const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxRetryDelayMs) * (0.5 + Math.random() / 2)
     this.#update(job, {
@@ -284,7 +287,8 @@ export class Jobs {
   /** @param copy - missing if the node has no copy of this peer now. */
   done(job: Job, copy?: CompleteCopy): void {
     const { pin, work } = job
-    this.#added.delete(job.key)
+    if (work.wanted === 'pin') this.#added.delete(job.key)
+    this.#init.onResult(job.key)
     if (pin && copy) this.#setCopy(work.cid, pin.mode, copy, work.sinceMs)
     else this.store.setCopy(work.cid, null)
     if (pin && copy) this.#init.onCopy(pin, copy)

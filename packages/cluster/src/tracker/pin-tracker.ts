@@ -11,10 +11,12 @@ import {
   type PinStatus,
   type Rpc,
   type Startable,
+  type TemporaryPin,
 } from '@pinset/interface'
 import { isIoError, isOutOfSpace, type KeyValueEnvironment } from '@pinset/storage'
 import type { CID } from 'multiformats/cid'
 
+import { cidKey } from '../cid-key.ts'
 import type { IpfsConnections } from '../monitor/ipfs-connections.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { Pause } from '../pause.ts'
@@ -25,11 +27,13 @@ import { HandOver } from './hand-over.ts'
 import { JobRunner } from './job-runner.ts'
 import { Jobs } from './jobs.ts'
 import { pinInfoOf, withoutCopy } from './pin-info.ts'
+import { pinQueued } from './pin-queued.ts'
 import { QuotaGuard } from './quota-guard.ts'
 import { Reconciler } from './reconciler.ts'
 import { Scrubber } from './scrubber.ts'
 import { SizeReporter } from './size-reporter.ts'
 import { type PinTrackerInit, TRACKER_DEFAULTS } from './tracker-settings.ts'
+import { Uploads } from './uploads.ts'
 import { type PeerContentCheck, Verifier } from './verifier.ts'
 
 export interface PinTrackerComponents {
@@ -70,6 +74,7 @@ export class PinTracker implements Startable {
   readonly #scrubber: Scrubber
   readonly #sizes: SizeReporter
   readonly #quotas: QuotaGuard
+  readonly #uploads: Uploads
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
   readonly #pause = new Pause()
@@ -78,6 +83,8 @@ export class PinTracker implements Startable {
   #failure: string | null = null
   #hasFailedWrite = false
   #hasCaughtUp = false
+  /** The keys of `UnappliedEntries.pins`, until this peer has caught up. */
+  #unapplied = new Set<string>()
 
   constructor(components: PinTrackerComponents, init: PinTrackerInit) {
     this.#components = components
@@ -88,6 +95,7 @@ export class PinTracker implements Startable {
       isBehind: () => this.#reconciler.isBehind,
       hasDisconnections: () => (components.ipfsConnections?.own.length ?? 0) > 0,
       onCopy: (pin, { bytes }) => this.#sizes.add(pin, bytes),
+      onResult: (key) => this.#uploads.jobEnded(key),
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
@@ -106,6 +114,7 @@ export class PinTracker implements Startable {
       uploadDelayMs,
       onReconciled: onFree,
     })
+    this.#uploads = new Uploads(parts, { isNew: (record) => this.#isNew(record), outcomeWaitMs: uploadDelayMs, signal })
     this.#verifier = new Verifier(parts, { freshMs, signal })
     this.#scrubber = new Scrubber({ ...parts, verifier: this.#verifier }, { settings: scrub, signal })
   }
@@ -116,12 +125,16 @@ export class PinTracker implements Startable {
     const jobs = this.#jobs
     await jobs.open(environment)
     await this.#adopted.open()
+    // Before a crash, this peer may have stored the content of these pins for other peers.
+    this.#unapplied = new Set((await consensus.unapplied()).pins()?.map(({ cid }) => cidKey(cid)))
     // These listeners only change memory, so a slow IPFS node or disk never delays consensus.
     this.#unsubscribe.push(
       consensus.events.on('pin:apply', ({ revision, pinned, moved, unpinned, changes }) => {
         jobs.followed(revision)
         for (const pin of pinned) if (jobs.wantedOf(pin) === 'pin') jobs.change(pin.cid, 'pin', pin)
-        for (const pin of moved) if (jobs.wantedOf(pin) !== 'pin') jobs.change(pin.cid, 'hand-over', pin)
+        const restored = this.#unapplied.size === 0 ? [] : pinned.filter(({ cid }) => this.#unapplied.has(cidKey(cid)))
+        for (const pin of [...moved, ...restored])
+          if (jobs.wantedOf(pin) !== 'pin') jobs.change(pin.cid, 'hand-over', pin)
         for (const cid of unpinned) jobs.change(cid, 'unpin', null)
         for (const change of changes) {
           if (change.kind !== 'pin' || (!change.isNew && change.isUpload !== true)) continue
@@ -165,6 +178,7 @@ export class PinTracker implements Startable {
       this.#runner.stop(reason),
       this.#handOver.ended(),
       this.#verifier.ended(),
+      this.#uploads.ended(),
     ])
     // The tracker has seen all changes up to here. The newest entries may have changed no pin.
     this.#jobs.followed(appliedIndex)
@@ -282,6 +296,11 @@ export class PinTracker implements Startable {
     this.#jobs.added(cid)
   }
 
+  /** See `Uploads.end`. */
+  async endUpload(pin: TemporaryPin, isOutcomeKnown: boolean): Promise<void> {
+    await this.#uploads.end(pin, isOutcomeKnown)
+  }
+
   /** See `AdoptedPins.adopt`. Copies that are not allocated to this peer are handed over. */
   async adopt(cids: readonly CID[], minRevision: number, signal: AbortSignal): Promise<readonly CID[]> {
     const adopted = await this.#adopted.adopt(cids, { minRevision, signal })
@@ -305,9 +324,10 @@ export class PinTracker implements Startable {
     return await this.#verifier.verifyAll(cids, signal)
   }
 
-  /** See `Reconciler.reconciled`. */
+  /** Resolves when garbage collection is safe: the node has pinned all stored content that this peer has to keep. See `Reconciler.reconciled`. */
   async reconciled(signal: AbortSignal): Promise<void> {
     await this.#reconciler.reconciled(signal)
+    await pinQueued({ ...this.#components, jobs: this.#jobs, quotas: this.#quotas }, signal)
   }
 
   /** See `Scrubber.oldestCheckMs`. */
@@ -378,6 +398,7 @@ export class PinTracker implements Startable {
       return // this peer has stopped or halted
     }
     this.#hasCaughtUp = true
+    this.#unapplied.clear()
     this.#reconciler.mayRemove()
     this.#pause.end()
   }

@@ -22,7 +22,7 @@ import { Pause } from '../pause.ts'
 
 export interface QuotaGuardComponents {
   readonly consensus: Pick<Consensus, 'find' | 'state'>
-  readonly ipfs: Pick<IpfsConnector, 'pin' | 'sizes' | 'statuses' | 'unpin'>
+  readonly ipfs: Pick<IpfsConnector, 'makeDirect' | 'sizes' | 'statuses' | 'unpin'>
   readonly logger: Logger
 }
 
@@ -111,8 +111,7 @@ export class QuotaGuard {
       return copy
     } catch (error) {
       // The node may also have finished an aborted attempt.
-      await ipfs.unpin(cid, options)
-      if (before?.kind === 'pinned') await ipfs.pin(cid, { mode: 'direct', name, ...options })
+      await (before?.kind === 'pinned' ? ipfs.makeDirect(cid, { name, ...options }) : ipfs.unpin(cid, options))
       throw error
     }
   }

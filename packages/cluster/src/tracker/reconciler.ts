@@ -5,7 +5,7 @@
  * It reads everything in pages, so memory does not grow with the pinset. It closes its view of the pinset before it asks the IPFS node.
  *
  * After a start of the peer or the node, the node may have lost pins or blocks. Then the comparison runs at once and without pauses, pins the stored
- * content again, and finally allows garbage collection. Other comparisons work at most a tenth of the time.
+ * content again, also that of unapplied entries, and finally allows garbage collection. Other comparisons work at most a tenth of the time.
  */
 import {
   type Consensus,
@@ -42,7 +42,7 @@ export interface ReconcilerInit {
   readonly intervalMs: number
   /** Called when `isReconciled` has become true. */
   readonly onReconciled: () => void
-  /** Time until the temporary pin of an unknown upload is removed. */
+  /** Time until a temporary pin is removed that no upload of this process uses. */
   readonly uploadDelayMs: number
 }
 
@@ -75,8 +75,10 @@ export class Reconciler {
     null
   /** The revision up to which the tracker had followed the pinset before this start. 0 if its table is new. */
   #startRevision = 0
-  /** The table does not know yet which copies the node has. */
-  #isTableNew = false
+  /** The revision of the pinset at this start. */
+  #appliedAtStart = 0
+  /** Until the first comparison has ended, the table may lack copies that the node has. */
+  #isFirst = true
   #reporting: Promise<unknown> | null = null
 
   constructor({ consensus, ipfs, watch, jobs, adopted, logger }: ReconcilerComponents, init: ReconcilerInit) {
@@ -91,7 +93,7 @@ export class Reconciler {
 
   start(): void {
     this.#startRevision = this.#jobs.writtenRevision
-    this.#isTableNew = this.#startRevision === 0
+    this.#appliedAtStart = this.#consensus.status().appliedIndex
     const end = this.#watch.onCheck(() => this.#checked())
     this.#checked()
     this.#running = this.#run().finally(end)
@@ -190,6 +192,10 @@ export class Reconciler {
   }
 
   async #findMissed(): Promise<void> {
+    const isOwn = ({ pin }: PinRecord): boolean => this.#init.isAllocatedHere(pin)
+    // A crash may have taken the job of content that was added here for other peers.
+    const mayBeLostUpload = (record: PinRecord): boolean =>
+      !isOwn(record) && record.modifiedIndex <= this.#appliedAtStart
     while (this.#missed !== null) {
       const { after, upTo } = this.#missed
       const missed = { after, upTo: Math.min(upTo, await this.#revision()) }
@@ -198,10 +204,15 @@ export class Reconciler {
       this.#missed = missed
       if (missed.upTo > after) {
         for await (const page of this.#pages()) {
-          const changed = page.filter((record) => this.hasMissed(record) && this.#init.isAllocatedHere(record.pin))
+          const changed = page.filter((record) => this.hasMissed(record))
+          const [own, others] = [changed.filter(isOwn), changed.filter(mayBeLostUpload)]
           await this.#jobs.addMissing(
-            changed.map(({ pin }) => pin.cid),
+            own.map(({ pin }) => pin.cid),
             'pin',
+          )
+          await this.#jobs.addMissing(
+            others.map(({ pin }) => pin.cid),
+            'hand-over',
           )
         }
       }
@@ -218,6 +229,8 @@ export class Reconciler {
     const isUrgent = node.state !== 'reconciled'
     // An old pinset lacks pins. But a peer with a full disk may never catch up, so the pinset that it had before is enough.
     const isCurrent = this.#mayRemove || (this.#startRevision > 0 && (await this.#revision()) >= this.#startRevision)
+    // This comes first, because these pins may enter a page of the pinset that has been compared already.
+    const knowsLog = !isUrgent || (await this.#restoreUnapplied())
     let found = 0
     for await (const page of this.#pages()) {
       const sinceMs = performance.now()
@@ -227,25 +240,42 @@ export class Reconciler {
     }
     if (!isUrgent) return found
     node.state = 'compared'
-    if (!isCurrent || this.isBehind) return found
+    if (!isCurrent || !knowsLog || this.isBehind) return found
     await this.#ipfs.reconciled(node.instance, { signal: this.#stopped.signal })
     node.state = 'reconciled'
-    this.#isTableNew = false
+    this.#isFirst = false
     if (node === this.#node) this.#events.dispatchEvent(new Event('reconciled'))
     this.#init.onReconciled()
     return found
   }
 
+  /** Pins the stored content that unapplied entries want. @returns false if an entry cannot be read. */
+  async #restoreUnapplied(): Promise<boolean> {
+    const all = (await this.#consensus.unapplied()).pins()
+    for (let from = 0; all !== null && from < all.length; from += PAGE_PINS) {
+      const page = all.slice(from, from + PAGE_PINS)
+      const records = await this.#records(page.map(({ cid }) => cid))
+      const pins = page.flatMap(({ cid, mode: asked }, at) => {
+        const { mode: present, name = '' } = records[at]?.pin ?? {}
+        const mode = present === 'recursive' ? present : (asked ?? present)
+        return mode === undefined ? [] : { cid, mode, name, wasComplete: false }
+      })
+      await this.#ipfs.restorePins(pins, { signal: this.#stopped.signal })
+    }
+    return all !== null
+  }
+
   async #comparePage(page: readonly PinRecord[], isUrgent: boolean): Promise<number> {
     const options = { signal: this.#stopped.signal }
     const tracked = await this.#jobs.store.find(page.map(({ pin }) => pin.cid))
-    const pins = page.flatMap(({ pin }, at) => {
+    const pins = page.flatMap(({ pin, modifiedIndex }, at) => {
       const { work, copy } = tracked[at] ?? {}
       const isAllocated = this.#init.isAllocatedHere(pin)
       const wasComplete = copy !== undefined || (work !== undefined && isDamaged(work))
       const isHandedOver = !isAllocated && work?.wanted === 'unpin' && work.dueMs === 0
-      // With a new table, any stored content may be a copy that waits for its hand-over.
-      const mayKeep = isAllocated || wasComplete || work !== undefined || this.#isTableNew
+      // Stored content that the table has not recorded may be a copy that waits for its hand-over.
+      const isUnrecorded = this.#isFirst && modifiedIndex > this.#startRevision
+      const mayKeep = isAllocated || wasComplete || work !== undefined || isUnrecorded
       // Kubo needs a request for each CID that is missing. The tracker already knows most of them.
       const isAsked = isUrgent ? mayKeep && !isHandedOver : isAllocated && work?.wanted !== 'pin'
       const { cid, mode, name } = pin
@@ -283,7 +313,7 @@ export class Reconciler {
       const cidsOf = (uploads: boolean): CID[] =>
         surplus.filter(({ isUpload }) => isUpload === uploads).map(({ cid }) => cid)
       found += await this.#jobs.addMissing(cidsOf(false), 'unpin')
-      // An upload is pinned on the IPFS node before it is in the pinset.
+      // The upload may belong to another peer that uses the same Kubo.
       found += await this.#jobs.addMissing(cidsOf(true), 'unpin', Date.now() + this.#init.uploadDelayMs)
       page = []
       await this.#rest(sinceMs)

@@ -260,6 +260,10 @@ export class FakeConsensus implements Consensus {
     return this.members[0]?.peerId ?? null
   }
 
+  async unapplied(): ReturnType<Consensus['unapplied']> {
+    return { pins: () => [], mayChange: () => false }
+  }
+
   async ready(): Promise<void> {
     await this.caughtUp
   }

@@ -81,6 +81,11 @@ export class FakeIpfs implements IpfsConnector {
     return this.pinned.has(cid.toString()) ? 'kept' : 'unpinned'
   }
 
+  async makeDirect(cid: CID): Promise<void> {
+    const pin = this.pinned.get(cid.toString())
+    if (pin?.isOwn === true) this.pinned.set(cid.toString(), { ...pin, mode: 'direct' })
+  }
+
   async namedPins(cids: readonly CID[]): Promise<readonly (NamedIpfsPin | undefined)[]> {
     if (this.broken !== undefined) throw this.broken
     return this.#named(cids)

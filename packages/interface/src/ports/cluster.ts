@@ -342,7 +342,8 @@ export interface ClusterPins {
 
   /**
    * Returns a stream that imports content into the IPFS node of this peer while the caller reads it. Does not pin the
-   * content: pass the CID of the root to `pin`. To import and pin in one call, use `add` of the client.
+   * content: pass the CID of the root to `pin` before the stream ends. Afterwards, garbage collection may delete content without a pin.
+   * To import and pin in one call, use `add` of the client.
    *
    * @throws {NoSpaceError} when the disk is full.
    * @throws {IpfsError} when the IPFS node fails.

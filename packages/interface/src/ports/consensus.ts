@@ -22,6 +22,7 @@ import type { SizeSum } from '../pins/usage.ts'
 import type { Visibility } from '../pins/visibility.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
+import type { UnappliedEntries } from './unapplied.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */
 export interface ConflictOutcome {
@@ -379,6 +380,8 @@ export interface Consensus extends Startable {
   leader(): PeerId | null
   /** Resolves when this peer is a member, knows a leader, and has applied all entries that were committed at the time of the call. */
   ready(options?: AbortOptions): Promise<void>
+  /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
+  unapplied(): Promise<UnappliedEntries>
   /** Reads the pins of these CIDs, as new as the options require. @throws the same errors as `state`. */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
   /**

@@ -45,7 +45,7 @@ export interface IpfsPin {
   readonly cid: CID
   readonly mode: PinMode
   readonly isOwn: boolean
-  /** True for the temporary pin of an upload. */
+  /** True for a temporary pin that no upload of this connector uses. */
   readonly isUpload: boolean
 }
 
@@ -152,6 +152,21 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
   readonly onImported?: (stats: ImportStats) => void
   /** Called during the upload, with the number of bytes that have been read of this file. */
   readonly onProgress?: (path: string, bytes: number) => void
+}
+
+/** Protects the content of one upload from garbage collection. Call one of its two methods. */
+export interface TemporaryPin {
+  readonly roots: readonly CID[]
+  /** Never rejects. If the node fails, this is like `abandon`. */
+  remove(): Promise<void>
+  /** Leaves the pin on the node. From now on, it is in `IpfsConnector.pins`. */
+  abandon(): void
+}
+
+/** The options of `IpfsConnector.add`. */
+export interface IpfsAddOptions extends AddOptions {
+  /** Takes over the temporary pin, before the first root comes. Without this function, the pin ends with the stream. */
+  readonly onTemporaryPin?: (pin: TemporaryPin) => void
 }
 
 /** A file or directory that was imported. The directory of `wrapWithDirectory` has an empty `path`. */
@@ -294,8 +309,6 @@ export interface IpfsResponse {
 export interface IpfsRpc {
   /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not respond. */
   call(request: IpfsCall): Promise<IpfsResponse>
-  /** Protects content of the node from garbage collection until the cluster has pinned it, like the content of `IpfsConnector.add`. */
-  keep(cid: CID, options?: AbortOptions): Promise<void>
 }
 
 /**
@@ -324,22 +337,23 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
    * @returns `kept` if a Kubo has a pin of somebody else.
    */
   unpin(cid: CID, options?: IpfsUnpinOptions): Promise<'unpinned' | 'kept'>
+  /** Turns a recursive pin of this cluster into a direct one. Garbage collection cannot delete its first block meanwhile. */
+  makeDirect(cid: CID, options: AbortOptions & { readonly name: string }): Promise<void>
   /** The pin of each CID, in order. Ask for a few hundred at a time. @throws {IpfsError} when a Kubo is too old to tell the names. */
   namedPins(cids: readonly CID[], options?: AbortOptions): Promise<readonly (NamedIpfsPin | undefined)[]>
   /** One state for each CID, in order. Ask for a few hundred at a time. */
   statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]>
-  /** All direct and recursive pins of the node, in any order. */
+  /** All direct and recursive pins of the node, in any order, except the temporary pins that are in use. */
   pins(options?: AbortOptions): AsyncIterable<IpfsPin>
 
   /**
    * Imports content. A directory comes after its content, and the roots come last.
    *
-   * A temporary pin protects the content from garbage collection. It is removed when all added roots are pinned. Until then it is in `pins()` with
-   * `isOwn`, but not in the pinset.
+   * A temporary pin protects the content from garbage collection. Each upload has its own, and no other call removes it.
    *
    * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */
-  add(entries: AsyncIterable<AddEntry>, options?: AddOptions): AsyncIterable<AddedEntry>
+  add(entries: AsyncIterable<AddEntry>, options?: IpfsAddOptions): AsyncIterable<AddedEntry>
   /** How many bytes the node stores, and how many more fit. */
   storage(options?: AbortOptions): Promise<IpfsStorage>
   /** Deletes unpinned blocks. May take hours. */

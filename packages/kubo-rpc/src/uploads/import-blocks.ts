@@ -96,9 +96,9 @@ export async function importToKubo(rpc: RpcClient, upload: Import): Promise<Impo
   const wrapper = wrappers.at(-1)?.cid
   if (wrapper !== undefined) {
     if (!isComplete) await checkComplete(rpc, wrapper, signal)
-    // The pin of `dag/import` has no name, so nobody would remove it. It gets its name even if the caller has left.
+    // The pin of `dag/import` has no name, so nobody would remove it.
     const query = { arg: wrapper.toString(), name: pinName }
-    await rpc.value('pin/add', { query, idleTimeoutMs: READ_DAG_MS, signal: isComplete ? undefined : signal })
+    await rpc.value('pin/add', { query, idleTimeoutMs: READ_DAG_MS, signal })
   }
   return { ...without(wrappers, stats), wrapper }
 }

@@ -10,24 +10,21 @@ import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
+  IncompleteDagError,
   InvalidRequestError,
+  type IpfsAddOptions,
+  type TemporaryPin,
 } from '@pinset/interface'
 import { buildTree } from '@pinset/unixfs'
-import type { CID } from 'multiformats/cid'
-import { once } from 'node:events'
+import { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
+import { addAbortListener, once } from 'node:events'
 import { PassThrough, Readable } from 'node:stream'
+import { raceSignal } from 'race-signal'
 
 import { ADDED, type KuboPins } from '../kubo-pins.ts'
 import type { RpcClient } from '../rpc-client.ts'
 import { type Import, type Imported, importToBuiltIn, importToKubo } from './import-blocks.ts'
-
-/** An upload that is protected by a temporary pin. */
-interface Upload {
-  /** The block with the temporary pin. */
-  readonly wrapper: CID
-  /** Roots of the upload that have no other pin yet. */
-  readonly unpinned: Set<string>
-}
 
 export interface KuboUploadsComponents {
   readonly rpc: RpcClient
@@ -38,8 +35,6 @@ export interface KuboUploadsComponents {
 /** Sends the blocks of an upload, and pins its roots. */
 type Store = (blocks: Pick<Import, 'sections' | 'roots' | 'isComplete'>) => Promise<Imported>
 
-/** If there are more uploads, the oldest keep their temporary pin until the next comparison with the pinset. */
-const MAX_UPLOADS = 10_000
 const MAX_CAR_ROOTS = 100_000
 /** Small blocks are sent together, because each write is a system call. */
 const BATCH_BYTES = 64 << 10
@@ -49,8 +44,8 @@ export class KuboUploads {
   readonly #components: KuboUploadsComponents
   readonly #responseTimeoutMs: number
   readonly #stallMs: number
-  /** The upload whose temporary pin protects an added CID. */
-  readonly #uploads = new Map<string, Upload>()
+  /** The wrappers of the temporary pins that are in use. */
+  readonly #wrappers = new Set<string>()
 
   constructor(
     components: KuboUploadsComponents,
@@ -61,16 +56,14 @@ export class KuboUploads {
     this.#stallMs = stallMs
   }
 
-  /** See `IpfsConnector.add`. The temporary pin is removed when the content is pinned, or by the next comparison with the pinset. */
-  async *add(entries: AsyncIterable<AddEntry>, options: AddOptions = {}): AsyncGenerator<AddedEntry> {
-    const { rpc, pins, isBuiltIn } = this.#components
-    const pinName = pins.ownName(ADDED)
-    const send = (await isBuiltIn(options)) ? importToBuiltIn : importToKubo
+  /** See `IpfsConnector.add`. */
+  async *add(entries: AsyncIterable<AddEntry>, options: IpfsAddOptions = {}): AsyncGenerator<AddedEntry> {
     const ended = new AbortController()
     const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])])
+    let own: TemporaryPin | undefined
+    const { onTemporaryPin = (pin) => (own = pin) } = options
     const store: Store = async (blocks) => {
-      const imported = await send(rpc, { ...blocks, pinName, idleTimeoutMs: this.#stallMs, signal })
-      if (imported.wrapper !== undefined) await this.#uploaded(imported.wrapper, blocks.roots(), { signal })
+      const imported = await this.#import(blocks, onTemporaryPin, signal)
       options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
       return imported
     }
@@ -78,36 +71,74 @@ export class KuboUploads {
       yield* options.format === 'car' ? addCars(entries, store) : addFiles(entries, { ...options, signal }, store)
     } finally {
       ended.abort()
+      await own?.remove()
     }
   }
 
-  /** Called when the node has pinned the upload. Some of its content may already have other pins. */
-  async #uploaded(wrapper: CID, cids: readonly CID[], options: AbortOptions): Promise<void> {
-    const { pins } = this.#components
-    const roots = cids.map(String)
-    const upload: Upload = { wrapper, unpinned: new Set(roots) }
-    const ended = [...upload.unpinned].map((root) => {
-      const end = this.end(root) // this upload also protects the content of the older upload
-      this.#uploads.set(root, upload)
-      return end
+  /** Runs `work` while a temporary pin protects the first block of a CID, but not its links. */
+  async protectBlock(
+    cid: CID,
+    work: () => Promise<void>,
+    { signal = new AbortController().signal }: AbortOptions,
+  ): Promise<void> {
+    let pin: TemporaryPin | undefined
+    const blocks = {
+      sections: Readable.from([]),
+      roots: () => [CID.createV1(raw.code, cid.multihash)],
+      isComplete: false,
+    }
+    await this.#import(blocks, (each) => (pin = each), signal).catch((err: unknown) => {
+      if (!(err instanceof IncompleteDagError)) throw err // otherwise there is no block to protect
     })
-    for (const oldest of this.#uploads.keys()) {
-      if (this.#uploads.size <= MAX_UPLOADS) break
-      this.#uploads.delete(oldest)
+    try {
+      await work()
+    } catch (err) {
+      pin?.abandon() // the block may have no other pin now
+      throw err
     }
-    await Promise.all([...ended, pins.removed(roots)])
-    const present = await pins.lookUp(cids, options)
-    await Promise.all(roots.filter((_, index) => present[index]?.mode === 'recursive').map((root) => this.end(root)))
+    await pin?.remove()
   }
 
-  /** Removes the temporary pin of an upload if all its content has other pins. */
-  async end(root: string): Promise<void> {
-    const upload = this.#uploads.get(root)
-    this.#uploads.delete(root)
-    if (upload === undefined || !upload.unpinned.delete(root) || upload.unpinned.size > 0) return
-    const call = { query: { arg: upload.wrapper.toString() }, idleTimeoutMs: this.#responseTimeoutMs }
-    // If this fails, the next comparison with the pinset removes the pin.
-    await this.#components.rpc.value('pin/rm', call).catch(() => {})
+  /** Whether this is the wrapper of a temporary pin that is in use. */
+  isInUse(wrapper: CID): boolean {
+    return this.#wrappers.has(wrapper.toString())
+  }
+
+  /** Once the node has all blocks, it pins them even if the caller has left. So the call goes on, to remove this pin. */
+  async #import(
+    blocks: Parameters<Store>[0],
+    onTemporaryPin: (pin: TemporaryPin) => void,
+    signal: AbortSignal,
+  ): Promise<Imported> {
+    const { rpc, pins, isBuiltIn } = this.#components
+    const pinName = pins.ownName(ADDED)
+    const send = (await isBuiltIn({ signal })) ? importToBuiltIn : importToKubo
+    const sending = new AbortController()
+    using listener = addAbortListener(signal, () => sending.abort(signal.reason))
+    async function* sections(): AsyncGenerator<Uint8Array> {
+      yield* blocks.sections
+      signal.throwIfAborted()
+      listener[Symbol.dispose]()
+    }
+    const upload = { ...blocks, sections: sections(), pinName, idleTimeoutMs: this.#stallMs, signal: sending.signal }
+    const importing = send(rpc, upload).then(async (imported) => {
+      const pin = imported.wrapper && this.#temporaryPin(imported.wrapper, blocks.roots())
+      if (signal.aborted) await pin?.remove()
+      else if (pin !== undefined) onTemporaryPin(pin)
+      return imported
+    })
+    return await raceSignal(importing, signal)
+  }
+
+  #temporaryPin(wrapper: CID, roots: readonly CID[]): TemporaryPin {
+    const arg = wrapper.toString()
+    this.#wrappers.add(arg)
+    const abandon = (): void => void this.#wrappers.delete(arg)
+    const remove = async (): Promise<void> => {
+      const call = { query: { arg }, idleTimeoutMs: this.#responseTimeoutMs }
+      await this.#components.rpc.value('pin/rm', call).then(abandon, abandon)
+    }
+    return { roots, remove, abandon }
   }
 }
 

@@ -48,7 +48,13 @@ export function describeCars(name: string, open: () => Promise<CarFixture>): voi
     afterAll(() => fixture.close())
 
     const add = (cars: readonly Buffer[], options?: AddOptions): Promise<AddedEntry[]> =>
-      collect(ipfs.add(streamOf(cars.map((car, at) => file(`${at}.car`, car))), { ...options, format: 'car' }))
+      collect(
+        ipfs.add(streamOf(cars.map((car, at) => file(`${at}.car`, car))), {
+          ...options,
+          format: 'car',
+          onTemporaryPin: (pin) => pin.abandon(),
+        }),
+      )
     const rootsOf = async (...cars: readonly Buffer[]): Promise<string[]> =>
       (await add(cars)).map(({ cid }) => cid.toString())
     const cids = (...blocks: readonly Block[]): string[] => blocks.map(({ cid }) => cid.toString())

@@ -2,12 +2,13 @@
 import {
   type AddedEntry,
   type AddEntry,
-  type AddOptions,
+  type IpfsAddOptions,
   type IpfsConnector,
   IpfsError,
   type IpfsRpc,
   NotFoundError,
   NotStoredError,
+  type TemporaryPin,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
 import { CID } from 'multiformats/cid'
@@ -40,7 +41,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
     })
     afterAll(() => fixture.close())
 
-    const add = async (entries: readonly AddEntry[], options?: AddOptions): Promise<AddedEntry[]> =>
+    const add = async (entries: readonly AddEntry[], options?: IpfsAddOptions): Promise<AddedEntry[]> =>
       await collect(ipfs.add(streamOf(entries), options))
     const addFile = async (bytes: Uint8Array): Promise<CID> => must((await add([file('file', bytes)])).at(0)).cid
 
@@ -235,13 +236,16 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
     })
 
     it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {
-      const [kept, dropped] = [await addFile(bytesOf(500_000, 5)), await addFile(bytesOf(500_000, 6))]
+      const temporary: TemporaryPin[] = []
+      const files = [file('kept', bytesOf(500_000, 5)), file('dropped', bytesOf(500_000, 6))]
+      const added = await add(files, { onTemporaryPin: (pin) => temporary.push(pin) })
+      const [kept, dropped] = added.map(({ cid }) => cid) as [CID, CID]
       await ipfs.collectGarbage()
       expect(await read(ipfs, dropped)).toHaveLength(500_000)
 
       await ipfs.pin(kept, RECURSIVE)
       const before = await ipfs.storage()
-      for await (const { cid, isOwn } of ipfs.pins()) if (isOwn && !cid.equals(kept)) await ipfs.unpin(cid)
+      await must(temporary[0]).remove()
       const { blocks, cids, freedBytes } = await ipfs.collectGarbage()
       const after = await ipfs.storage()
 
@@ -254,18 +258,29 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       await expect(read(fixture.impatient, dropped)).rejects.toThrow(IpfsError)
     })
 
-    it('keeps the temporary pin of an upload until all its content is pinned', async () => {
-      for await (const { cid, isOwn } of ipfs.pins()) if (isOwn) await ipfs.unpin(cid)
-      const ownPins = async (): Promise<string[]> =>
-        (await collect(ipfs.pins())).filter(({ isOwn }) => isOwn).map(({ cid }) => cid.toString())
-      const [one, two] = (await add([file('one', 'one'), file('two', 'two')])).map(({ cid }) => cid) as [CID, CID]
+    it('keeps an upload while other pins and uploads of its content come and go', async () => {
+      const bytes = bytesOf(1000, 15)
+      const cid = await addFile(bytes)
+      await ipfs.pin(cid, RECURSIVE)
+      for await (const _ of ipfs.add(streamOf([file('file', bytes)]))) {
+        await addFile(bytes)
+        await ipfs.pin(cid, RECURSIVE)
+        for await (const pin of ipfs.pins()) if (pin.isOwn) await ipfs.unpin(pin.cid)
+        await ipfs.collectGarbage()
+        expect(await ipfs.has([cid])).toEqual([true])
+      }
+      await ipfs.collectGarbage()
+      expect(await ipfs.has([cid])).toEqual([false])
+    })
 
-      await ipfs.pin(one, RECURSIVE)
-      expect(await ownPins()).toHaveLength(2)
-      await ipfs.pin(two, RECURSIVE)
-      expect((await ownPins()).toSorted()).toEqual([one.toString(), two.toString()].toSorted())
-      await add([file('one', 'one')])
-      expect(await ownPins()).toHaveLength(2)
+    it('makes a pin direct, and keeps only its first block', async () => {
+      const cid = await addFile(bytesOf(600_000, 16))
+      await ipfs.pin(cid, RECURSIVE)
+      await ipfs.makeDirect(cid, { name: '' })
+      await ipfs.collectGarbage()
+      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'direct', isOwn: true }])
+      expect([await ipfs.has([cid], { blocks: true }), await ipfs.has([cid])]).toEqual([[true], [false]])
+      expect((await collect(ipfs.pins())).filter(({ isUpload }) => isUpload)).toEqual([])
     })
 
     it('exports a directory as a CAR file, and imports the file, safe from garbage collection', async () => {
@@ -274,7 +289,8 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const root = must(added.at(-1)).cid
       const car = await read(ipfs, root, '', 'car')
 
-      const [entry] = (await collect(other.add(streamOf([file('a.car', car)]), { format: 'car' }))) as [AddedEntry]
+      const options: IpfsAddOptions = { format: 'car', onTemporaryPin: (pin) => pin.abandon() }
+      const [entry] = (await collect(other.add(streamOf([file('a.car', car)]), options))) as [AddedEntry]
       await other.collectGarbage()
       expect(entry.path).toBe('a.car')
       expect(entry.cid.equals(root)).toBe(true)
@@ -338,7 +354,6 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const [newVersion, text] = await version(ipfs, 'new')
       await ipfs.pin(text, RECURSIVE)
       await ipfs.pin(newVersion, { mode: 'direct' })
-      for await (const { cid, isUpload } of ipfs.pins()) if (isUpload) await ipfs.unpin(cid)
       const { blocks } = await ipfs.collectGarbage()
       expect(blocks, 'the blocks of `same` are deleted').toBeGreaterThan(3)
       const { addresses } = await ipfs.id()

@@ -8,12 +8,14 @@ import {
   InvalidRequestError,
   LOCAL_USER,
   type NewUser,
+  NoLeaderError,
   NotFoundError,
   type QuotaChange,
   RefusedError,
   SCOPES,
   type SignedLink,
   type StoredUser,
+  type UnappliedEntries,
   type User,
   type Users,
   USER_LIMITS,
@@ -28,10 +30,16 @@ import { createToken, hashOf, TOKEN } from './tokens.ts'
 export class ClusterUsers implements Users {
   readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>
   readonly #local: StoredUser
+  readonly #unapplied: UnappliedEntries
   readonly #passwords = new PasswordChecker()
 
   /** @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum. */
-  constructor(consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>, localToken: string) {
+  constructor(
+    consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>,
+    localToken: string,
+    unapplied: UnappliedEntries,
+  ) {
+    this.#unapplied = unapplied
     this.#consensus = consensus
     this.#local = {
       name: LOCAL_USER,
@@ -112,15 +120,20 @@ export class ClusterUsers implements Users {
   signerOf(link: SignedLink): User | null {
     const given = Buffer.from(link.code)
     // The code begins with the id of the token.
-    return this.#find(Buffer.from(link.code, 'base64url'), ({ tokenHash }) => {
+    const signer = this.#find(Buffer.from(link.code, 'base64url'), ({ tokenHash }) => {
       const code = Buffer.from(signatureCode(tokenHash, link))
       return code.length === given.length && timingSafeEqual(code, given)
     })
+    // The removal of a pin ends the links of its owner.
+    if (signer !== null && this.#unapplied.mayChange({ kind: 'pin', cid: link.cid }))
+      throw new NoLeaderError('this peer is not up to date; try again later')
+    return signer
   }
 
   #find(tokenId: Uint8Array, isRight: (user: StoredUser) => boolean): User | null {
     const user = this.#consensus.users().withTokenId(tokenId) ?? this.#local
-    return isRight(user) && !hasExpired(user, Date.now()) ? withoutHash(user) : null
+    const mayBeRemoved = user !== this.#local && this.#unapplied.mayChange({ kind: 'user', name: user.name })
+    return isRight(user) && !hasExpired(user, Date.now()) && !mayBeRemoved ? withoutHash(user) : null
   }
 
   #expiredNames(): readonly string[] {

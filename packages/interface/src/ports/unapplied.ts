@@ -1,0 +1,27 @@
+/** Changes that a peer has in its log, but not in its pinset. */
+import type { CID } from 'multiformats/cid'
+
+import type { PinMode } from '../pins/pin.ts'
+
+/** Something that a log entry can take a right away from. */
+export type EntrySubject =
+  /** Any request for this CID, or for another CID of the same block. */
+  | { readonly kind: 'pin'; readonly cid: CID }
+  /** A private version of this name. */
+  | { readonly kind: 'name'; readonly owner: string; readonly name: string }
+  /** The removal of this user. */
+  | { readonly kind: 'user'; readonly name: string }
+  | { readonly kind: 'domain'; readonly host: string }
+
+/**
+ * The entries that were in the log at the start of a peer, but not applied. After a power cut, the peer may have confirmed them already. So it must
+ * delete nothing that they want, and give out nothing that they forbid.
+ *
+ * There are none once a leader has committed or replaced them.
+ */
+export interface UnappliedEntries {
+  /** The CIDs that the entries pin or move to other peers. Without a `mode`, the pin keeps its mode. Null: an entry cannot be read. */
+  pins(): readonly { readonly cid: CID; readonly mode: PinMode | undefined }[] | null
+  /** True for every subject if an entry cannot be read. */
+  mayChange(subject: EntrySubject): boolean
+}
