@@ -30,6 +30,7 @@ export class IpfsNodeProcess implements Startable {
   readonly #stopped = new AbortController()
   #settings: NodeSettings
   #child: ChildProcess | undefined
+  #startError: string | undefined
   /** Resolves when the process has ended and will not restart. */
   #running: Promise<void> = Promise.resolve()
 
@@ -46,6 +47,11 @@ export class IpfsNodeProcess implements Startable {
   /** Undefined before the first start. */
   get pid(): number | undefined {
     return this.#child?.pid
+  }
+
+  /** Why the last start has failed. Undefined if it has not. */
+  get startError(): string | undefined {
+    return this.#startError
   }
 
   /** Resolves when the API answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
@@ -108,6 +114,7 @@ export class IpfsNodeProcess implements Startable {
       const [, api] = /"api":"http:\/\/([^"]+)"/.exec(line) ?? []
       // Now with the port that the system has chosen for port 0.
       if (api !== undefined) this.#settings = { ...this.#settings, api }
+      this.#startError = line.startsWith('{"error"') ? (JSON.parse(line) as { error: string }).error : undefined
       onStart()
     })
     await once(child, 'close')

@@ -1,13 +1,14 @@
 /**
  * The process of the IPFS node: `node main.js --directory=… --listen=… --api=…`.
  *
- * When it is ready, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
+ * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
  * standard input closes, which happens when its parent ends.
  */
 import type { LogFields, Logger } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
 import { setFlagsFromString } from 'node:v8'
 
+import { toError } from './errors.ts'
 import { serve } from './serve.ts'
 import { argumentsToSettings } from './settings.ts'
 
@@ -44,7 +45,7 @@ process.umask(0o077)
 
 /** Ends the process, so that the parent restarts it. Running calls get their responses first. */
 const onBroken = (err: unknown): void => {
-  logger.error('The IPFS node has lost its index; it restarts', { err })
+  logger.error('The IPFS node has to open its store again; it restarts', { err })
   setTimeout(end, ANSWER_MS)
 }
 
@@ -66,5 +67,6 @@ try {
   stdout.write(`${JSON.stringify({ api: node.api, id: node.id })}\n`)
 } catch (err) {
   logger.error('The IPFS node cannot start', { err })
+  stdout.write(`${JSON.stringify({ error: messageOf(toError(err)) })}\n`)
   process.exit(1)
 }

@@ -28,6 +28,7 @@ import { parsePeerAddress, Peering } from './routing/peering.ts'
 import { Reprovider } from './routing/reprovider.ts'
 import { Routing } from './routing/routing.ts'
 import type { NodeSettings } from './settings.ts'
+import { checkStoreMarker, writeStoreMarker } from './store-marker.ts'
 
 export interface IpfsNode {
   readonly version: string
@@ -64,12 +65,13 @@ export async function openNode(
   { logger, onBroken }: NodeComponents,
   settings: Omit<NodeSettings, 'api'>,
 ): Promise<IpfsNode> {
-  const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes } = settings
+  const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes, marker } = settings
   const closers: (() => unknown)[] = []
   const close = async (): Promise<void> => {
     for (const closer of closers.splice(0).toReversed()) await closer()
   }
   try {
+    if (marker !== undefined) await checkStoreMarker(marker, directory, logger)
     await makeDirectory(directory)
     if (existsSync(join(directory, 'data')))
       throw new NodeError(`${directory} is from an older version, which this one cannot read; move it away`)
@@ -89,6 +91,9 @@ export async function openNode(
     })
     closers.push(() => store.close())
     const privateKey = await loadKey(join(directory, 'key'))
+    // A full disk must not keep the node from collecting garbage. The next start writes the marker.
+    if (marker !== undefined)
+      await writeStoreMarker(marker, directory).catch((err: unknown) => logger.debug('Cannot write a marker', { err }))
     const libp2p = await createNode({
       privateKey,
       listen,

@@ -4,6 +4,8 @@ import { parseArgs } from 'node:util'
 export interface NodeSettings {
   /** Created if it is missing. Only one process can use it. */
   readonly directory: string
+  /** A file outside of `directory`. With it, the node notices that the disk of `directory` is not mounted, and does not start. @default none */
+  readonly marker?: string | undefined
   /** Addresses where other IPFS nodes reach this node, such as `/ip4/0.0.0.0/tcp/4001`. Port 0: any free port. */
   readonly listen: readonly string[]
   /** The address of the API: the path of a Unix socket, or a loopback address with a port, such as `127.0.0.1:5001`. */
@@ -24,6 +26,7 @@ export interface NodeSettings {
 
 export function settingsToArguments({
   directory,
+  marker,
   listen,
   api,
   routing = [],
@@ -35,6 +38,7 @@ export function settingsToArguments({
 }: NodeSettings): string[] {
   return [
     `--directory=${directory}`,
+    ...(marker === undefined ? [] : [`--marker=${marker}`]),
     ...listen.map((address) => `--listen=${address}`),
     `--api=${api}`,
     ...routing.map((url) => `--routing=${url}`),
@@ -52,6 +56,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
     args: [...args],
     options: {
       directory: { type: 'string' },
+      marker: { type: 'string' },
       listen: { type: 'string', multiple: true },
       api: { type: 'string' },
       routing: { type: 'string', multiple: true },
@@ -71,6 +76,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
   const awaitReconciliation = values['await-reconciliation']
   return {
     directory,
+    marker: values.marker,
     listen,
     api,
     routing,

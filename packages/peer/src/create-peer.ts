@@ -103,7 +103,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
   const counters = new Counters()
   try {
     // The IPFS node starts at the same time as the other parts.
-    const ipfsApi = startIpfsNode(options, owned)
+    const ipfsNode = startIpfsNode(options, owned)
     const storage = await openDatabase(options, counters, owned)
     const invitation = await readInvitation(directory)
     const listen = await recallPorts(directory, config.cluster.listen)
@@ -174,7 +174,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
 
     const { tracker, ...parts } = await startAboveConsensus(
       options,
-      { transport, consensus, allocator, counters, ipfsApi: await ipfsApi },
+      { transport, consensus, allocator, counters, ipfsNode: await ipfsNode },
       owned,
     )
     owned.push(async () => endJournal())
@@ -223,13 +223,13 @@ async function startAboveConsensus(
     consensus,
     allocator,
     counters,
-    ipfsApi,
+    ipfsNode: { api: ipfsApi, node },
   }: {
     readonly transport: Transport
     readonly consensus: PinsetConsensus
     readonly allocator: Allocator
     readonly counters: Counters
-    readonly ipfsApi: string
+    readonly ipfsNode: Awaited<ReturnType<typeof startIpfsNode>>
   },
   owned: (() => Promise<unknown>)[],
 ): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
@@ -247,7 +247,7 @@ async function startAboveConsensus(
   owned.push(() => ipfs.stop())
   forgetBlocksAtRemovals(consensus, ipfs)
   transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
-  const watch = new IpfsWatch({ ipfs, logger })
+  const watch = new IpfsWatch({ ipfs, node, logger })
   const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
   const tracker = new PinTracker(
     {
@@ -344,9 +344,9 @@ function scrubSettings({
 async function startIpfsNode(
   { directory, config, logger }: CreatePeerOptions,
   owned: (() => Promise<unknown>)[],
-): Promise<string> {
+): Promise<{ readonly api: string; readonly node?: IpfsNodeProcess }> {
   const { api: ownNode, listen, routing, dht, announcePins } = config.ipfs
-  if (ownNode !== undefined) return ownNode
+  if (ownNode !== undefined) return { api: ownNode }
   let api = resolve(directory.ipfs, 'api')
   if (Buffer.byteLength(api) > MAX_SOCKET_PATH_BYTES) {
     const temporary = mkdtempSync(join(tmpdir(), 'pinset-'))
@@ -357,6 +357,7 @@ async function startIpfsNode(
     { logger },
     {
       directory: directory.ipfs,
+      marker: directory.ipfsMarker,
       api,
       // Tunnels end at the node, so it must listen at least on loopback.
       listen: listen.length > 0 ? listen : ['/ip4/127.0.0.1/tcp/0'],
@@ -370,7 +371,7 @@ async function startIpfsNode(
   )
   owned.push(() => node.stop())
   await node.start()
-  return api
+  return { api, node }
 }
 
 /** @param api - a URL, or the path of a Unix socket. */

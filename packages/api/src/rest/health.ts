@@ -31,13 +31,8 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
   },
 
   alerts(_call, { cluster }) {
-    const alerts = cluster.alerts().map(({ peerId, isDamage, ...alert }) => ({
-      ...metricOf(
-        alert.message === undefined ? 'ping' : isDamage ? 'copies' : 'ipfs_connection',
-        peerId,
-        null,
-        alert.triggeredMs,
-      ),
+    const alerts = cluster.alerts().map(({ peerId, kind, ...alert }) => ({
+      ...metricOf(kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection'), peerId, null, alert.triggeredMs),
       ...alert,
     }))
     return { kind: 'json', value: alerts }

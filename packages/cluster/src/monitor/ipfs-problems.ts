@@ -1,4 +1,4 @@
-/** Knows which members have an IPFS node that does not work, or damaged copies. Raises an alert for new damage. */
+/** Knows which members have an IPFS node that does not work, or damaged copies. Raises an alert for each new problem. */
 import type { Alert, IpfsProblem, PeerId, PinCounts } from '@pinset/interface'
 import { damageText, nameOf } from '@pinset/model'
 
@@ -23,7 +23,7 @@ export class IpfsProblems {
   readonly #self: Pick<Report, 'peerId' | 'name'>
   readonly #listeners = new Set<(alert: Alert) => void>()
   #others: readonly Report[] = []
-  #alerted: ReadonlySet<PeerId> = new Set()
+  #alerted: ReadonlySet<string> = new Set()
 
   constructor(components: IpfsProblemsComponents, self: Pick<Report, 'peerId' | 'name'>) {
     this.#components = components
@@ -32,16 +32,13 @@ export class IpfsProblems {
 
   /** The present problems of this peer, and those of the other members at the last `update`. */
   get all(): readonly IpfsProblem[] {
-    return this.#reports().flatMap((report) => {
-      const { peerId, ipfsError } = report
-      const failure = ipfsError === '' ? [] : [`the IPFS node of ${nameOf(report)} does not work: ${ipfsError}`]
-      return [...failure, ...damageOf(report)].map((message) => ({ peerId, message }))
-    })
+    return this.#problems().map(({ peerId, message }) => ({ peerId, message }))
   }
 
-  /** Called once when a member begins to have damaged or missing copies. */
+  /** Called once when a member begins to have damaged or missing copies, and once for each reason why its node does not work. */
   onAlert(listener: (alert: Alert) => void): () => void {
     this.#listeners.add(listener)
+    this.#alerted = new Set() // a problem may be older than the listener
     return () => this.#listeners.delete(listener)
   }
 
@@ -50,18 +47,28 @@ export class IpfsProblems {
     this.#others = responses.flatMap(({ peerId, peerName: name, response }) =>
       response === null ? [] : { ...response.pins, peerId, name, ipfsError: response.ipfsError },
     )
-    const damaged = this.#reports().flatMap((report) =>
-      damageOf(report).map((message) => ({ peerId: report.peerId, message })),
+    // The text about damage changes with the number of copies.
+    const problems = new Map(
+      this.#problems().map((each) => [each.kind === 'copies' ? each.peerId : each.message, each]),
     )
-    for (const problem of damaged.filter(({ peerId }) => !this.#alerted.has(peerId)))
-      for (const listener of this.#listeners) listener({ ...problem, triggeredMs: Date.now(), isDamage: true })
-    this.#alerted = new Set(damaged.map(({ peerId }) => peerId))
+    for (const [key, problem] of problems)
+      if (!this.#alerted.has(key))
+        for (const listener of this.#listeners) listener({ ...problem, triggeredMs: Date.now() })
+    this.#alerted = new Set(problems.keys())
   }
 
-  #reports(): readonly Report[] {
+  #problems(): readonly Required<Omit<Alert, 'triggeredMs'>>[] {
     const { watch, tracker } = this.#components
-    return [{ ...this.#self, ...tracker.damage, ipfsError: watch.error ?? '' }, ...this.#others]
+    const reports = [{ ...this.#self, ...tracker.damage, ipfsError: watch.error ?? '' }, ...this.#others]
+    return reports.flatMap((report) => [
+      ...failureOf(report).map((message) => ({ peerId: report.peerId, message, kind: 'ipfs' as const })),
+      ...damageOf(report).map((message) => ({ peerId: report.peerId, message, kind: 'copies' as const })),
+    ])
   }
+}
+
+function failureOf(report: Report): readonly string[] {
+  return report.ipfsError === '' ? [] : [`the IPFS node of ${nameOf(report)} does not work: ${report.ipfsError}`]
 }
 
 function damageOf(report: Report): readonly string[] {

@@ -20,6 +20,13 @@ export interface IpfsWatchInit {
   readonly storageMs?: number
 }
 
+export interface IpfsWatchComponents {
+  readonly ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>
+  /** The process of the built-in node. It knows why the node cannot start. */
+  readonly node?: { readonly startError: string | undefined } | undefined
+  readonly logger: Logger
+}
+
 /** `error` is empty if the node answers. */
 export type IpfsHealth =
   | { readonly identity: IpfsIdentity; readonly error: '' }
@@ -27,7 +34,8 @@ export type IpfsHealth =
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
-  readonly #ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>
+  readonly #ipfs: IpfsWatchComponents['ipfs']
+  readonly #node: IpfsWatchComponents['node']
   readonly #logger: Logger
   readonly #intervalMs: number
   readonly #responseTimeoutMs: number
@@ -44,10 +52,11 @@ export class IpfsWatch implements Startable {
   #rounds: Promise<void> | null = null
 
   constructor(
-    { ipfs, logger }: { readonly ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>; readonly logger: Logger },
+    { ipfs, node, logger }: IpfsWatchComponents,
     { intervalMs = 5_000, responseTimeoutMs = 5_000, storageMs = 30_000 }: IpfsWatchInit = {},
   ) {
     this.#ipfs = ipfs
+    this.#node = node
     this.#logger = logger
     this.#intervalMs = intervalMs
     this.#responseTimeoutMs = responseTimeoutMs
@@ -147,6 +156,8 @@ export class IpfsWatch implements Startable {
       this.#store = store
       return { identity, error: '' }
     } catch (error) {
+      const startError = this.#node?.startError
+      if (startError !== undefined) return { identity: null, error: `the IPFS node cannot start: ${startError}` }
       const reason = limit.aborted ? `no answer within ${this.#responseTimeoutMs / 1000} s` : messageOf(error)
       return { identity: null, error: `the IPFS node does not answer: ${reason}` }
     }

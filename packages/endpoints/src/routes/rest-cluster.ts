@@ -189,7 +189,8 @@ export const HEALTH = {
   }),
   alerts: get({
     path: '/health/alerts',
-    summary: 'When other peers stopped answering, or could not exchange content',
+    summary:
+      'When other peers stopped answering, could not exchange content, or had a broken IPFS node or damaged copies',
     scope: 'list',
     response: json(format(z.array(ALERT.schema))),
   }),

@@ -66,10 +66,10 @@ export interface PeerLinks {
 export interface Alert {
   readonly peerId: PeerId
   readonly triggeredMs: number
-  /** Only for an `IpfsDisconnection`, and for damage. */
+  /** Only for an `IpfsDisconnection`, and with `kind`. */
   readonly message?: string
-  /** The member has damaged or missing copies. */
-  readonly isDamage?: true
+  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work. */
+  readonly kind?: 'copies' | 'ipfs'
 }
 
 /** What is left to do before a peer can be removed. */

@@ -52,7 +52,7 @@ export interface IpfsVerification {
 
 /** The part of an `IpfsConnector` that knows whether content is there. Methods with a list take a few hundred items, and keep their order. */
 export interface IpfsCopies {
-  /** Cheap enough for every health check. @throws {IpfsError} when the folder of the blocks is gone. */
+  /** Cheap enough for every health check. @throws {IpfsError} when the folder of the blocks is gone, or its disk does not work. */
   storeHealth(options?: AbortOptions): Promise<IpfsStoreHealth>
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>

@@ -149,6 +149,8 @@ export class BlockDisk {
       const bytes = last === undefined ? 0 : endOf(last)
       const hasShrunk = await this.#oneAtATime(async () => {
         if (step.length > 0) await this.#move(step, blocks)
+        // After a power cut, an older index would miss these blocks, and blame the disk.
+        await this.#db.sync()
         // The pack may have gone or come back in the meantime.
         if (!(await this.#hasKnownSize(pack)) || this.index.after(pack, bytes).length > 0) return false
         await this.#files.truncate(pack, bytes)

@@ -17,6 +17,7 @@ import { NodeError } from '../errors.ts'
 import { BlockDisk } from './block-disk.ts'
 import type { BlockIndex, BlockRow, StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
+import { DiskCheck } from './disk-check.ts'
 
 const RESERVED_BYTES = 64 << 20
 /** Limit of memory for blocks that wait to be written. Above this limit, `put` applies backpressure. */
@@ -83,6 +84,7 @@ interface Batch extends PromiseWithResolvers<void> {
 export class BlockStore {
   readonly db: Database
   readonly disk: BlockDisk
+  readonly diskCheck: DiskCheck
   readonly index: BlockIndex
   /** Since the start. */
   damagedBlocks = 0
@@ -112,7 +114,8 @@ export class BlockStore {
     const { directory, logger, onBroken = () => {} } = init
     this.#init = init
     mkdirSync(directory, { recursive: true })
-    this.db = new Database(directory, onBroken)
+    this.diskCheck = new DiskCheck({ directory, onRecovered: onBroken })
+    this.db = new Database(directory, onBroken, () => this.diskCheck.suspect())
     this.disk = new BlockDisk(directory, this.db, logger)
     this.index = this.disk.index
   }
@@ -187,7 +190,10 @@ export class BlockStore {
 
   /** Resolves when all blocks in the index survive a power cut. */
   async sync(): Promise<void> {
-    await this.disk.sync()
+    await this.disk.sync().catch((err: unknown) => {
+      this.diskCheck.suspect()
+      throw err
+    })
   }
 
   /** `freeBytes` includes the reserve. */
@@ -214,6 +220,7 @@ export class BlockStore {
       return isBlockOf(cid, bytes) ? bytes : undefined
     } catch (err) {
       if (RESOURCE_ERRORS.has(codeOf(err))) throw err
+      this.diskCheck.suspect()
       this.#init.logger.debug('A block cannot be read', { cid: cid.toString(), err })
       return undefined
     }
@@ -293,6 +300,7 @@ export class BlockStore {
     } catch (err) {
       // A quota can refuse the write although the disk has free bytes.
       if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return false
+      this.diskCheck.suspect()
       throw err
     }
     for (const block of blocks) onPut?.(block)

@@ -68,7 +68,9 @@ export async function* collectGarbage(store: BlockStore, options: CollectOptions
     signal.throwIfAborted()
   }
   await store.createBallast()
-  if (failures.length > 0) throw failures[0]
+  if (failures.length === 0) return
+  store.diskCheck.suspect()
+  throw failures[0]
 }
 
 /**

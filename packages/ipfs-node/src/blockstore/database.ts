@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path'
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
 
 import { NodeError } from '../errors.ts'
+import { syncPath } from './pack-files.ts'
 
 const SCHEMA = `
   PRAGMA locking_mode = EXCLUSIVE;
@@ -71,6 +72,7 @@ export class Database {
   readonly #path: string
   readonly #ballast: string
   readonly #onBroken: (err: unknown) => void
+  readonly #onIoError: () => void
   readonly #statements = new Map<string, StatementSync>()
   readonly #db: DatabaseSync
   readonly #inode: number
@@ -82,10 +84,11 @@ export class Database {
    * @param onBroken - called once, when the database is damaged or gone. Close it and open it again.
    * @throws {NodeError} when another process has the lock.
    */
-  constructor(directory: string, onBroken: (err: unknown) => void) {
+  constructor(directory: string, onBroken: (err: unknown) => void, onIoError: () => void) {
     this.#path = join(directory, 'index.sqlite')
     this.#ballast = join(directory, 'ballast')
     this.#onBroken = onBroken
+    this.#onIoError = onIoError
     try {
       this.#db = this.#withBallast(() => this.#open())
     } catch (cause) {
@@ -129,6 +132,11 @@ export class Database {
         if (this.#db.isTransaction) this.run('ROLLBACK')
       }
     })
+  }
+
+  /** Resolves when all commits survive a power cut. SQLite itself syncs what it moves out of this file. */
+  async sync(): Promise<void> {
+    await syncPath(`${this.#path}-wal`)
   }
 
   /** Reserves space in a file. When other programs fill the disk, the node deletes this file to remove pins and blocks. */
@@ -181,6 +189,7 @@ export class Database {
       return execute(statement)
     } catch (err) {
       if (isCorrupt(err)) this.discard(err)
+      if (codeOf(err) === SQLITE.ioError) this.#onIoError()
       throw codeOf(err) === SQLITE.full ? Object.assign(err as Error, { code: 'ENOSPC' }) : err
     }
   }

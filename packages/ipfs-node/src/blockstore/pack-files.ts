@@ -224,7 +224,7 @@ function blockAt(pack: number, file: Uint8Array, at: number): ScannedBlock | und
   }
 }
 
-async function syncPath(path: string): Promise<void> {
+export async function syncPath(path: string): Promise<void> {
   await using file = await open(path)
   await file.sync()
 }

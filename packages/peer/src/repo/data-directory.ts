@@ -18,6 +18,8 @@ export interface DataDirectory {
   readonly building: string
   readonly consensus: string
   readonly ipfs: string
+  /** Marker file: `ipfs` has had a store, and whether it was a mount point. */
+  readonly ipfsMarker: string
   /** Backups of the pinset. */
   readonly backups: string
   readonly run: string
@@ -39,6 +41,7 @@ export function dataDirectory(path: string): DataDirectory {
     building: join(path, '.initialising'),
     consensus: join(path, 'consensus'),
     ipfs: join(path, 'ipfs'),
+    ipfsMarker: join(path, 'ipfs-folder.json'),
     backups: join(path, 'backups'),
     run: join(path, 'run.json'),
     token: join(path, 'local.token'),

@@ -43,6 +43,7 @@ export function clusterCommands(node: IpfsNode): Record<string, Command> {
   return {
     'pinset/status': {
       run: async () => {
+        await store.diskCheck.check()
         await store.check()
         return value({
           Instance: instance,
