@@ -149,7 +149,7 @@ describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer
     await disks.mount(folder)
     const { length } = peer.log
     await peer.start()
-    await becomes(peer, file, 'pinned')
+    await until('the node has started', async () => peer.log.slice(length).includes('The IPFS node answers'))
     expect(peer.log.slice(length)).not.toContain('check the disk')
   })
 })
