@@ -13,7 +13,7 @@ import {
   UPLOAD_COMMANDS,
 } from '../../packages/api/src/ipfs-proxy/commands.ts'
 import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
-import { bytesOf, cidOf, TestCluster } from './harness.ts'
+import { bytesOf, cidOf, inlineCidOf, TestCluster } from './harness.ts'
 
 const NODES = ['the built-in node', 'Kubo'] as const
 
@@ -134,7 +134,9 @@ function optionsOf({ Options, Subcommands }: CommandTree, [word, ...rest]: reado
 
 describe.skipIf(!hasKubo)('the IPFS proxy', () => {
   beforeAll(async () => {
-    const [oracle, behind] = await Promise.all([TestKubo.start(), TestKubo.start()])
+    // The settings of the Kubo behind the proxy must not change any CID.
+    const config = { Import: { HashFunction: 'blake3', CidVersion: 1 } }
+    const [oracle, behind] = await Promise.all([TestKubo.start(), TestKubo.start({ config })])
     for (const kubo of [oracle, behind]) stack.use(kubo)
     const [first, second] = [stack.use(new TestCluster()), stack.use(new TestCluster())]
     const peers = await Promise.all([first.add([]), second.add(['--ipfs', await behind.url()])])
@@ -162,6 +164,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       expect(others).toEqual([expected, expected])
       cids[name] = expected?.output.trim() ?? ''
     }
+    cids['INLINE'] = inlineCidOf('x'.repeat(128))
     cids['UNKNOWN'] = cidOf('nobody has this')
     archive = new Uint8Array(Buffer.from((await post(urls.oracle, 'dag/export?arg=$ALBUM/sub')).text, 'latin1'))
     writeFileSync(join(directory, 'sub.car'), archive)
@@ -196,6 +199,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       'ls -lv $ALBUM',
       'ls $SHARDS $ALBUM/empty',
       'ls --resolve-type=false --size=false $SHARDS',
+      'pin add $INLINE',
       'pin ls --names --cid-base=base32 $ALBUM',
       'refs $ALBUM',
       'refs -re $SHARDS',

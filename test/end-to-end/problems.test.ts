@@ -52,13 +52,16 @@ describe('bad input gets a helpful message and changes nothing', () => {
   })
 
   it('a CID that is too long: the cluster still accepts writes', async () => {
-    const long = CID.createV1(0x55, identity.digest(new Uint8Array(200))).toString()
+    const long = CID.createV1(0x55, identity.digest(new Uint8Array(129))).toString()
     for (const peer of cluster.peers) {
       const response = await peer.fetch(`/pins/${long}`, { method: 'DELETE' })
       expect(response.status).toBe(400)
       expect(await response.text()).toMatch(/longer than 128 bytes/)
     }
     await cluster.peer(1).must('pin', 'add', cidOf('after a long CID'))
+    const longest = CID.createV1(0x55, identity.digest(new Uint8Array(128))).toString()
+    await cluster.peer(1).must('pin', 'add', longest, '--wait')
+    await cluster.peer(1).must('pin', 'rm', longest)
   })
 
   it('an unreachable peer is not added', async () => {

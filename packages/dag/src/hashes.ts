@@ -9,7 +9,7 @@ import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { createHash, hash } from 'node:crypto'
 
-import { type Codec, CODECS } from './links.ts'
+import { type Codec, CODECS, MAX_INLINE_BYTES } from './links.ts'
 import { OTHER_CODECS } from './other-codecs.ts'
 
 export const RAW = raw.code
@@ -54,9 +54,13 @@ export const IDENTITY = 0x00
 /** The same limit as in Kubo. Anybody could make another block with the same short hash. */
 const MIN_DIGEST_BYTES = 20
 
-/** @throws {Error} when this node cannot check the hash of the block. */
+/** @throws {Error} when this node cannot check the hash of the block, or a Kubo would refuse the CID. */
 export function checkHash(cid: CID): void {
   const { code, digest } = cid.multihash
+  if (code === IDENTITY && digest.length > MAX_INLINE_BYTES)
+    throw new Error(
+      `an identity CID has ${digest.length} bytes of data, and the limit is ${MAX_INLINE_BYTES}; store this data as a block with sha2-256`,
+    )
   if (code === IDENTITY) return
   if (digest.length < MIN_DIGEST_BYTES)
     throw new Error(
@@ -68,7 +72,7 @@ export function checkHash(cid: CID): void {
     )
 }
 
-/** Whether the bytes have the hash of the CID. False if `checkHash` refuses the CID. */
+/** Whether the bytes have the hash of the CID. False if the hash is unknown or too short. */
 export function isBlockOf(cid: CID, bytes: Uint8Array): boolean {
   const { code, digest } = cid.multihash
   if (code === IDENTITY) return Buffer.compare(bytes, digest) === 0

@@ -11,6 +11,8 @@ import { identity } from 'multiformats/hashes/identity'
 import { OTHER_CODECS } from './other-codecs.ts'
 
 const SMALL_BLOCK_BYTES = 64 << 10
+/** The limit for the data in an identity CID, as in Kubo. */
+export const MAX_INLINE_BYTES = 128
 
 export type Codec = BlockCodec<number, unknown>
 
@@ -44,12 +46,15 @@ export function blockLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): C
   }
 }
 
-/** As `blockLinks`, but an identity CID contains its block, so the links of this block take its place. */
+/**
+ * As `blockLinks`, but an identity CID contains its block, so the links of this block take its place.
+ * An identity CID with too much data stays in the list. No node stores it, so its DAG is never complete.
+ */
 export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): CID[] {
   const stored: CID[] = []
   const stack = blockLinks(cid, bytes, small).toReversed()
   for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
-    if (link.multihash.code !== identity.code) stored.push(link)
+    if (link.multihash.code !== identity.code || link.multihash.size > MAX_INLINE_BYTES) stored.push(link)
     else for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
   }
   return stored

@@ -135,7 +135,7 @@ describe('createCodec', () => {
   })
 
   it.each<[string, object]>([
-    ['pin.cid: 129 bytes, must be 1 to 128', { cid: cidOf(125) }],
+    ['pin.cid: 150 bytes, must be 1 to 149', { cid: cidOf(145) }],
     ['pin.name: not a Unicode text', { name: 'a\ud800' }],
     ['pin.metadata[0].key: not a Unicode text', { metadata: { '\ud800': '', '\ud801': '' } }],
     ['pin.allocations[1]: "a b" does not match', { allocations: ['a', 'a b'] }],

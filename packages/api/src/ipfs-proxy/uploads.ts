@@ -44,8 +44,8 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
       return { ...STREAM, items: call.query.progress === true ? withProgress(add) : add() }
     },
 
-    blockPut: (call, context) => put(ipfs, call, context),
-    dagPut: (call, context) => put(ipfs, call, context),
+    blockPut: (call, context) => put(ipfs, call, context, 'mhtype'),
+    dagPut: (call, context) => put(ipfs, call, context, 'hash'),
 
     dagImport(call, context) {
       const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats } = call.query
@@ -132,10 +132,12 @@ async function put(
   ipfs: IpfsRpc,
   call: Call<string, (typeof UPLOAD_COMMANDS)['blockPut']['query']>,
   context: EndpointContext,
+  hashOption: 'hash' | 'mhtype',
 ): Promise<ApiResponse> {
-  if (call.query.pin !== true) return toResponse(await askNode(ipfs, call, context))
-  const response = await askNode(ipfs, call, context, commandWith(call, { pin: 'false' }))
-  if (response.status !== 200) return toResponse(response)
+  // Without this option, the setting `Import.HashFunction` of a Kubo would change the CID.
+  const hash = searchOf(call).get(hashOption) || 'sha2-256'
+  const response = await askNode(ipfs, call, context, commandWith(call, { pin: 'false', [hashOption]: hash }))
+  if (call.query.pin !== true || response.status !== 200) return toResponse(response)
   const { signal } = call
   const pinRoot = createRootPinner(context.cluster, call)
   // A CAR file without blocks gives its root a temporary pin.

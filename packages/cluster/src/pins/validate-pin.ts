@@ -21,8 +21,10 @@ export function validatePinRequest(request: PinRequest): PinRequest {
 }
 
 /** @throws {InvalidRequestError} when no pin can have this CID. */
-export function checkCid({ bytes }: CID): void {
-  if (bytes.length > PIN_LIMITS.maxCidBytes) refuse(`the CID is longer than ${PIN_LIMITS.maxCidBytes} bytes`)
+export function checkCid({ multihash }: CID): void {
+  const { maxDigestBytes } = PIN_LIMITS
+  if (multihash.size > maxDigestBytes)
+    refuse(`the hash or the data in the CID is longer than ${maxDigestBytes} bytes; use a CID with sha2-256`)
 }
 
 /** @throws {InvalidRequestError} with the option and its limit. */

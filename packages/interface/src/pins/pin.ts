@@ -77,7 +77,10 @@ export const PIN_LIMITS = Object.freeze({
   maxUserAllocations: 64,
   /** A cluster has at most this many peers. */
   maxReplicationFactor: 64,
-  maxCidBytes: 128,
+  /** The hash of a CID, or the data of an identity CID, as in Kubo. */
+  maxDigestBytes: 128,
+  /** With the longest prefix: version, codec, hash function and length. */
+  maxCidBytes: 149,
 })
 
 /** Limits for one operation that records many pins. With these limits, each peer needs only a few milliseconds to apply it. */

@@ -102,9 +102,9 @@ export class Bitswap {
 
   async #get(cid: CID, options: GetOptions): Promise<Uint8Array> {
     options.signal?.throwIfAborted()
+    checkHash(cid)
     const here = await this.#components.store.get(cid)
     if (here !== undefined) return here
-    checkHash(cid)
     const bytes = await this.#wants.get(cid, options.session, options.signal)
     await options.transfer.put(cid, bytes)
     return bytes

@@ -183,6 +183,7 @@ async function findMissing({ store }: IpfsNode, transfer: Transfer, root: CID): 
     if (unusable.length === 0) return undefined
     // The index may know the bytes only with another codec.
     for (const cid of unusable) {
+      checkHash(cid)
       const bytes = await store.get(cid)
       if (bytes === undefined) return cid
       storedLinks(cid, bytes)
