@@ -85,23 +85,6 @@ describe('verification', () => {
     expect(await verify(node, cid)).toMatchObject({ Blocks: 5, Repaired: 0, Lost: [] })
     expect(await damagedPins(node)).toEqual([])
   })
-
-  it('reads blocks once that several pins share, and reports the time of the oldest check', async () => {
-    const node = await nodes.start()
-    const first = await node.add(content)
-    const second = await node.add(Buffer.concat([content, Buffer.from('more')]))
-    const since = Date.now()
-    const { Blocks, Copy } = await verify(node, `${first}&since=${since}`)
-    expect(Blocks).toBe(5)
-    expect(Copy?.CheckedMs).toBeGreaterThan(since)
-    expect(Copy?.Bytes).toBe(
-      packedBlocks(node.directory)
-        .slice(0, 5)
-        .reduce((sum, { bytes }) => sum + bytes.length, 0),
-    )
-    expect((await verify(node, `${second}&since=${since}`)).Blocks).toBe(2)
-    expect((await verify(node, `${first}&since=${since}`)).Blocks).toBe(0)
-  })
 })
 
 describe('the directory of the blocks', () => {

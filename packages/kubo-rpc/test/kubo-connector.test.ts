@@ -12,15 +12,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
-import { describeCars } from './conformance/cars.ts'
-import { describeContent } from './conformance/content.ts'
-import { describePins } from './conformance/pins.ts'
-import { collect, file, must, streamOf } from './samples.ts'
-
-const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
+import { collect, file, MISSING, streamOf } from './samples.ts'
 
 function connect(api: string, init: Partial<KuboConnectorInit> = {}): KuboConnector {
   return new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger, ...init })
@@ -30,81 +24,7 @@ function rawCid(text: string): CID {
   return CID.createV1(0x55, createDigest(0x12, createHash('sha256').update(text).digest()))
 }
 
-interface Node {
-  readonly api: string
-  /** Calls the API as the owner of the node. */
-  call(call: string): Promise<unknown>
-  close(): Promise<void>
-}
-
-async function startKubo(): Promise<Node> {
-  const kubo = await TestKubo.start()
-  return { api: kubo.socket, call: (call) => kubo.call(call), close: () => kubo[Symbol.asyncDispose]() }
-}
-
-async function startEmbeddedNode(): Promise<Node> {
-  const nodes = new TestNodes()
-  const node = await nodes.start()
-  return { api: node.url, call: (call) => node.one(call), close: () => nodes.close() }
-}
-
-function describeNode(name: string, start: () => Promise<Node>): void {
-  describePins(name, async () => {
-    const node = await start()
-    const connector = connect(node.api)
-    await connector.id()
-    return {
-      connector,
-      missing: MISSING,
-      async store(text) {
-        const [added] = await collect(connector.add(streamOf([file('file', text)])))
-        return must(added).cid
-      },
-      async pinAsUser(cid, mode) {
-        await node.call(`pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`)
-      },
-      async close() {
-        await connector.stop()
-        await node.close()
-      },
-    }
-  })
-
-  describeCars(name, async () => {
-    const node = await start()
-    const connector = connect(node.api)
-    return {
-      connector,
-      call: (call) => node.call(call),
-      async close() {
-        await connector.stop()
-        await node.close()
-      },
-    }
-  })
-
-  describeContent(name, async () => {
-    const nodes = await Promise.all([start(), start()])
-    const [first, second] = [connect(nodes[0].api), connect(nodes[1].api)]
-    const impatient = connect(nodes[0].api, { stallMs: 500 })
-    await Promise.all([first.id(), second.id(), impatient.id()])
-    return {
-      connectors: [first, second],
-      impatient,
-      pinAsUser: async (cid) => void (await nodes[0].call(`pin/add?arg=${cid.toString()}`)),
-      async close() {
-        await Promise.all([first, second, impatient].map((connector) => connector.stop()))
-        await Promise.all(nodes.map((node) => node.close()))
-      },
-    }
-  })
-}
-
-describeNode('embedded node', startEmbeddedNode)
-
 describe.skipIf(!hasKubo)('KuboConnector', () => {
-  describeNode('Kubo', startKubo)
-
   describe('Kubo: special cases', () => {
     let kubo: TestKubo
     let ipfs: KuboConnector
@@ -115,19 +35,6 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
     afterAll(async () => {
       await ipfs.stop()
       await kubo[Symbol.asyncDispose]()
-    })
-
-    it('gives its pins the name of the cluster, and does not change pins of another cluster', async () => {
-      const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'shared')])))) as [AddedEntry]
-      await ipfs.pin(cid, { mode: 'recursive', name: 'ü'.repeat(127) })
-      const listed = await kubo.call(`pin/ls?arg=${cid.toString()}&names=true`)
-      expect(listed).toContain(`"pinset-01234567/${'ü'.repeat(119)}"`)
-
-      const neighbour = connect(kubo.socket, { clusterId: () => 'fedcba98' })
-      await neighbour.pin(cid, { mode: 'recursive' })
-      await neighbour.unpin(cid)
-      await neighbour.stop()
-      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: true }])
     })
 
     it('gives a new version the name of the old one, because another name would need a check of all blocks', async () => {

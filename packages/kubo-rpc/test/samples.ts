@@ -1,6 +1,10 @@
 import { CarBufferWriter } from '@ipld/car'
 import type { Block } from '@pinset/dag'
 import type { AddEntry } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+
+/** No node has this block. */
+export const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 
 export function file(path: string, ...parts: readonly (Uint8Array | string)[]): AddEntry {
   return { path, content: streamOf(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part))) }

@@ -1,27 +1,12 @@
 /** How every `IpfsConnector` with a real IPFS node must import CAR files. The files are written with `@ipld/car`. */
 import type { Block } from '@pinset/dag'
 import { type AddedEntry, type AddOptions, IncompleteDagError, type IpfsConnector } from '@pinset/interface'
-import { CID } from 'multiformats/cid'
-import { create as createDigest } from 'multiformats/hashes/digest'
-import { createHash, randomBytes } from 'node:crypto'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { randomBytes } from 'node:crypto'
+import { describe, expect, it, vi } from 'vitest'
 
 import { carOf, collect, file, must, streamOf } from '../samples.ts'
-
-export interface CarFixture {
-  readonly connector: IpfsConnector
-  /** Calls the API as the owner of the node. */
-  call(call: string): Promise<unknown>
-  close(): Promise<void>
-}
-
-function blockOf(codec: number, bytes: Uint8Array): Block {
-  return { cid: CID.createV1(codec, createDigest(0x12, createHash('sha256').update(bytes).digest())), bytes }
-}
-
-const leaf = (bytes = 100): Block => blockOf(0x55, randomBytes(bytes))
-const parent = (...children: readonly Block[]): Block =>
-  blockOf(0x0129, Buffer.from(JSON.stringify(children.map(({ cid }) => ({ '/': cid.toString() })))))
+import { blockOf, leaf, parent, readable } from './blocks.ts'
+import { type NodeKind, useNodes } from './node.ts'
 
 /** Version 2 has padding around a file of version 1, and an index after it. */
 function version2(car: Buffer): Buffer {
@@ -37,15 +22,10 @@ function version2(car: Buffer): Buffer {
   ])
 }
 
-export function describeCars(name: string, open: () => Promise<CarFixture>): void {
-  describe(`${name}: CAR files`, () => {
-    let fixture: CarFixture
+export function describeCars(kind: NodeKind): void {
+  describe('CAR files', () => {
     let ipfs: IpfsConnector
-    beforeAll(async () => {
-      fixture = await open()
-      ipfs = fixture.connector
-    })
-    afterAll(() => fixture.close())
+    useNodes(kind, 1, ({ connector }) => (ipfs = connector))
 
     const add = (cars: readonly Buffer[], options?: AddOptions): Promise<AddedEntry[]> =>
       collect(
@@ -61,7 +41,7 @@ export function describeCars(name: string, open: () => Promise<CarFixture>): voi
     const pinCount = async (): Promise<number> => (await collect(ipfs.pins())).length
     const expectKept = async (...blocks: readonly Block[]): Promise<void> => {
       await ipfs.collectGarbage()
-      for (const { cid } of blocks) await fixture.call(`block/stat?arg=${cid.toString()}&offline=true`)
+      expect(await readable(ipfs, ...blocks)).not.toContain(false)
     }
 
     it('measures stored content, and counts a block with several parents once', async () => {
@@ -144,8 +124,9 @@ export function describeCars(name: string, open: () => Promise<CarFixture>): voi
       async function* content(): AsyncGenerator<Uint8Array> {
         // More than all buffers between the connector and the store.
         for (let count = 0; count < 48; count += 1) yield randomBytes(1 << 20)
-        collecting = fixture.call('repo/gc')
-        await ipfs.id()
+        collecting = ipfs.collectGarbage()
+        // The collection makes this call first. It has begun when the second one has ended.
+        for (const _ of [1, 2]) await ipfs.storage()
         yield randomBytes(1 << 20)
       }
       const { cid } = must((await collect(ipfs.add(streamOf([{ path: 'f', content: content() }])))).at(0))

@@ -5,41 +5,32 @@ import {
   type IpfsAddOptions,
   type IpfsConnector,
   IpfsError,
-  type IpfsRpc,
   NotFoundError,
   NotStoredError,
   type TemporaryPin,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
-import { CID } from 'multiformats/cid'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { CID } from 'multiformats/cid'
+import { describe, expect, it } from 'vitest'
 
 import { read } from '../reading.ts'
-import { bytesOf, collect, file, must, streamOf } from '../samples.ts'
+import { bytesOf, collect, file, MISSING, must, streamOf } from '../samples.ts'
+import { blockOf, store } from './blocks.ts'
+import { type NodeKind, type NodeUnderTest, useNodes } from './node.ts'
 
-export interface ContentFixture {
-  /** Two nodes that are not connected. */
-  readonly connectors: readonly [IpfsConnector, IpfsConnector]
-  /** Uses the first node too, and stops waiting soon if no content arrives. */
-  readonly impatient: IpfsConnector
-  /** Pins a CID as a user of the first node. */
-  pinAsUser(cid: CID): Promise<void>
-  close(): Promise<void>
-}
-
-const MISSING = CID.parse('bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm')
 const RECURSIVE = { mode: 'recursive' } as const
 
-export function describeContent(name: string, open: () => Promise<ContentFixture>): void {
-  describe(`${name}: content`, () => {
-    let fixture: ContentFixture
+export function describeContent(kind: NodeKind): void {
+  describe('content', () => {
+    let node: NodeUnderTest
     let ipfs: IpfsConnector
+    /** Uses the first node too, and stops waiting soon if no content arrives. */
+    let impatient: IpfsConnector
     let other: IpfsConnector
-    beforeAll(async () => {
-      fixture = await open()
-      ;[ipfs, other] = fixture.connectors
+    useNodes(kind, 2, async (first, second) => {
+      ;[node, ipfs, other] = [first, first.connector, second.connector]
+      impatient = await node.connect({ stallMs: 500 })
     })
-    afterAll(() => fixture.close())
 
     const add = async (entries: readonly AddEntry[], options?: IpfsAddOptions): Promise<AddedEntry[]> =>
       await collect(ipfs.add(streamOf(entries), options))
@@ -79,12 +70,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       const added = await add([file('has/file', bytesOf(600_000, 77))], { cidVersion: 1 })
       const [whole, folder] = [must(added.at(0)).cid, must(added.at(-1)).cid]
       const small = await addFile(bytesOf(10, 78))
-      const form = new FormData()
-      form.set('file', new Blob([await read(ipfs, whole, '', 'raw')]))
-      const request = new Response(form)
-      const headers = { 'content-type': must(request.headers.get('content-type') ?? undefined) }
-      const put = { command: 'block/put?cid-codec=dag-pb', headers, body: streamOf([await request.bytes()]) }
-      await collect((await (other as IpfsConnector & IpfsRpc).call(put)).bytes)
+      await store(other, blockOf(whole.code, await read(ipfs, whole, '', 'raw')))
 
       expect(await ipfs.has([folder, MISSING, whole, small])).toEqual([true, false, true, true])
       expect(await other.has([whole, folder])).toEqual([false, false])
@@ -255,7 +241,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
       expect(after.usedBytes).toBeLessThan(before.usedBytes)
       expect(after.freeBytes).toBeGreaterThan(0)
       expect(await read(ipfs, kept)).toHaveLength(500_000)
-      await expect(read(fixture.impatient, dropped)).rejects.toThrow(IpfsError)
+      await expect(read(impatient, dropped)).rejects.toThrow(IpfsError)
     })
 
     it('keeps an upload while other pins and uploads of its content come and go', async () => {
@@ -302,7 +288,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
 
     it('does not change a pin of the user when it imports the same content from a CAR file', async () => {
       const cid = await addFile(bytesOf(1000, 11))
-      await fixture.pinAsUser(cid)
+      await node.pinAsUser(cid, 'recursive')
       const car = await read(ipfs, cid, '', 'car')
       await add([file('a.car', car)], { format: 'car' })
       expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
@@ -320,7 +306,7 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
 
     it('does not change a pin of the user when it adds the same content', async () => {
       const cid = await addFile(bytesOf(1000, 7))
-      await fixture.pinAsUser(cid)
+      await node.pinAsUser(cid, 'recursive')
       expect((await addFile(bytesOf(1000, 7))).equals(cid)).toBe(true)
       expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
     })
@@ -345,8 +331,8 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
     })
 
     it('pins a new version and fetches only what differs', async () => {
-      const version = async (node: IpfsConnector, text: string): Promise<readonly [CID, CID]> => {
-        const added = await collect(node.add(streamOf([file('v/same', bytesOf(600_000, 14)), file('v/text', text)])))
+      const version = async (on: IpfsConnector, text: string): Promise<readonly [CID, CID]> => {
+        const added = await collect(on.add(streamOf([file('v/same', bytesOf(600_000, 14)), file('v/text', text)])))
         return [must(added.at(-1)).cid, must(added.find(({ path }) => path === 'v/text')).cid]
       }
       const [oldVersion] = await version(other, 'old')
@@ -366,7 +352,6 @@ export function describeContent(name: string, open: () => Promise<ContentFixture
 
     it('says what to do if no node has the content, or an address is wrong', async () => {
       const nobody = '/ip4/127.0.0.1/tcp/1/p2p/12D3KooWQrX56nG3yLbNk1xxrCc8XcUxgCVXT1GsGGYrRdTt5pCA'
-      const { impatient } = fixture
       await expect(impatient.pin(MISSING, { ...RECURSIVE, origins: [nobody] })).rejects.toThrow(
         /name a node that has the content/,
       )

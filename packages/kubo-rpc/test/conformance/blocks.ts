@@ -1,0 +1,43 @@
+/** Small DAGs of random blocks. They are made without Pinset's code. */
+import type { Block } from '@pinset/dag'
+import type { IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { create as createDigest } from 'multiformats/hashes/digest'
+import { createHash, randomBytes } from 'node:crypto'
+
+import { carOf, collect, file, streamOf } from '../samples.ts'
+
+export function blockOf(codec: number, bytes: Uint8Array): Block {
+  return { cid: CID.createV1(codec, createDigest(0x12, createHash('sha256').update(bytes).digest())), bytes }
+}
+
+export const leaf = (bytes = 100): Block => blockOf(0x55, randomBytes(bytes))
+export const parent = (...children: readonly Pick<Block, 'cid'>[]): Block =>
+  blockOf(0x0129, Buffer.from(JSON.stringify(children.map(({ cid }) => ({ '/': cid.toString() })))))
+
+export const pinOf = ({ cid }: Pick<Block, 'cid'>, mode: PinMode = 'recursive'): WantedPin => ({ cid, mode, name: '' })
+
+/** Stores blocks without a pin. */
+export async function store(ipfs: IpfsConnector, ...blocks: readonly Block[]): Promise<void> {
+  await collect(ipfs.add(streamOf([file('a.car', carOf([], blocks))]), { format: 'car' }))
+}
+
+/** Stores the blocks, and pins the first one. */
+export async function storeAndPin(ipfs: IpfsConnector, root: Block, ...below: readonly Block[]): Promise<WantedPin> {
+  await store(ipfs, root, ...below)
+  await ipfs.pin(root.cid, pinOf(root))
+  return pinOf(root)
+}
+
+/** For each block: whether the node can read exactly its bytes, without other nodes. */
+export async function readable(ipfs: IpfsConnector, ...blocks: readonly Block[]): Promise<boolean[]> {
+  return await Promise.all(
+    blocks.map(async ({ cid, bytes }) => {
+      using reader = await ipfs.open(cid, { offline: true })
+      return await reader.getBlock(cid).then(
+        (read) => Buffer.compare(read, bytes) === 0,
+        () => false,
+      )
+    }),
+  )
+}

@@ -1,0 +1,4 @@
+import { builtInNode } from './kinds.ts'
+import { describeConformance } from './suite.ts'
+
+describeConformance(builtInNode)

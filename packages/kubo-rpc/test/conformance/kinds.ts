@@ -1,0 +1,100 @@
+/** The two kinds of IPFS node. Only this file of the suite knows their connector, their RPC API and their files. */
+import { silentLogger } from '@pinset/interface'
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+import { TestKubo } from '../../../../test/kubo/test-kubo.ts'
+import { TestNodes } from '../../../ipfs-node/test/test-nodes.ts'
+import { KuboConnector } from '../../src/index.ts'
+import { collect, streamOf } from '../samples.ts'
+import type { ConnectorInit, NodeKind, NodeUnderTest } from './node.ts'
+
+interface Daemon {
+  readonly socket: string
+  /** The files with the pins, relative to the directory of the socket. */
+  readonly pinFiles: readonly string[]
+  stop(): Promise<void>
+  resume(): Promise<void>
+  close(): Promise<void>
+}
+
+export const builtInNode: NodeKind = {
+  name: 'the built-in node',
+  guardsLostPins: true,
+  callsOnDamage: false,
+  damageError: /name a node that has the content/u,
+  async start() {
+    const nodes = new TestNodes()
+    const directory = await nodes.directory()
+    const api = join(directory, 'api')
+    let node = await nodes.start({ directory, api })
+    return await connectTo({
+      socket: api,
+      pinFiles: ['blocks/index.sqlite', 'blocks/index.sqlite-wal'],
+      stop: async () => await node.running?.close(),
+      resume: async () => void (node = await nodes.start({ directory, api, awaitReconciliation: true })),
+      close: () => nodes.close(),
+    })
+  },
+}
+
+export const kubo: NodeKind = {
+  name: 'Kubo',
+  guardsLostPins: false,
+  callsOnDamage: true,
+  damageError: /is damaged in the IPFS node/u,
+  async start() {
+    const daemon = await TestKubo.start()
+    return await connectTo({
+      socket: daemon.socket,
+      pinFiles: ['datastore'],
+      stop: () => daemon.stop(),
+      resume: () => daemon.resume(),
+      close: () => daemon[Symbol.asyncDispose](),
+    })
+  },
+}
+
+async function connectTo(daemon: Daemon): Promise<NodeUnderTest> {
+  const directory = dirname(daemon.socket)
+  const connectors: KuboConnector[] = []
+  const connect = async (init: ConnectorInit): Promise<KuboConnector> => {
+    const clusterId = (): string => '0123456789abcdef'
+    const connector = new KuboConnector({ api: daemon.socket, clusterId, logger: silentLogger, ...init })
+    connectors.push(connector)
+    await connector.id()
+    return connector
+  }
+  const restart = async (lost: readonly string[]): Promise<void> => {
+    await daemon.stop()
+    for (const name of lost) rmSync(join(directory, name), { recursive: true, force: true })
+    await daemon.resume()
+  }
+  const connector = await connect({})
+  return {
+    connector,
+    connect,
+    async pinAsUser(cid, mode) {
+      const command = `pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`
+      const { status, bytes } = await connector.call({ command, headers: {}, body: streamOf([]) })
+      const text = Buffer.concat(await collect(bytes)).toString()
+      if (status !== 200) throw new Error(text)
+    },
+    damage: (bytes) => flipBit(join(directory, 'blocks'), bytes),
+    restart: () => restart([]),
+    losePins: () => restart(daemon.pinFiles),
+    async close() {
+      await Promise.all(connectors.map((each) => each.stop()))
+      await daemon.close()
+    },
+  }
+}
+
+function flipBit(directory: string, bytes: Uint8Array): void {
+  for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
+    const stored = /\.(?:data|car)$/u.test(name) ? readFileSync(join(directory, name)) : Buffer.of()
+    const at = stored.indexOf(bytes)
+    if (at !== -1) return writeFileSync(join(directory, name), stored.fill(stored.readUint8(at) ^ 1, at, at + 1))
+  }
+  throw new Error('no file of the node has these bytes')
+}
