@@ -6,7 +6,14 @@
 import { appendFile, writeFile } from 'node:fs/promises'
 import { parseArgs } from 'node:util'
 
-import { catchers, unitTests, type Catcher, type CatcherOptions, type Verdict } from '../test/mutants/catchers.ts'
+import {
+  catchers,
+  namedTest,
+  unitTests,
+  type Catcher,
+  type CatcherOptions,
+  type Verdict,
+} from '../test/mutants/catchers.ts'
 import { mutants } from '../test/mutants/list.ts'
 import { packageOf, type Mutant } from '../test/mutants/mutant.ts'
 import { GreenSeeds, selfCheck } from '../test/mutants/self-check.ts'
@@ -16,7 +23,7 @@ import { WorkingCopy } from '../test/mutants/working-copy.ts'
 const usage = `mutants [--only ID,…] [--catcher NAME] [--every] [--out FILE] …
 
   --list            list the mutants, what each one breaks and what harm it does
-  --only ID,…       only these; the beginning of an id selects all ids that begin with it
+  --only ID,…       only these; the beginning of an id selects all ids that begin with it, such as content-
   --catcher NAME    only this catcher: ${catchers.map(({ name }) => name).join(', ')}
   --every           run all catchers, also after one has caught the mutant
   --also-unit       also run the unit tests of the package; their result does not count
@@ -82,6 +89,12 @@ function chosenCatchers(): readonly Catcher[] {
     : fail(`no catcher is called "${values.catcher}"; there are ${catchers.map(({ name }) => name).join(', ')}`)
 }
 
+/** The tests that the mutant names, unless `--catcher` asks for others. */
+function catchersFor(mutant: Mutant): readonly Catcher[] {
+  if (mutant.test !== undefined && values.catcher === undefined) return [namedTest(mutant.test)]
+  return asked.filter(({ packages }) => packages.includes(packageOf(mutant)))
+}
+
 if (values.help) {
   process.stdout.write(usage)
   process.exit(0)
@@ -127,8 +140,9 @@ async function main(): Promise<number> {
   const root = new URL('..', import.meta.url).pathname
   for (let worker = 0; worker < workers; worker++) copies.push(await WorkingCopy.make(root))
   if (!values['skip-check']) {
-    console.log('first a test run without a mutant, which takes about two minutes; --skip-check skips it')
-    await selfCheck(copies, asked, options, (line) => console.log(line))
+    console.log('first a test run without a mutant, which takes some minutes; --skip-check skips it')
+    const needed = new Map(chosen.flatMap(catchersFor).map((catcher) => [catcher.name, catcher]))
+    await selfCheck(copies, [...needed.values()], options, (line) => console.log(line))
     console.log(`all tests pass without a mutant: ${seconds(began)} s\n`)
   }
   const rows: Row[] = []
@@ -162,8 +176,7 @@ async function judge(copy: WorkingCopy, mutant: Mutant): Promise<Row> {
   }
   try {
     await copy.apply(mutant)
-    for (const catcher of asked) {
-      if (!catcher.packages.includes(packageOf(mutant))) continue
+    for (const catcher of catchersFor(mutant)) {
       const { kind } = await run(catcher, true)
       if (kind === 'broken' || (kind === 'caught' && !values.every)) break
     }

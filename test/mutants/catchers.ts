@@ -3,6 +3,8 @@ import { spawn } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 
+import type { NamedTest } from './mutant.ts'
+
 export type Verdict =
   | { readonly kind: 'caught'; readonly what: string; readonly seed: number | null }
   | { readonly kind: 'missed' }
@@ -29,13 +31,13 @@ export interface Catcher {
 const SUITE_MS = 300_000
 const SEED_MS = 120_000
 
-const NODE_OPTIONS = ['-C', 'pinset-source', '--disable-warning=ExperimentalWarning']
+const NODE_OPTIONS = '-C pinset-source --disable-warning=ExperimentalWarning'
 
 /** These errors mean that the code of the mutant is wrong. */
 const TYPING_ERRORS = ['SyntaxError', 'ReferenceError', ' is not defined']
 
 function suite(name: string, packages: readonly string[], project: string, paths: readonly string[]): Catcher {
-  return { name, packages, run: (directory, options) => runSuite(directory, project, paths, options.signal) }
+  return { name, packages, run: (directory, options) => runSuite(directory, ['--project', project, ...paths], options) }
 }
 
 function simulator(name: string, packages: readonly string[]): Catcher {
@@ -65,6 +67,16 @@ export function unitTests(name: string): Catcher {
   return suite(`${name} unit tests`, [name], name, [])
 }
 
+/** The tests that a mutant names. If they find the mutant and pass without it, they run the sources. So `packages` is empty. */
+export function namedTest({ file, name }: NamedTest): Catcher {
+  const filters = name === undefined ? [file] : [file, '-t', name.replaceAll(/[^\w ]/gu, '\\$&')]
+  return {
+    name: name === undefined ? file : `${file} (${name})`,
+    packages: [],
+    run: (directory, options) => runSuite(directory, filters, options),
+  }
+}
+
 interface Ended {
   readonly code: number | null
   readonly stderr: string
@@ -82,7 +94,8 @@ async function run(
     cwd: directory,
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, CI: 'true', NO_COLOR: '1' },
+    // The processes of end-to-end tests inherit the condition, and run the sources too.
+    env: { ...process.env, CI: 'true', NO_COLOR: '1', NODE_OPTIONS },
   })
   const kill = (): void => {
     try {
@@ -128,7 +141,7 @@ async function run(
 }
 
 interface SuiteReport {
-  readonly numTotalTests: number
+  readonly numPassedTests: number
   readonly testResults: readonly {
     readonly name: string
     readonly status: string
@@ -141,15 +154,10 @@ interface SuiteReport {
   }[]
 }
 
-async function runSuite(
-  directory: string,
-  project: string,
-  paths: readonly string[],
-  signal: AbortSignal,
-): Promise<Verdict> {
+async function runSuite(directory: string, filters: readonly string[], { signal }: CatcherOptions): Promise<Verdict> {
   const output = join(directory, 'mutant-report.json')
   await rm(output, { force: true })
-  const args = ['run', '--project', project, ...paths, '--bail', '1', '--maxWorkers', '1', '--reporter', 'json']
+  const args = ['run', ...filters, '--bail', '1', '--maxWorkers', '1', '--reporter', 'json']
   const ended = await run(directory, [vitestOf(directory), ...args, '--outputFile', output], {
     idleTimeoutMs: SUITE_MS,
     signal,
@@ -183,8 +191,11 @@ function verdictOf(report: SuiteReport, ended: Ended): Verdict {
         : { kind: 'caught', what: `${file}: ${firstLine(message)}`, seed: null }
     }
   }
-  if (ended.code === 0 && report.numTotalTests > 0) return { kind: 'missed' }
-  return { kind: 'broken', what: `${report.numTotalTests} tests, exit ${ended.code}: ${lastLines(ended.stderr)}` }
+  if (ended.code === 0 && report.numPassedTests > 0) return { kind: 'missed' }
+  return {
+    kind: 'broken',
+    what: `${report.numPassedTests} tests passed, exit ${ended.code}: ${lastLines(ended.stderr)}`,
+  }
 }
 
 interface SeekLine {
@@ -202,7 +213,7 @@ async function runSimulator(
 ): Promise<Verdict> {
   let seed = 0
   let last: SeekLine = {}
-  const args = [...NODE_OPTIONS, 'test/mutants/seek.ts', name, String(seeds.first), String(seeds.last), String(events)]
+  const args = ['test/mutants/seek.ts', name, String(seeds.first), String(seeds.last), String(events)]
   const ended = await run(directory, args, {
     idleTimeoutMs: SEED_MS,
     signal,

@@ -2,6 +2,10 @@
 import { consensusDriverMutants } from './consensus-driver.ts'
 import { consensusMembershipMutants } from './consensus-membership.ts'
 import { consensusMutants } from './consensus.ts'
+import { garbageMutants } from './content-garbage.ts'
+import { privacyMutants } from './content-privacy.ts'
+import { reconciliationMutants } from './content-reconciliation.ts'
+import { releaseMutants } from './content-release.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
 import { raftElectionMutants } from './raft-elections.ts'
@@ -24,4 +28,8 @@ export const mutants: readonly Mutant[] = [
   ...pinMutants,
   ...requestMutants,
   ...userMutants,
+  ...releaseMutants,
+  ...reconciliationMutants,
+  ...garbageMutants,
+  ...privacyMutants,
 ]

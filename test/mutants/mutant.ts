@@ -15,6 +15,15 @@ export interface Mutant extends Edit {
   readonly harm: string
   /** Other checks that prevent the same mistake. Remove them too, or the mutant does no harm. */
   readonly and?: readonly Edit[]
+  /** The tests that must find this mutant. Without them, all catchers of its package run. */
+  readonly test?: NamedTest
+}
+
+export interface NamedTest {
+  /** From the root of the repository. */
+  readonly file: string
+  /** Run only the tests with this text in their name. */
+  readonly name?: string
 }
 
 export function editsOf(mutant: Mutant): readonly Edit[] {

@@ -33,7 +33,7 @@ describe('mutants', () => {
   })
 
   it.each(mutants.map((mutant) => [mutant.id, mutant] as const))('%s changes what it means to', (_id, mutant) => {
-    expect(mutant.file).toMatch(/^packages\/(raft|model|consensus|storage|cluster|peer)\/src\//)
+    expect(mutant.file).toMatch(/^packages\/(raft|model|consensus|storage|cluster|peer|ipfs-node|kubo-rpc)\/src\//)
     for (const [before, after] of changed(mutant).values()) {
       expect(after).not.toBe(before)
     }

@@ -69,13 +69,6 @@ export const pinMutants: readonly Mutant[] = [
     harm: 'A peer that leaves never seems to be free of pins, so `pinset peers rm` does not end.',
   },
   {
-    id: 'a-hand-over-to-a-holder-without-the-content',
-    file: `${cluster}/release/verify-copies.ts`,
-    find: "if (responses[row]?.status === 'pinned')",
-    replace: 'if (responses[row] !== undefined)',
-    harm: 'The last copy of the content is deleted before another peer has it.',
-  },
-  {
     id: 'a-options-of-another-pin',
     file: `${consensus}/codec/pin-codec.ts`,
     find: 'if (before !== undefined && haveSameRequestOptions(before, pin))',

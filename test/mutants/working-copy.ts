@@ -9,8 +9,10 @@ import { basename, join } from 'node:path'
 
 import { applyEdit, editsOf, type Edit, type Mutant } from './mutant.ts'
 
-/** These directories contain no sources. */
-const LEFT_OUT = new Set(['node_modules', 'dist', 'coverage'])
+/** `dist` stays, for the web page and for the client that end-to-end tests import. */
+const LEFT_OUT = new Set(['node_modules', 'bundle', 'coverage'])
+/** The command `pinset` of the copy runs the sources, so a mutant needs no build. */
+const COMMAND = "import { main } from '../src/index.ts'\nawait main()\n"
 
 export class WorkingCopy {
   readonly directory: string
@@ -31,6 +33,7 @@ export class WorkingCopy {
         await cp(join(root, entry.name), join(copy, entry.name), { recursive: true, filter })
       }
     }
+    await writeFile(join(copy, 'packages', 'cli', 'bin', 'pinset.js'), COMMAND)
     await linkInstalled(join(root, 'node_modules'), join(copy, 'node_modules'), join(copy, 'packages'))
     for (const name of await readdir(join(root, 'packages'))) {
       const installed = join(root, 'packages', name, 'node_modules')

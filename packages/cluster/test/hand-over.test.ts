@@ -82,6 +82,17 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(1)
   })
 
+  it('keeps its copy while the allocated peers have only one IPFS node together', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    const response = { timestampMs: 0, error: '', attemptCount: 0, ipfsPeerId: 'shared', ipfsAddresses: [] }
+    for (const peerId of [BOB, CAROL])
+      respond(rpc, peerId, async (cids) => cids.map(() => ({ ...response, status: 'pinned' })))
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(() => expect(asked()).toBeGreaterThan(20))
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
   it('does not look like a peer with a copy while it cannot ask its IPFS node', async () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')

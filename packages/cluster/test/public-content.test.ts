@@ -47,6 +47,15 @@ describe('PublicContent', () => {
     for (const reader of readers) await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
   })
 
+  it('serves only the first block of a direct pin', async () => {
+    const { consensus, content } = await start()
+    consensus.put({ ...PUBLIC, mode: 'direct' })
+    const reader = await content.open(ROOT)
+    expect(await reader.getBlock(ROOT)).toEqual(ROOT.bytes)
+    await expect(reader.getBlock(INNER)).rejects.toMatchObject(REFUSED)
+    await expect(content.open(INNER)).rejects.toMatchObject(REFUSED)
+  })
+
   it('does not cache a result that a change has overtaken', async () => {
     const { consensus, content } = await start()
     consensus.put(PUBLIC)

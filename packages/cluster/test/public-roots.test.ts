@@ -11,8 +11,7 @@ import { cidOf, pinOf } from './fakes/samples.ts'
 const WAIT = { timeout: 20_000, interval: 2 }
 
 /** `roots` has the mode of each CID that the node knows as public. `calls` has what it was told. */
-function start(maxChanges?: number) {
-  const consensus = new FakeConsensus()
+function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   const access: IpfsAccess = {
@@ -65,6 +64,19 @@ describe('followPublicRoots', () => {
       ),
       { numRuns: 40 },
     )
+  })
+
+  it('publishes nothing before the peer has caught up', async () => {
+    const [consensus, caughtUp] = [new FakeConsensus(), Promise.withResolvers<void>()]
+    consensus.caughtUp = caughtUp.promise
+    for (const name of ['diary', 'film']) consensus.put(pinOf(name))
+    await using node = start(undefined, consensus)
+    for (let count = 0; count < 20; count++) await turn()
+    const early = [...node.roots.keys()]
+    consensus.put(pinOf('diary', { visibility: 'private' }))
+    caughtUp.resolve()
+    expect(early).toEqual([])
+    await vi.waitFor(() => expect([...node.roots.keys()]).toEqual([cidOf('film').toString()]), WAIT)
   })
 
   it.each([{ visibility: 'private' }, { mode: 'direct' }] as const)(

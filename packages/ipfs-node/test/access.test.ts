@@ -42,6 +42,36 @@ describe('a private node', () => {
     }
   })
 
+  it('serves only the first block of a direct public pin', async () => {
+    const node = await nodes.start({ isPrivate: true })
+    const [root, hidden] = [await node.add('listing.private.', CHUNKS), await node.add('private.')]
+    await node.json('pinset/roots?first=true', [{ Cid: root, State: 'public', Recursive: false }])
+    expect(await served(node, [hidden])).toEqual([false])
+    const outsider = await nodes.start()
+    await outsider.connect(node)
+    expect(await outsider.one(`block/stat?arg=${root}`)).toMatchObject({ Key: root })
+  })
+
+  it('sends no private blocks below a public block to an outsider that takes it for a member', async () => {
+    const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start({ isPrivate: true })])
+    const [root, hidden] = [await node.add('listing.private.', CHUNKS), await node.add('private.')]
+    await node.json('pinset/roots?first=true', [{ Cid: root, State: 'public', Recursive: false }])
+    await outsider.json('pinset/members', [must(node.running).id])
+    await outsider.connect(node)
+    await outsider.one(`block/stat?arg=${root}`)
+    await expect(outsider.one(`pin/add?arg=${root}&timeout=1s`)).rejects.toThrow('deadline exceeded')
+    expect(await outsider.json('pinset/has?blocks=true', [hidden])).toEqual([false])
+  })
+
+  it('asks outsiders only for the blocks of public pins', async () => {
+    const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
+    const [secret, open] = [await outsider.add('secret'), await outsider.add('open')]
+    await setRoots(node, 'public', open, 'first=true')
+    await node.connect(outsider)
+    await node.one(`pin/add?arg=${open}`)
+    await expect(node.one(`pin/add?arg=${secret}&timeout=500ms`)).rejects.toThrow('deadline exceeded')
+  })
+
   it('forgets its public pins when it restarts', async () => {
     const before = await nodes.start({ isPrivate: true })
     const cid = await before.add('public for a while')

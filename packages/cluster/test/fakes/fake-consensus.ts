@@ -26,7 +26,7 @@ import {
   type UnpinWriteOptions,
   NO_MEMBERS,
 } from '@pinset/interface'
-import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
+import { cidOfRequestId, mergeRequests, ownedBy, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import {
@@ -174,7 +174,10 @@ export class FakeConsensus implements Consensus {
     return { outcome: { kind: 'pinned-many', refused }, revision: this.#revision }
   }
 
-  async logUnpin(cid: CID, { owner, requestId }: UnpinWriteOptions = {}): Promise<Committed<UnpinOutcome>> {
+  async logUnpin(cid: CID, options: UnpinWriteOptions = {}): Promise<Committed<UnpinOutcome>> {
+    const { owner, requestId, ifRequestExists: needed } = options
+    if (needed !== undefined && !requestWithId(this.#pins.get(String(cidOfRequestId(needed))), needed))
+      return { outcome: { kind: 'refused', reason: 'the other request is gone' }, revision: this.#revision }
     const row = this.#row(cid)
     const removed = selectedBy({ cid, owner, requestId }, row)
     if (row === undefined || removed.length === 0) return { outcome: { kind: 'not-pinned' }, revision: this.#revision }

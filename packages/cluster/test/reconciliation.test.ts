@@ -1,0 +1,97 @@
+/** The pin tracker with a real built-in node that loses pins and blocks. The bytes that the node can read are the judge. */
+import { type IpfsConnector, type Pin, silentLogger } from '@pinset/interface'
+import { MemoryDisk } from '@pinset/storage/testing'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { leaf, parent, readable, store } from '../../kubo-rpc/test/conformance/blocks.ts'
+import { builtInNode } from '../../kubo-rpc/test/conformance/kinds.ts'
+import type { NodeUnderTest } from '../../kubo-rpc/test/conformance/node.ts'
+import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
+import { PinTracker } from '../src/tracker/pin-tracker.ts'
+import { FakeConsensus } from './fakes/fake-consensus.ts'
+import { FakeRpc } from './fakes/fake-rpc.ts'
+import { pinOf } from './fakes/samples.ts'
+
+const WAIT = { timeout: 10_000, interval: 5 }
+
+describe('PinTracker: reconciliation', () => {
+  const [sound, other] = [leaf(), leaf()]
+  const root = parent(sound, other)
+  const pin: Pin = { ...pinOf('files'), cid: root.cid }
+  let node: NodeUnderTest
+  let ipfs: IpfsConnector
+  let consensus: FakeConsensus
+  let watch: IpfsWatch
+  let tracker: PinTracker
+
+  beforeEach(async () => {
+    node = await builtInNode.start()
+    ipfs = node.connector
+    consensus = new FakeConsensus()
+    // Only the tests ask for health checks, so the tracker never sees that the node is down.
+    watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 3_600_000 })
+    tracker = new PinTracker(
+      { consensus, ipfs, watch, rpc: new FakeRpc(), environment: new MemoryDisk().mount(), logger: silentLogger },
+      { concurrency: 2, retryDelayMs: 1, writePauseMs: 1, isAllocatedHere: () => true },
+    )
+    await store(ipfs, root, sound, other)
+    await watch.start()
+  })
+  afterEach(async () => {
+    await tracker.stop()
+    await watch.stop()
+    await node.close()
+  })
+
+  const statusOf = async ({ cid }: Pin): Promise<unknown> =>
+    (await tracker.statuses([{ cid, record: (await consensus.find([cid])).records[0] }]))[0]
+  const becomes = (status: object, of = pin): Promise<void> =>
+    expect.poll(() => statusOf(of), WAIT).toMatchObject(status)
+  const collectGarbage = (): Promise<unknown> => vi.waitFor(() => ipfs.collectGarbage(), WAIT)
+
+  async function startWithCopy(): Promise<void> {
+    consensus.put(pin)
+    await tracker.start()
+    await becomes({ status: 'pinned' })
+    await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
+  }
+
+  it('restores lost pins before the node collects garbage, also of a copy that cannot be repaired', async () => {
+    await startWithCopy()
+    node.damage(other.bytes)
+    await node.losePins()
+    await watch.check()
+    await collectGarbage()
+    expect(await ipfs.statuses([root.cid])).toMatchObject([{ kind: 'pinned' }])
+    expect(await readable(ipfs, root, sound)).toEqual([true, true])
+    await becomes({ copy: { state: 'damaged' } })
+  })
+
+  it('lets the node collect no garbage while the pinset may lack pins', async () => {
+    const caughtUp = Promise.withResolvers<void>()
+    consensus.caughtUp = caughtUp.promise
+    await node.losePins()
+    await watch.check()
+    await tracker.start()
+    try {
+      await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
+      await expect(tracker.reconciled(AbortSignal.timeout(300))).rejects.toThrow('aborted')
+      await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
+      consensus.put(pin)
+    } finally {
+      caughtUp.resolve()
+    }
+    await collectGarbage()
+    expect(await readable(ipfs, root, sound, other)).toEqual([true, true, true])
+  })
+
+  it('shows the damage that a reader has found, and repairs the copy when its bytes come back', async () => {
+    await startWithCopy()
+    node.damage(other.bytes)
+    expect(await readable(ipfs, other)).toEqual([false])
+    await watch.check()
+    await becomes({ copy: { state: 'damaged' } })
+    await store(ipfs, other)
+    await becomes({ status: 'pinned' })
+  })
+})

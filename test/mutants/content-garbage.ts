@@ -1,0 +1,83 @@
+/** Mutants of which blocks an IPFS node deletes, and of which blocks count as stored. */
+import type { Mutant } from './mutant.ts'
+
+const node = 'packages/ipfs-node/src'
+const connector = 'packages/kubo-rpc/src'
+const builtIn = 'packages/kubo-rpc/test/conformance/built-in.test.ts'
+const kubo = 'packages/kubo-rpc/test/conformance/kubo.test.ts'
+const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
+
+export const garbageMutants: readonly Mutant[] = [
+  {
+    id: 'content-gc-deletes-shared-blocks',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: 'WHERE id = ? AND ${IS_UNREFERENCED}`, id)',
+    replace: 'WHERE id = ?`, id)',
+    harm: 'The removal of one version deletes the files that other versions have too.',
+    test: { file: builtIn, name: 'keeps shared blocks' },
+  },
+  {
+    id: 'content-gc-deletes-a-direct-pin',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: '!isPinned && index.delete(row)',
+    replace: 'index.delete(row)',
+    harm: 'The block of a direct pin is deleted.',
+    test: { file: builtIn, name: 'first block of a direct pin' },
+  },
+  {
+    id: 'content-gc-deletes-a-running-upload',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: ' || store.isHeld(row)',
+    replace: '',
+    harm: 'The first blocks of an upload are deleted before its root arrives.',
+    test: { file: builtIn, name: 'during their upload' },
+  },
+  {
+    id: 'content-gc-before-the-pins-are-back',
+    file: `${node}/pins/garbage-collector.ts`,
+    find: '#isAllowed = false',
+    replace: '#isAllowed = true',
+    harm: 'A node with a rebuilt index deletes all content.',
+    test: { file: builtIn, name: 'lost pins' },
+  },
+  {
+    id: 'content-gc-trusts-a-damaged-index',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: '  await checkReferences(store, signal)\n',
+    replace: '',
+    harm: 'One flipped bit in the index turns a pinned DAG into garbage.',
+    test: faults,
+  },
+  {
+    id: 'content-gc-moves-a-wrong-read',
+    file: `${node}/blockstore/block-disk.ts`,
+    find: 'if (damaged.length > 0) return false',
+    replace: '',
+    harm: 'A compaction replaces a sound block with the result of one wrong read.',
+    test: faults,
+  },
+  {
+    id: 'content-store-pins-before-the-sync',
+    file: `${node}/pins/pins.ts`,
+    find: 'await store.sync()\n        signal.throwIfAborted()',
+    replace: 'signal.throwIfAborted()',
+    harm: 'A copy counts although its blocks are not safely on disk.',
+    test: faults,
+  },
+  {
+    id: 'content-store-does-not-check-a-read',
+    file: `${node}/blockstore/block-store.ts`,
+    find: 'return isBlockOf(cid, bytes) ? bytes : undefined',
+    replace: 'return bytes',
+    harm: 'A damaged copy on the built-in node counts as verified.',
+    test: { file: builtIn, name: 'verify() finds' },
+  },
+  {
+    id: 'content-store-trusts-kubo',
+    file: `${connector}/kubo-blocks.ts`,
+    find: "isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'",
+    replace: 'bytes',
+    harm: 'A damaged copy on a Kubo counts as verified.',
+    test: { file: kubo, name: 'verify() finds' },
+  },
+]

@@ -1,0 +1,93 @@
+/** Mutants of how a peer compares its IPFS node with the pinset, and of whose pins it removes. */
+import type { Mutant } from './mutant.ts'
+
+const cluster = 'packages/cluster/src'
+const node = 'packages/ipfs-node/src'
+const connector = 'packages/kubo-rpc/src'
+const builtIn = 'packages/kubo-rpc/test/conformance/built-in.test.ts'
+const kubo = 'packages/kubo-rpc/test/conformance/kubo.test.ts'
+const tracker = { file: 'packages/cluster/test/pin-tracker.test.ts' }
+const reconciliation = { file: 'packages/cluster/test/reconciliation.test.ts' }
+
+export const reconciliationMutants: readonly Mutant[] = [
+  {
+    id: 'content-reconcile-unpins-with-an-old-pinset',
+    file: `${cluster}/tracker/pin-tracker.ts`,
+    find: 'mayUnpin: this.#hasCaughtUp',
+    replace: 'mayUnpin: true',
+    harm: 'A peer that catches up unpins content that a later entry pins again.',
+    test: tracker,
+  },
+  {
+    id: 'content-reconcile-ignores-a-snapshot',
+    file: `${cluster}/tracker/pin-tracker.ts`,
+    find: 'this.#reconciler.missed(jobs.writtenRevision, revision)',
+    replace: '',
+    harm: 'The pins of a snapshot show `pinned`, and nobody fetches them.',
+    test: tracker,
+  },
+  {
+    id: 'content-reconcile-restores-no-pins',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'await this.#ipfs.restorePins(unpinned, options)',
+    replace: '',
+    harm: 'After the node has lost its pins, garbage collection deletes the stored copies.',
+    test: reconciliation,
+  },
+  {
+    id: 'content-reconcile-allows-collection-with-an-old-pinset',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'if (!isCurrent || this.isBehind) return found',
+    replace: 'if (this.isBehind) return found',
+    harm: 'A peer with an empty pinset lets its node delete all content.',
+    test: reconciliation,
+  },
+  {
+    id: 'content-reconcile-misses-a-restart-of-the-node',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'instance !== this.#node?.instance ||',
+    replace: 'this.#node === null ||',
+    harm: 'The node loses its pins between two health checks, and they still show `pinned`.',
+    test: reconciliation,
+  },
+  {
+    id: 'content-reconcile-ignores-damage',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'if (damagedPins.length === 0 || this.#stopped.signal.aborted) return',
+    replace: 'return',
+    harm: 'A copy with known damage shows `pinned`, and nobody repairs it.',
+    test: reconciliation,
+  },
+  {
+    id: 'content-reconcile-counts-for-the-next-instance',
+    file: `${node}/rpc/commands/cluster-commands.ts`,
+    find: 'if (named !== instance)',
+    replace: 'if (false)',
+    harm: 'A node that has lost its pins during the comparison collects garbage.',
+    test: { file: builtIn, name: 'lost pins' },
+  },
+  {
+    id: 'content-reconcile-drops-a-damaged-copy',
+    file: `${node}/pins/pins.ts`,
+    find: ' || (wasComplete === true && store.size(cid) !== undefined)',
+    replace: '',
+    harm: 'A copy with one damaged block does not get its pin back, and its sound blocks are deleted.',
+    test: { file: builtIn, name: 'lost pins' },
+  },
+  {
+    id: 'content-reconcile-removes-foreign-pins',
+    file: `${node}/rpc/commands/cluster-commands.ts`,
+    find: ' && `${pin.name}/`.startsWith(`${Owner}/`)',
+    replace: '',
+    harm: 'A peer removes the pins of other users from the built-in node.',
+    test: { file: builtIn, name: 'pins' },
+  },
+  {
+    id: 'content-reconcile-removes-foreign-pins-of-kubo',
+    file: `${connector}/kubo-pins.ts`,
+    find: "options.isAdopted === true && present.name === ''",
+    replace: "present.name === ''",
+    harm: 'A peer removes the unnamed pins of the owner of a Kubo.',
+    test: { file: kubo, name: "does not change a user's pin" },
+  },
+]
