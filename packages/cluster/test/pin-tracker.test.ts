@@ -100,6 +100,11 @@ describe('PinTracker', () => {
       consensus.remove(removed.cid)
       consensus.put(missing)
       await eventually(() => expect(ipfs.pinned.size).toBe(3))
+      // Each of these jobs gives a removal another turn.
+      for (const name of ['one', 'two', 'three']) {
+        consensus.put({ ...missing, name })
+        await becomes(missing, 'pinned')
+      }
       expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
 
       consensus.put(old)
