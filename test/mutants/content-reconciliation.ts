@@ -37,8 +37,8 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-allows-collection-with-an-old-pinset',
     file: `${cluster}/tracker/reconciler.ts`,
-    find: 'if (!isCurrent || this.isBehind) return found',
-    replace: 'if (this.isBehind) return found',
+    find: '!isCurrent || ',
+    replace: '',
     harm: 'A peer with an empty pinset lets its node delete all content.',
     test: reconciliation,
   },

@@ -6,6 +6,7 @@ import { garbageMutants } from './content-garbage.ts'
 import { privacyMutants } from './content-privacy.ts'
 import { reconciliationMutants } from './content-reconciliation.ts'
 import { releaseMutants } from './content-release.ts'
+import { uncertaintyMutants } from './content-uncertainty.ts'
 import type { Mutant } from './mutant.ts'
 import { pinMutants } from './pins.ts'
 import { raftElectionMutants } from './raft-elections.ts'
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...userMutants,
   ...releaseMutants,
   ...reconciliationMutants,
+  ...uncertaintyMutants,
   ...garbageMutants,
   ...privacyMutants,
 ]

@@ -67,9 +67,14 @@ describe('PinTracker: reconciliation', () => {
     await becomes({ copy: { state: 'damaged' } })
   })
 
-  it('lets the node collect no garbage while the pinset may lack pins', async () => {
+  it.each([
+    ['the pinset may lack pins', false],
+    ['an entry of the log cannot be read', true],
+  ])('lets the node collect no garbage while %s', async (_, isUnreadable) => {
     const caughtUp = Promise.withResolvers<void>()
-    consensus.caughtUp = caughtUp.promise
+    let isKnown = false
+    if (isUnreadable) consensus.unapplied = async () => ({ pins: () => (isKnown ? [] : null), mayChange: () => true })
+    else consensus.caughtUp = caughtUp.promise
     await node.losePins()
     await watch.check()
     await tracker.start()
@@ -77,7 +82,9 @@ describe('PinTracker: reconciliation', () => {
       await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
       await expect(tracker.reconciled(AbortSignal.timeout(300))).rejects.toThrow('aborted')
       await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
-      consensus.put(pin)
+      consensus.putSilently(pin)
+      isKnown = true
+      consensus.emit('snapshot:install', { revision: 1 })
     } finally {
       caughtUp.resolve()
     }

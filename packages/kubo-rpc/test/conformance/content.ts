@@ -110,7 +110,7 @@ export function describeContent(kind: NodeKind): void {
       expect(hello?.cid.toString()).toBe('QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN')
     })
 
-    it.each<[AddOptions, string]>([
+    it.each<[IpfsAddOptions, string]>([
       [{ layout: 'trickle', chunker: 'size-10000' }, 'QmdXUcRLDDuDzQRp9V4aJCP4sBuRmrBekq2A7AbUFJMebf'],
       [{ layout: 'trickle', chunker: 'size-10000', rawLeaves: true }, 'QmefhBhjWQGK2JNZKzYLAfEnoqUe5G86RZ2ru9q2ozaG4n'],
       [{ chunker: 'rabin-16384-65536-131072' }, 'QmbwtZs64iS535Qb3w89mnB3rySRMkGix6FfDPWASjmocq'],
@@ -127,7 +127,7 @@ export function describeContent(kind: NodeKind): void {
       expect((await add(entries, options)).at(-1)?.cid.toString()).toBe(cid)
     })
 
-    it.each<[AddOptions, string]>([
+    it.each<[IpfsAddOptions, string]>([
       [{ preserveMode: true }, 'QmPpcP35SakLTmRKEyy61fk4ierUy38eqASNy8XAW6FvRR'],
       [{ cidVersion: 1 }, 'bafybeie5vw5vropheyltzl4o2gyhtpqrwq3eli2s4z5w2igjqa3skj6i7a'],
       [{ preserveMode: true, layout: 'trickle' }, 'QmVRF9NsuRpzXMNM97bvoT4B3Avdu7zfDLuYTfVzzy4Zxr'],

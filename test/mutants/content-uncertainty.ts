@@ -1,0 +1,68 @@
+/** Mutants of what a peer keeps and hides while it is not sure: after a power cut, and during an upload. */
+import type { Mutant } from './mutant.ts'
+
+const cluster = 'packages/cluster/src'
+const connector = 'packages/kubo-rpc/src'
+const peer = 'packages/peer/src'
+const builtIn = 'packages/kubo-rpc/test/conformance/built-in.test.ts'
+const wanted = 'test/end-to-end/wanted-content.test.ts'
+const uploads = { file: 'packages/cluster/test/uploads.test.ts' }
+
+export const uncertaintyMutants: readonly Mutant[] = [
+  {
+    id: 'content-power-cut-ignores-the-log',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: '!isUrgent || (await this.#restoreUnapplied())',
+    replace: 'true',
+    harm: 'A peer that starts alone deletes the acknowledged files that only its log names.',
+    test: { file: wanted, name: 'keeps the files of its log' },
+  },
+  {
+    id: 'content-power-cut-ignores-an-unreadable-entry',
+    file: `${cluster}/tracker/reconciler.ts`,
+    find: 'return all !== null',
+    replace: 'return true',
+    harm: 'A peer deletes the content of entries that it cannot read.',
+    test: { file: 'packages/cluster/test/reconciliation.test.ts' },
+  },
+  {
+    id: 'content-power-cut-serves-a-private-site',
+    file: `${cluster}/domains/cluster-domains.ts`,
+    find: 'if (mayBeTakenDown)',
+    replace: 'if (false)',
+    harm: 'A peer that starts alone serves a site that was made private.',
+    test: { file: wanted, name: 'accepts no token' },
+  },
+  {
+    id: 'content-power-cut-accepts-a-removed-user',
+    file: `${peer}/auth/users.ts`,
+    find: ' && !mayBeRemoved',
+    replace: '',
+    harm: 'A peer that starts alone gives content to a removed user.',
+    test: { file: wanted, name: 'accepts no token' },
+  },
+  {
+    id: 'content-upload-ends-before-its-job',
+    file: `${cluster}/tracker/uploads.ts`,
+    find: 'roots.length > 0;',
+    replace: 'false;',
+    harm: 'Garbage collection deletes an acknowledged upload whose pin job still waits.',
+    test: uploads,
+  },
+  {
+    id: 'content-upload-ends-with-an-unknown-outcome',
+    file: `${cluster}/tracker/uploads.ts`,
+    find: 'if (!isOutcomeKnown) {',
+    replace: 'if (false) {',
+    harm: 'A pin is committed after its uploaded content was deleted.',
+    test: uploads,
+  },
+  {
+    id: 'content-upload-looks-abandoned',
+    file: `${connector}/kubo-connector.ts`,
+    find: 'if (!(pin.isUpload && this.#uploads.isInUse(pin.cid))) yield pin',
+    replace: 'yield pin',
+    harm: 'The comparison with the pinset removes the temporary pin of a running upload.',
+    test: { file: builtIn, name: 'keeps an upload while' },
+  },
+]
