@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { expectAllHold, streamOfPins } from '../end-to-end/acknowledged-pins.ts'
-import { pinset, type TestPeer, until } from '../end-to-end/harness.ts'
+import { cidOf, pinset, type TestPeer, until } from '../end-to-end/harness.ts'
 import { canMakeMachines, MachineCluster } from './machines.ts'
 
 /** Runs a command exactly as it is in the README. */
@@ -121,6 +121,49 @@ describe.skipIf(!canMakeMachines())('three machines', () => {
     )
     expect(said).toContain(`no answer from /ip4/${cluster.addressOf(off)}/tcp/9096: is that machine on`)
     expect(await run(observer, 'pinset cluster status')).toMatch(new RegExp(`> ${off.name} .* UNREACHABLE`))
+  })
+
+  it('answer reads without waiting for a machine that is off, and ask it again when it is back', async () => {
+    const asking = await cluster.leader()
+    const off = await cluster.follower()
+    const { peerId } = off.runFile
+    const { api, pinningService } = asking.runFile
+    writeFileSync(join(cluster.directoryOf(asking.name), 'note.txt'), 'A note')
+    const { cid } = JSON.parse(await asking.must('add', 'note.txt', '--wait', '--json')) as { cid: string }
+    const read = async (url: string, method = 'GET'): Promise<string> => {
+      const response = await asking.host.fetch(url, { method })
+      expect(response.ok, url).toBe(true)
+      return await response.text()
+    }
+    const urls = ['/pins', `/pins/${cid}`, '/peers', '/health/graph', '/monitor/metrics/ping'].map((path) => api + path)
+    const readAll = (): Promise<string[]> => Promise.all([...urls, `${pinningService}/pins`].map((url) => read(url)))
+
+    cluster.isolate(off)
+    const gone = new RegExp(`${off.name} cannot be reached`, 'u')
+    await until('the connection is closed', async () => /no answer from/u.test(await read(`${api}/peers`)))
+    // Waiting for the machine would take 5 s for each call. A busy computer may delay some rounds, but not all of them.
+    await until('a round of reads is quick', async () => {
+      const startMs = performance.now()
+      for (let round = 0; round < 3; round += 1) expect((await readAll())[1]).toMatch(gone)
+      expect(await read(`${api}/ipfs/gc`, 'POST')).toMatch(gone)
+      return performance.now() - startMs < 4000
+    })
+    expect((await asking.statuses(cid))[peerId]).toBe('cluster_error')
+    expect(await read(`${pinningService}/pins?cid=${cid}`)).toContain('"status":"pinned"')
+
+    // The machine may have the only copy of a private pin. So an unknown CID may be a part of it.
+    const only = `replication=1&user-allocations=${peerId}&visibility=private`
+    cluster.heal()
+    await until('the machine has a status again', async () => (await asking.statuses(cid))[peerId] === 'pinned')
+    await until('the machine gets a pin', async () => {
+      const pin = JSON.parse(await read(`${api}/pins/${cid}?name=note.txt&${only}`, 'POST')) as {
+        allocations: string[]
+      }
+      return pin.allocations.join() === peerId
+    })
+    cluster.isolate(off)
+    await until('the machine is gone again', async () => gone.test(await read(`${api}/pins/${cid}`)))
+    expect(await read(`${api}/pins/${cidOf('unknown')}`, 'POST')).toContain('"visibility":"private"')
   })
 
   type Stream = ReturnType<typeof streamOfPins>

@@ -232,6 +232,7 @@ describe('Pinning Service API: lists', () => {
       cluster.statuses.set(await cidText(status), [status])
     }
     cluster.peersDown = PEERS.slice(1)
+    cluster.fetching.push(3, 3, 3, 3, 3)
     expect(names(await list())).toEqual(['pinned'])
     expect(names(await list({ status: 'queued' }))).toEqual(['pin_queued'])
     expect(names(await list({ status: 'queued,pinning' }))).toEqual(['pinning', 'pin_queued'])
@@ -240,6 +241,22 @@ describe('Pinning Service API: lists', () => {
       results: [{ status: 'failed', info: { status_details: 'pinned on 0 of 3 peers; p0: no space left' } }],
     })
     expect(await list({ status: 'queued,pinning,pinned,failed', limit: '1' })).toMatchObject({ count: 4 })
+  })
+
+  it('do not show a request as pinned if only a peer that does not respond has to hold it', async () => {
+    await cluster.pin({
+      ...DEFAULT_PIN_OPTIONS,
+      cid: await cidOf('a film'),
+      replicationFactorMin: 1,
+      replicationFactorMax: 1,
+    })
+    const { members } = cluster.clusterStatus()
+    cluster.clusterStatusChanges = {
+      members: members.map((each, at) => ({ ...each, allocatedPins: at === 0 ? 1 : 0 })),
+    }
+    cluster.peersDown = [PEERS[0]]
+    expect((await list()).count).toBe(0)
+    expect((await list({ status: 'queued' })).count).toBe(1)
   })
 
   it('read only the status of their own pins while many others are not complete', async () => {

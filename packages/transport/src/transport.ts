@@ -28,6 +28,7 @@ import { DEFAULT_LIMITS } from './limits.ts'
 import type { TransportLimits } from './limits.ts'
 import { ConnectionManager } from './links/connection-manager.ts'
 import type { AddressBook } from './links/direct-dialer.ts'
+import { GoneMembers } from './links/gone-members.ts'
 import { MemberLinks } from './links/member-links.ts'
 import type { ByteStream, Link, Network, Protocol, Route } from './network/network.ts'
 import { NoticeLog } from './notice-log.ts'
@@ -91,6 +92,7 @@ export class NetworkTransport implements Transport {
   readonly #context: ProtocolContext
   readonly #server: RpcServer
   readonly #calls: RpcCalls
+  readonly #gone: GoneMembers
   readonly #stopping = new AbortController()
   #raft: RaftStreams | null = null
   #snapshots: SnapshotReceiver | null = null
@@ -130,6 +132,12 @@ export class NetworkTransport implements Transport {
     }
     this.#server = new RpcServer(this.#context)
     this.#calls = new RpcCalls(this.#context, this.#server)
+    this.#gone = new GoneMembers({
+      links: this.#links,
+      // A halted peer closes its Raft stream, but still serves calls.
+      isOverdue: (peer) => this.#raft?.isReceiving(peer) === true && (this.sinceHeardMs(peer) ?? 0) > electionTimeoutMs,
+      onGone: (peer, error) => this.#calls.endQuickCalls(peer, error),
+    })
     this.tunnels = new MemberTunnels({
       transport: this,
       isMember,
@@ -164,6 +172,7 @@ export class NetworkTransport implements Transport {
     this.#raft?.start()
     this.#links.dialer.start()
     this.#context.memberLinks.start()
+    this.#gone.start(this.#stopping.signal)
   }
 
   async stop(): Promise<void> {
@@ -198,7 +207,16 @@ export class NetworkTransport implements Transport {
     request: Request,
     options: AbortOptions = {},
   ): Promise<Response> {
-    return await this.#calls.call(peer, method, request, () => this.#links.acquire(peer, 'now'), options.signal)
+    return await this.#calls.call(peer, method, request, () => this.#connect(peer), options.signal)
+  }
+
+  /** Does not wait for a member that is gone. It still dials, because the member may have returned. */
+  async #connect(peer: PeerId): Promise<Link> {
+    const connecting = this.#links.acquire(peer, 'now')
+    const error = this.#gone.errorFor(peer)
+    if (error === null) return await connecting
+    connecting.catch(() => undefined)
+    throw error
   }
 
   async callAddress<Request, Response>(

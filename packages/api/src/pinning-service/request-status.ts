@@ -5,7 +5,7 @@
  * or repaired peer fetches its copy.
  */
 import type { RequestStatus } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, IndexedRequest, PinInfo, PinStatus } from '@pinset/interface'
+import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, PinInfo, PinStatus } from '@pinset/interface'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
@@ -61,18 +61,21 @@ export async function pinsOf(
 /**
  * The status of each pin that is not complete on some peer, by CID.
  *
- * @returns null if there are too many such pins, or a peer does not respond. Then ask for the pins of the requests.
+ * @returns null if there are too many such pins, or a pin may be allocated only to peers that do not respond. Then ask for the pins of the requests.
  */
 export async function unfinishedPins(
   cluster: Cluster,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, RequestStatus> | null> {
-  if (cluster.clusterStatus().members.some(({ reachable }) => !reachable)) return null
+  const responding = new Set<PeerId>()
   let count = 0
-  for await (const { pins } of cluster.peers({ signal })) {
-    if (pins === null) return null
-    for (const status of UNFINISHED) count += pins.byStatus[status] ?? 0
+  for await (const { id, pins } of cluster.peers({ signal })) {
+    if (pins !== null) responding.add(id)
+    for (const status of UNFINISHED) count += pins?.byStatus[status] ?? 0
   }
+  const silent = cluster.clusterStatus().members.filter(({ peerId }) => !responding.has(peerId))
+  // Any other peer knows the status of a pin for all peers.
+  if (responding.size === 0 || silent.some(({ allocatedPins }) => allocatedPins !== 0)) return null
   const found = new Map<string, RequestStatus>()
   if (count > MAX_UNFINISHED) return null
   if (count > 0)

@@ -245,14 +245,14 @@ const garbage: Codec<IpfsGarbage> = createCodec(
   z.object({ blocks: count, cids: field.list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() }),
 )
 
-/** @param timeoutMs - how long the caller waits. */
+/** @param timeoutMs - how long the caller waits for a method that is not quick. */
 export function call<Request, Response>(
   name: string,
   request: Codec<Request>,
   response: Codec<Response>,
-  timeoutMs = 5_000,
+  timeoutMs?: number,
 ): RpcMethod<Request, Response> {
-  return { name, policy: 'member', request, response, timeoutMs }
+  return { name, policy: 'member', request, response, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
 }
 
 const DAY_MS = 24 * 3_600_000

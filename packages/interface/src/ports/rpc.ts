@@ -22,6 +22,8 @@ export interface RpcMethod<Request, Response> {
   readonly response: Codec<Response>
   /** How long the caller waits, unless its signal is aborted earlier. */
   readonly timeoutMs: number
+  /** The handler responds at once. So a pending call fails as soon as the member is known to be gone. */
+  readonly isQuick?: boolean
 }
 
 /** What a handler knows about its caller. */
@@ -45,7 +47,7 @@ export interface Rpc {
   /**
    * Calls a method of a peer, which may be this peer. Waits at most `method.timeoutMs`.
    *
-   * @throws {PeerUnreachableError} when there is no connection, or it ends before the response.
+   * @throws {PeerUnreachableError} when there is no connection, or it ends before the response. At once for a member that is known to be gone.
    */
   call<Request, Response>(
     peer: PeerId,

@@ -50,6 +50,10 @@ export class RaftReceiver {
     this.#admit(frames, link, signal).catch((err: unknown) => frames.abort(err as Error))
   }
 
+  hasStream(peer: PeerId): boolean {
+    return this.#inbound.has(peer)
+  }
+
   /** Close connections on which nothing has arrived for a long time. The other side sends keep-alive frames. */
   closeSilentLinks(silentMs: number): void {
     for (const [peer, inbound] of this.#inbound) {

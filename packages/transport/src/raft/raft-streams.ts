@@ -53,6 +53,11 @@ export class RaftStreams {
     this.#receiver.accept(stream, link)
   }
 
+  /** Whether the peer has an open stream to this peer. Then it sends several frames per election timeout. */
+  isReceiving(peer: PeerId): boolean {
+    return this.#receiver.hasStream(peer)
+  }
+
   linkChanged(peer: PeerId, link: Link | null): void {
     if (link === null) this.#lost(peer)
     if (this.#senders.has(peer) || (link !== null && this.#context.links.isWanted(peer)))

@@ -25,6 +25,8 @@ export class RpcCalls {
   readonly #server: RpcServer
   readonly #channels = new Map<PeerId, RpcChannel>()
   readonly #opening = new Map<Link, Promise<RpcChannel>>()
+  /** The peer of each pending call of a quick method. */
+  readonly #quickCalls = new Map<Deadline, PeerId>()
 
   constructor(context: ProtocolContext, server: RpcServer) {
     this.#context = context
@@ -47,6 +49,7 @@ export class RpcCalls {
         `the request of ${method.name} has ${body.byteLength} bytes, over the limit of ${this.#context.limits.maxBodyBytes}`,
       )
     const deadline = new Deadline(method, peer, this.#context.stopping, signal)
+    if (method.isQuick === true) this.#quickCalls.set(deadline, peer)
     try {
       const run =
         peer === this.#context.localPeer
@@ -55,7 +58,13 @@ export class RpcCalls {
       return decodeResponse(peer, method, await deadline.race(run))
     } finally {
       deadline.clear()
+      this.#quickCalls.delete(deadline)
     }
+  }
+
+  /** The peer is gone. Other calls go on until its connection is closed, because they may have started long work. */
+  endQuickCalls(peer: PeerId, error: Error): void {
+    for (const [deadline, called] of this.#quickCalls) if (called === peer) deadline.abort(error)
   }
 
   /** The peer has another connection. New calls use it; old ones end on the old connection. */
@@ -144,6 +153,10 @@ class Deadline {
 
   get signal(): AbortSignal {
     return this.#controller.signal
+  }
+
+  abort(reason: Error): void {
+    this.#controller.abort(reason)
   }
 
   async race<Value>(run: Promise<Value>): Promise<Value> {
