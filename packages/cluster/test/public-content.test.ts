@@ -103,9 +103,11 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
   const middle = store([leaf])
   const root = store([middle])
   const reads: { readonly cid: CID; readonly offline: boolean | undefined }[] = []
+  const kubo = { isFree: Promise.resolve() }
   const open: IpfsContent['open'] = async (_, { offline } = {}) => ({
     async getBlock(cid) {
       reads.push({ cid, offline })
+      await kubo.isFree
       return stored.get(cid.toString()) ?? expect.unreachable('not stored')
     },
     [Symbol.dispose]() {},
@@ -122,7 +124,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
       async (reader) => (await reader.getBlock(cid)).length > 0,
       (err: unknown) => (expect(err).toMatchObject(REFUSED), false),
     )
-  return { consensus, content, stored, store, reads, isServed, root, middle, leaf }
+  return { consensus, content, kubo, stored, store, reads, isServed, root, middle, leaf }
 }
 
 describe('PublicContent with a Kubo', () => {
@@ -181,6 +183,19 @@ describe('PublicContent with a Kubo', () => {
     await expectAfterPause(leaf)
     consensus.put({ ...PUBLIC, cid: store([store('new')]) })
     await expectAfterPause(store('new'))
+  })
+
+  it('is busy for public, private and unknown blocks alike while a slow walk runs', async () => {
+    const { consensus, content, kubo, store, isServed, leaf } = await startWithKubo()
+    const secret = store('secret')
+    consensus.put({ ...PRIVATE, cid: secret })
+    const slow = Promise.withResolvers<void>()
+    kubo.isFree = slow.promise
+    onTestFinished(() => slow.resolve())
+    for (const cid of [leaf, secret, cidOf('unknown')])
+      await expect(content.open(cid)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
+    slow.resolve()
+    await vi.waitFor(async () => expect([await isServed(leaf), await isServed(secret)]).toEqual([true, false]), 10_000)
   })
 
   it.each([{ maxBlocks: 1 }, { maxBytes: 1 }, { maxLinks: 1 }])('ends a walk at %o', async (limits) => {

@@ -41,6 +41,7 @@ export class PublicBlocks {
   #nextWalkMs = 0
   #walk: Background | undefined
   #waiting: Promise<unknown> | undefined
+  #isWalking = false
 
   constructor(components: PublicBlocksComponents, limits: Partial<WalkLimits> = {}) {
     this.#components = components
@@ -50,6 +51,11 @@ export class PublicBlocks {
   async stop(): Promise<void> {
     this.#nextWalkMs = Infinity
     await this.#walk?.stop()
+  }
+
+  /** While this is true, an unknown block may still turn out to be public. */
+  get isWalking(): boolean {
+    return this.#isWalking
   }
 
   /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
@@ -72,6 +78,7 @@ export class PublicBlocks {
   async refresh(): Promise<void> {
     if (this.#isOutdated && performance.now() >= this.#nextWalkMs) {
       this.#isOutdated = false
+      this.#isWalking = true
       this.#nextWalkMs = Infinity
       const ended = Promise.withResolvers<void>()
       this.#waiting = Promise.race([ended.promise, delay(WAIT_MS, undefined, { ref: false })])
@@ -79,6 +86,7 @@ export class PublicBlocks {
         const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
         await this.#walkPins(work, signal).catch(() => this.outdate())
         if (!signal.aborted) this.#nextWalkMs = performance.now() + pauseAfter(work)
+        this.#isWalking = false
         ended.resolve()
       })
     }

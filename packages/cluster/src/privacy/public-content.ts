@@ -14,6 +14,7 @@ import {
   NoLeaderError,
   NotFoundError,
   type OpenOptions,
+  OverloadedError,
   type Pin,
   type Startable,
 } from '@pinset/interface'
@@ -33,6 +34,12 @@ export interface PublicContentComponents {
 
 /** The public pin that allows a read. */
 type Grant = Pick<Pin, 'cid' | 'mode'>
+
+interface Search {
+  readonly grant?: Grant | undefined
+  /** A walk runs, and may still find a grant. This is the same for all CIDs. */
+  readonly isSearching?: boolean
+}
 
 const MAX_CACHED_CIDS = 10_000
 /** Strangers can ask for any number of unknown CIDs. The IPFS node must still respond to its peer. */
@@ -94,6 +101,7 @@ export class PublicContent implements Startable {
    *
    * @throws {NotFoundError} the same error for private, removed and unknown CIDs.
    * @throws {NoLeaderError} for every CID, until this peer has caught up after its start, and after its removal. A pin may have become private.
+   * @throws {OverloadedError} instead of each `NotFoundError`, while this peer searches the public pins of a Kubo.
    * @param options.isSite - also open `root` before this peer has caught up, because `Domains.resolve` has already waited for that.
    */
   async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
@@ -132,8 +140,8 @@ export class PublicContent implements Startable {
     if (cached !== undefined) return cached
 
     const own = await this.#widest(bothVersionsOf(cid), { signal })
-    const grant = own?.mode === 'recursive' ? own : ((await this.#pinAbove(cid, before, { signal })) ?? own)
-    if (grant === undefined) throw notPublic()
+    const { grant = own, isSearching } = own?.mode === 'recursive' ? {} : await this.#pinAbove(cid, before, { signal })
+    if (grant === undefined) throw isSearching ? stillSearching() : notPublic()
     if (cache.size >= MAX_CACHED_CIDS) cache.clear()
     // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
     if (grant.mode === 'recursive') cache.set(key, grant)
@@ -141,17 +149,18 @@ export class PublicContent implements Startable {
   }
 
   /** A recursive public pin that contains this CID. */
-  async #pinAbove(cid: CID, before: Grant | undefined, options: AbortOptions): Promise<Grant | undefined> {
+  async #pinAbove(cid: CID, before: Grant | undefined, options: AbortOptions): Promise<Search> {
     const { access } = this.#components
     const among = async (pins: readonly CID[]): Promise<Grant | undefined> => {
       const grant = await this.#widest(pins, options)
       return grant?.mode === 'recursive' ? grant : undefined
     }
-    if (await access.isSupported(options)) return await among(await this.#limit(() => access.publicPins(cid, options)))
+    if (await access.isSupported(options))
+      return { grant: await among(await this.#limit(() => access.publicPins(cid, options))) }
     const known = await among([...this.#blocks.pinsAbove(cid), ...(before ? [before.cid] : [])])
-    if (known !== undefined) return known
+    if (known !== undefined) return { grant: known }
     await this.#blocks.refresh()
-    return await among(this.#blocks.pinsAbove(cid))
+    return { isSearching: this.#blocks.isWalking, grant: await among(this.#blocks.pinsAbove(cid)) }
   }
 
   /** The public pin with the widest mode among these CIDs. */
@@ -162,6 +171,10 @@ export class PublicContent implements Startable {
     const pin = pins.find(({ mode }) => mode === 'recursive') ?? pins[0]
     return pin && { cid: pin.cid, mode: pin.mode }
   }
+}
+
+function stillSearching(): OverloadedError {
+  return new OverloadedError('this peer is searching its public pins; repeat the request later')
 }
 
 function notPublic(): NotFoundError {
