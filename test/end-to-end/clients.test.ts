@@ -77,6 +77,14 @@ describe('the calls of ipfs-cluster-ctl', () => {
     expect(await add('format=car', car)).toEqual({ name: 'entry', cid: cidOf('a block'), bytes: 7, size: 7 })
   })
 
+  it('get all peers as the allocations of content for all peers', async () => {
+    const body = new FormData()
+    body.append('file', new Blob(['for all']), 'for-all')
+    const added = await cluster.peer(1).fetch('/add', { method: 'POST', body })
+    const { allocations = [] } = (await added.json()) as { allocations?: string[] }
+    expect(allocations.toSorted()).toEqual(cluster.peers.map(({ runFile }) => runFile.peerId).toSorted())
+  })
+
   it('get the length of the pin queue of each peer', async () => {
     const metric = { name: 'pinqueue', valid: true, value: expect.stringMatching(/^\d+$/u) as string }
     expect(await (await cluster.peer(1).fetch('/monitor/metrics/pinqueue')).json()).toMatchObject([

@@ -120,6 +120,27 @@ describe('endpoints/status.ts', () => {
     expect((await get('/pins?local=maybe')).status).toBe(400)
   })
 
+  it('GET /pins?filter lists only the peers that match, and those that do not respond', async () => {
+    await post(`/pins/${cid}?replication=1`)
+    cluster.peersDown = [PEERS[2]]
+    const peersOf = async (query: string): Promise<string[]> =>
+      Object.keys(lines(await get(`/pins?${query}`))[0]?.['peer_map'] ?? {})
+
+    expect(await peersOf('filter=remote')).toEqual([PEERS[1], PEERS[2]])
+    expect(await peersOf('filter=remote&all-peers=true')).toEqual(PEERS)
+  })
+
+  it('GET /monitor/metrics has the ping and the tags of IPFS Cluster', async () => {
+    const firstOf = async (name: string): Promise<{ value: string }> =>
+      (JSON.parse((await get(`/monitor/metrics/${name}`)).text) as [{ value: string }])[0]
+
+    expect(json(await get('/monitor/metrics'))).toEqual(['freespace', 'pinqueue', 'ping', 'tag:group', 'tag:site'])
+    expect(JSON.parse((await firstOf('ping')).value)).toMatchObject({ peer_name: 'p0', ipfs_id: PEERS[0] })
+    expect(await firstOf('tag:group')).toMatchObject({ value: 'default', valid: true, partitionable: true })
+    expect(await firstOf('tag:site')).toMatchObject({ value: 'berlin', valid: true })
+    expect(await firstOf('tag:constructor')).toMatchObject({ valid: false })
+  })
+
   it('GET /pins?local=true asks one peer', async () => {
     await post(`/pins/${cid}`)
 

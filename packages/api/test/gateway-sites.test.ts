@@ -171,7 +171,10 @@ describe('content with a defect', () => {
   it('has no tar archive if a name would leave the folder', async () => {
     const Links = [{ Name: '..', Hash: await add({ a: 'a' }) }]
     const root = await put(DAG_PB, { Data: Uint8Array.of(8, 1), Links })
-    expect((await get(root, '?format=tar')).status).toBe(502)
+    expect(await get(root, '?format=tar')).toMatchObject({
+      status: 400,
+      text: expect.stringContaining('cannot be unpacked') as string,
+    })
   })
 })
 

@@ -180,7 +180,14 @@ function pinCalls(http: Http): PinCalls {
       return (await http.call(REST.status, request)).value
     },
     async *statusAll({ local = false, filter, cids, limit, ...options } = {}) {
-      const query = { ...filterQuery(options), local, filter, cids: cids?.map(toCid), limit }
+      const query = {
+        ...filterQuery(options),
+        local,
+        filter,
+        'all-peers': filter && true,
+        cids: cids?.map(toCid),
+        limit,
+      }
       yield* http.lines(REST.statusAll, { query, signal: options.signal })
     },
     recover: async (cid, { local = false, signal } = {}) =>

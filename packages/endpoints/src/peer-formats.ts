@@ -103,6 +103,8 @@ export interface MonitorMetric {
   readonly expireMs: number
   readonly valid: boolean
   readonly weight: number
+  /** Peers with the same value form a group. */
+  readonly partitionable: boolean
   readonly receivedMs: number
 }
 
@@ -113,22 +115,19 @@ const METRIC_FIELDS = {
   expire: nanoseconds,
   valid: z.boolean(),
   weight: integer,
+  partitionable: z.boolean(),
   received_at: nanoseconds,
 }
 const METRIC_NAMES = { expire: 'expireMs', received_at: 'receivedMs' } as const
 
 /** One metric of one peer. */
-export const MONITOR_METRIC = format<MonitorMetric>(
-  renamed(METRIC_FIELDS, METRIC_NAMES, { partitionable: false }),
-  'Metric',
-)
+export const MONITOR_METRIC = format<MonitorMetric>(renamed(METRIC_FIELDS, METRIC_NAMES), 'Metric')
 
 /** A metric that has expired, and when. */
 export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
   renamed(
     { ...METRIC_FIELDS, triggered_at: unixTime, message: optional(text) },
     { ...METRIC_NAMES, triggered_at: 'triggeredMs' },
-    { partitionable: false },
   ),
   'Alert',
 )

@@ -6,13 +6,14 @@
  *
  * @see https://specs.ipfs.tech/http-gateways/path-gateway/
  */
-import { DAG_PB, type GetBlock, RAW } from '@pinset/dag'
+import { DAG_PB, DagLimitError, type GetBlock, RAW } from '@pinset/dag'
 import { type DagReader, InvalidRequestError, type IpfsContent, NotFoundError, NotStoredError } from '@pinset/interface'
 import {
   type DirectoryNode,
   type FileNode,
   readFile,
   readNode,
+  UnixfsError,
   type UnixfsNode,
   type WalkedPath,
   walkPath,
@@ -75,7 +76,7 @@ interface Found extends Pick<WalkedPath, 'cid' | 'cids'> {
  * Responds to a GET or HEAD request. If the response is a stream, the caller must begin to read it, because its end closes the reader.
  *
  * @throws {NotFoundError} when `content` refuses the CID, or the path does not exist.
- * @throws an error with the code `ERR_IPFS` when the content is damaged or malformed, or does not arrive.
+ * @throws an error with the code `ERR_IPFS` when the content is damaged, or does not arrive.
  */
 export async function serve(
   { raw, signal }: { readonly raw: IncomingMessage; readonly signal: AbortSignal },
@@ -102,10 +103,16 @@ export async function serve(
   } catch (error) {
     if (offline && (error instanceof NotStoredError || error instanceof NotFoundError))
       return refusal(412, 'this peer does not have the content; repeat the request without only-if-cached')
-    throw error
+    throw finalError(error)
   } finally {
     reader?.[Symbol.dispose]()
   }
+}
+
+/** The blocks have matched their hashes. So the same request for malformed content fails again, and its status must say so. */
+function finalError(error: unknown): unknown {
+  const isFinal = error instanceof UnixfsError || error instanceof DagLimitError
+  return isFinal ? new InvalidRequestError(error.message, { cause: error }) : error
 }
 
 async function respond(exchange: Exchange): Promise<ApiResponse<never>> {
@@ -366,6 +373,8 @@ async function* withStart(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uin
 async function* closing(reader: DagReader, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   try {
     yield* chunks
+  } catch (error) {
+    throw finalError(error)
   } finally {
     reader[Symbol.dispose]()
   }

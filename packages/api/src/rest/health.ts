@@ -1,15 +1,22 @@
 /** Handlers for `ipfs-cluster-ctl health`. */
 import type { HEALTH, MonitorMetric } from '@pinset/endpoints'
-import { type Cluster, NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
+import { NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
 
 import type { Handlers } from '../endpoint.ts'
 
-/** How each metric is read from a peer. Null: the peer does not tell. */
-const METRICS: Readonly<Record<string, (info: PeerInfo) => number | null>> = {
-  freespace: ({ storage }) => storage?.freeBytes ?? null,
-  pinqueue: ({ pins }) => pins && (pins.byStatus.pin_queued ?? 0),
-  ping: ({ error }) => (error === '' ? 1 : null),
-}
+/** Null: the peer does not tell. */
+type Value = number | string | null
+
+/** How each metric is read from a peer. */
+const METRICS = new Map<string, (info: PeerInfo) => Value>([
+  ['freespace', ({ storage }) => storage?.freeBytes ?? null],
+  ['pinqueue', ({ pins }) => pins && (pins.byStatus.pin_queued ?? 0)],
+  ['ping', ({ name, ipfs }) => JSON.stringify({ peer_name: name, ipfs_id: ipfs?.id, ipfs_addresses: ipfs?.addresses })],
+])
+/** Each tag of a peer is a metric with this prefix. */
+const TAG = 'tag:'
+/** A peer of IPFS Cluster has this tag by default. */
+const DEFAULT_TAGS = { group: 'default' }
 /** Clients treat a metric as old after this time. */
 const VALID_MS = 30_000
 
@@ -40,31 +47,32 @@ export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
 
   bandwidth: (_call, { cluster }) => ({ kind: 'json', value: cluster.traffic() }),
 
-  monitorNames: () => ({ kind: 'json', value: Object.keys(METRICS) }),
+  async monitorNames({ signal }, { cluster }) {
+    const tags = new Set(Object.keys(DEFAULT_TAGS))
+    for await (const info of cluster.peers({ signal })) for (const tag of Object.keys(info.tags)) tags.add(tag)
+    return { kind: 'json', value: [...METRICS.keys(), ...[...tags].map((tag) => `${TAG}${tag}`)] }
+  },
 
-  async monitorMetric({ params, signal }, { cluster }) {
-    const { name } = params
-    const read = Object.hasOwn(METRICS, name) ? METRICS[name] : undefined
-    if (read === undefined) throw new NotFoundError(`the metrics are ${Object.keys(METRICS).join(', ')}`)
-    return { kind: 'json', value: await metrics(cluster, name, read, signal) }
+  async monitorMetric({ params: { name }, signal }, { cluster }) {
+    const read = name.startsWith(TAG) ? (info: PeerInfo) => tagOf(info, name.slice(TAG.length)) : METRICS.get(name)
+    if (read === undefined) throw new NotFoundError(`the metrics are ${[...METRICS.keys(), `${TAG}NAME`].join(', ')}`)
+    const value: MonitorMetric[] = []
+    for await (const info of cluster.peers({ signal }))
+      value.push(metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now()))
+    return { kind: 'json', value }
   },
 }
 
-async function metrics(
-  cluster: Cluster,
-  name: string,
-  read: (info: PeerInfo) => number | null,
-  signal: AbortSignal,
-): Promise<readonly MonitorMetric[]> {
-  const found: MonitorMetric[] = []
-  for await (const info of cluster.peers({ signal })) found.push(metricOf(name, info.id, read(info), Date.now()))
-  return found
+function tagOf({ tags }: PeerInfo, name: string): string | null {
+  return new Map(Object.entries({ ...DEFAULT_TAGS, ...tags })).get(name) ?? null
 }
 
-function metricOf(name: string, peer: PeerId, value: number | null, receivedMs: number): MonitorMetric {
+function metricOf(name: string, peer: PeerId, value: Value, receivedMs: number): MonitorMetric {
   const valid = value !== null
   const expireMs = receivedMs + (valid ? VALID_MS : 0)
+  const amount = typeof value === 'number' ? value : 0
   // As in IPFS Cluster, a higher weight is better.
-  const weight = name === 'pinqueue' ? 0 - (value ?? 0) : (value ?? 0)
-  return { name, peer, value: valid ? String(value) : '', expireMs, valid, weight, receivedMs }
+  const weight = name === 'pinqueue' ? 0 - amount : amount
+  const partitionable = name.startsWith(TAG)
+  return { name, peer, value: String(value ?? ''), expireMs, valid, weight, partitionable, receivedMs }
 }

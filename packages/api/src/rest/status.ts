@@ -18,9 +18,14 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
     const items = selectsAll(call.query)
       ? cluster.statusAll({ ...options, ...(cids.length === 0 ? {} : { cids }) })
       : statusOfSelected(cluster, call.query, options)
+    const isNarrowed = statuses !== undefined && call.query['all-peers'] !== true
     // The list is read in pages. Each page must be at least as new as this revision.
     const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query['min-revision'] ?? 0)
-    return { kind: 'lines', headers: revisionHeader({ revision }), items: first(limit, items) }
+    return {
+      kind: 'lines',
+      headers: revisionHeader({ revision }),
+      items: first(limit, isNarrowed ? onMatchingPeers(statuses, items) : items),
+    }
   },
 
   async status(call, { cluster }) {
@@ -54,6 +59,15 @@ async function* statusOfSelected(
     cids = []
   }
   if (cids.length > 0) yield* cluster.statusAll({ ...options, cids })
+}
+
+/** As in IPFS Cluster, a peer that does not respond stays, because it may have one of the statuses. */
+async function* onMatchingPeers(
+  statuses: readonly PinStatus[],
+  infos: AsyncIterable<GlobalPinInfo>,
+): AsyncGenerator<GlobalPinInfo> {
+  for await (const info of infos)
+    yield { ...info, peers: info.peers.filter(({ status }) => status === 'cluster_error' || statuses.includes(status)) }
 }
 
 async function* first<Item>(limit: number, items: AsyncIterable<Item>): AsyncGenerator<Item> {

@@ -1,6 +1,6 @@
 /** Pins the roots of an upload. Each is a new version of its name. */
 import type { AddedRoot } from '@pinset/endpoints'
-import type { Cluster, StoredRequest, VersionRequest } from '@pinset/interface'
+import type { Cluster, PeerId, Pin, StoredRequest, VersionRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
 import type { Call } from '../endpoint.ts'
@@ -23,12 +23,16 @@ export function createRootPinner(
   const options = { actor, signal, isUpload: true }
   let first: StoredRequest | undefined
   const deferred: (() => Promise<void>)[] = []
+  let members: readonly PeerId[] | undefined
+  /** A pin for all peers has no allocations, but this response of IPFS Cluster names the peers. */
+  const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
+    allocations.length > 0 ? allocations : (members ??= cluster.clusterStatus().members.map(({ peerId }) => peerId))
   const pinRoot = async (root: VersionRequest): Promise<PinnedRoot> => {
     const { cid } = root
     if (first !== undefined && first.name !== '' && first.name === root.name) {
       const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null }, options)
       const { pin, request } = pinnedOrThrow(outcome, cid)
-      return { allocations: pin.allocations, requestId: requestIdOf(request) }
+      return { allocations: peersOf(pin), requestId: requestIdOf(request) }
     }
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
@@ -36,7 +40,7 @@ export function createRootPinner(
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
     first = request
-    return { allocations: pin.allocations, requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
+    return { allocations: peersOf(pin), requestId: requestIdOf(request), version, isUnchanged: !isAdded, wasPinned }
   }
   const finish = async (): Promise<void> => {
     for (const retain of deferred.splice(0)) await retain()

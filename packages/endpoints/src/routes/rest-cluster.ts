@@ -208,7 +208,7 @@ export const HEALTH = {
   }),
   monitorMetric: get({
     path: '/monitor/metrics/:name',
-    summary: 'One metric of all peers: `ping`, `freespace` or `pinqueue`',
+    summary: 'One metric of all peers: `ping`, `freespace`, `pinqueue` or `tag:NAME`',
     scope: 'list',
     response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
   }),

@@ -210,6 +210,7 @@ export const STATUS = {
       ...READ_OPTIONS,
       ...LOCAL,
       filter: about('For `GET /pins`: only pins with one of these statuses on at least one peer', STATUS_FILTER),
+      'all-peers': about('With `filter`: also list the peers that have another status', FLAG),
       cids: about('Only these pins', values(CID_TEXT, 1000)),
       ...PIN_FILTERS,
       limit: PIN_LIMIT,
