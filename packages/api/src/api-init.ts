@@ -25,7 +25,7 @@ export const API_DEFAULTS = {
   maxRequestsPerSecond: 1000,
   /** The directory of the built web page. Null: there is no page. */
   page: null as URL | null,
-  /** Requests at the same time. More requests get the status 503. */
+  /** Requests at the same time. More requests get the status 503. `Shares` divides this limit and the next four between the callers. */
   maxConcurrentRequests: 1024,
   /** Lists of pins that are sent at the same time. Each keeps a view of the pinset and some megabytes. */
   maxConcurrentLists: 16,
@@ -35,7 +35,7 @@ export const API_DEFAULTS = {
   maxConcurrentUploads: 256,
   /** Clients that follow the cluster at the same time. They do not count as requests. */
   maxConcurrentFollowers: 1000,
-  /** At this limit, the server closes the connection that has been silent longest. */
+  /** At this limit, the server closes a silent connection. */
   maxConnections: 2048,
   /** Time to send the headers of a request. The connection is closed after at most twice this time. */
   headersMs: 15_000,

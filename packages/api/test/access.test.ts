@@ -203,6 +203,20 @@ describe('a request that takes long', () => {
     sent.destroy()
   })
 
+  it.each([
+    ['of a user', bearer('token-of-admin')],
+    ['without a token', {}],
+  ])('ends when this peer is removed, also the request %s', async (_, headers) => {
+    await using fixture = await startApi({ heartbeatMs: 5 })
+    const { cluster, url } = fixture
+    await addUsers(cluster)
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      httpRequest(`${url}/events`, { headers, agent: false }, resolve).on('error', reject).end()
+    })
+    cluster.users.isLocalOnly = true
+    expect((await response.toArray()).join('')).toContain('was removed from its cluster')
+  })
+
   it('never claims that nothing has changed when it ends with its user', async () => {
     const cluster = new FakeCluster()
     await addUsers(cluster)

@@ -16,6 +16,7 @@ export class FakeUsers implements Users {
   readonly #enter: (method: string, details: object) => Promise<void>
   readonly #nextRevision: () => number
   readonly byToken = new Map<string, User>()
+  isLocalOnly = false
 
   constructor(enter: (method: string, details: object) => Promise<void>, nextRevision: () => number) {
     this.#enter = enter

@@ -107,6 +107,8 @@ export interface AddedUser {
 /** The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as `Consensus.logUserChange`. */
 export interface Users {
   readonly count: number
+  /** This peer is out of its cluster, so its users may be old. Only the token of `LOCAL_USER` may be accepted then. */
+  readonly isLocalOnly: boolean
   /** Sorted by name. Reads only memory, as `authenticate`. */
   list(): readonly User[]
   find(name: string): User | undefined
@@ -132,9 +134,10 @@ export interface Users {
   /**
    * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the password was right before.
    *
+   * @param address - of the client. Each address gets only its share of the queue.
    * @throws {OverloadedError} when too many passwords wait for their check.
    */
-  tokenOfPassword(name: string, password: string): Promise<string | null>
+  tokenOfPassword(name: string, password: string, address?: string): Promise<string | null>
   /** The user with this token. Null if the token is wrong or has expired. */
   authenticate(token: string): User | null
   /** The user who has signed this link. Null if the signature is wrong or the token of the user is not valid any more. Does not check `expireAtMs`. */

@@ -32,6 +32,7 @@ import { join, resolve } from 'node:path'
 
 import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { ClusterInvitations } from './auth/invitations.ts'
+import { RemovalMarker } from './auth/removal-marker.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
 import { forgetBlocksAtRemovals } from './block-cache.ts'
@@ -266,7 +267,8 @@ async function startAboveConsensus(
     },
   )
   const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
-  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied())
+  const removal = new RemovalMarker({ consensus, directory, logger })
+  const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
   const clusterSecret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
   const { every, keep } = config.backups
   const backups = startBackups(
@@ -322,7 +324,7 @@ async function startAboveConsensus(
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  for (const part of [clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
+  for (const part of [removal, clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
     owned.push(() => part.stop())
     await part.start()
   }

@@ -119,17 +119,18 @@ describe('ClusterUsers', () => {
     expect(await users.tokenOfPassword('alice', 'sesame')).toBeNull()
   })
 
-  it('checks a right password once, and only a few wrong ones at a time', async () => {
+  it('checks a right password once, and only a few wrong ones of an address at a time', async () => {
     const { token } = await users.add({ name: 'alice', ...forever, password: 'sesame' })
-    const right = await Promise.all(Array.from({ length: 100 }, () => users.tokenOfPassword('alice', 'sesame')))
-    expect(new Set(right)).toEqual(new Set([token]))
-    const guesses = Promise.allSettled(
-      Array.from({ length: 100 }, (_, at) => users.tokenOfPassword('alice', `guess ${at}`)),
-    )
-    expect(await users.tokenOfPassword('alice', 'sesame')).toBe(token)
-    const results = (await guesses).map((each) => (each.status === 'fulfilled' ? each.value : (each.reason as unknown)))
-    expect(results.filter((each) => each === null)).toHaveLength(3)
-    expect(results.filter((each) => each instanceof OverloadedError)).toHaveLength(97)
+    const [guesser, other] = ['192.0.2.1', '192.0.2.2']
+    const guess = (at: number): Promise<unknown> =>
+      users.tokenOfPassword('alice', `guess ${at}`, guesser).catch((error: unknown) => error)
+    const guesses = Array.from({ length: 100 }, (_, at) => guess(at))
+    const right = Array.from({ length: 100 }, () => users.tokenOfPassword('alice', 'sesame', other))
+    expect(await users.tokenOfPassword('alice', 'sesame', guesser)).toBe(token)
+    expect(new Set(await Promise.all(right))).toEqual(new Set([token]))
+    const results = await Promise.all(guesses)
+    expect(results.filter((each) => each === null)).toHaveLength(8)
+    expect(results.filter((each) => each instanceof OverloadedError)).toHaveLength(92)
   })
 
   it('refuses names that clients could not send or terminals not show, times in the past, and wrong quotas', async () => {

@@ -20,7 +20,7 @@ export interface TransportLimits {
   readonly snapshotStepMs: number
   /** Pending calls to one peer. */
   readonly rpcOutboundCalls: number
-  /** Requests of one peer that are served at the same time. */
+  /** Requests of one peer that are served at the same time. More than one user of that peer's API can cause. */
   readonly rpcInboundCalls: number
   /** Bytes of requests or responses that wait for one peer. */
   readonly rpcOutboxBytes: number
@@ -70,7 +70,7 @@ export const DEFAULT_LIMITS: TransportLimits = Object.freeze({
   snapshotStallMs: 30_000,
   snapshotStepMs: 600_000,
   rpcOutboundCalls: 1024,
-  rpcInboundCalls: 256,
+  rpcInboundCalls: 1024,
   rpcOutboxBytes: 32 * 1024 * 1024,
   handshakeMs: 10_000,
   dialTimeoutMs: 10_000,

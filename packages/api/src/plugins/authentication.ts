@@ -5,11 +5,14 @@
  * send a wrong one, it is ignored, because clients of the Pinning Service API always send one.
  *
  * A link has a signature in its path instead. It must always be right.
+ *
+ * A removed peer does not learn which users were removed later. So it accepts only its local token.
  */
 import { parseSignature } from '@pinset/endpoints'
 import {
   type Cluster,
   CommitOutcomeUnknownError,
+  LOCAL_USER,
   messageOf,
   type Permission,
   type SignedLink,
@@ -24,6 +27,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
+import { clientAddress, linkCaller, strangerCaller, userCaller } from '../limits/callers.ts'
 import { isLoopback } from '../server/loopback.ts'
 import { isFromThisMachine } from './fetch-metadata.ts'
 
@@ -46,7 +50,7 @@ type Recheck = () => unknown
 const SIGNED_PATH = /^\/signed\/([^/]*?)(?:\.(\d{1,3}))?(\/.*)$/u
 
 /**
- * Sets `request.user`, or refuses the request with the status 401, 403 or 429.
+ * Sets `request.user` and `request.caller`, or refuses the request with the status 401, 403 or 429.
  *
  * A request that may take any time is checked again every `heartbeatMs`, so it ends when its user is removed.
  */
@@ -62,7 +66,9 @@ export const authentication = fastifyPlugin<Options>(async (app, given) => {
   app.addHook('onRequest', async (request, reply) => {
     const { scope = 'read', deadline = 'default' } = request.route ?? {}
     if (scope === 'open') {
-      request.isAnonymous = mustLogIn(request, options) && findUser(credentialsOf(request.headers), options) === null
+      const user = findUser(credentialsOf(request.headers), options)
+      request.isAnonymous = isShutOut(user, options) || (user === null && mustLogIn(request, options))
+      request.caller = request.isAnonymous ? strangerCaller(request.raw) : userCaller(user)
       return
     }
     const recheck = await (scope === 'link' ? admitLink(request, options) : admitToken(request, scope, options))
@@ -76,18 +82,24 @@ function mustLogIn({ raw }: FastifyRequest, { requireLogin, hostNames }: Options
   return requireLogin || !isFromThisMachine(raw, hostNames)
 }
 
+function isShutOut(user: User | null, { cluster }: Options): boolean {
+  return cluster.users.isLocalOnly && user?.name !== LOCAL_USER
+}
+
 async function admitToken(request: FastifyRequest, scope: Permission, options: Options): Promise<Recheck> {
   const needsToken = mustLogIn(request, options)
   const given = await withToken(request, needsToken, options)
   // Some clients must send a made-up secret. But the token of a removed user must not become that of an administrator.
   const needsUser = needsToken || given?.token.startsWith('pinset_') === true
   const check = (user: User | null): void => {
+    if (isShutOut(user, options)) throw new UnauthorizedError(REMOVED)
     if (user !== null) checkScope(user, scope)
     else if (needsUser) throw new UnauthorizedError(given === null ? howToLogIn(options) : WRONG_TOKEN)
   }
   request.user = findUser(given, options)
   request.token = given?.token ?? ''
-  if (request.user !== null) await request.server.limitUser(request)
+  request.caller = userCaller(request.user)
+  if (request.user !== null) await request.server.limitCaller(request)
   else if (needsToken && given !== null) await request.server.limitWrongTokens(request)
   check(request.user)
   return () => check(findUser(given, options))
@@ -99,7 +111,7 @@ async function withToken(request: FastifyRequest, needsToken: boolean, options: 
   if (given === null || given.name === null || findUser(given, options) !== null) return given
   // People choose passwords that can be guessed. So an address that has guessed too often gets no more checks.
   if (needsToken) await request.server.limitWrongTokens(request, { increment: false })
-  const token = await options.cluster.users.tokenOfPassword(given.name, given.token)
+  const token = await options.cluster.users.tokenOfPassword(given.name, given.token, clientAddress(request.raw))
   return token === null ? given : { ...given, token }
 }
 
@@ -109,9 +121,11 @@ async function admitLink(request: FastifyRequest, { cluster }: Options): Promise
   await request.server.limitWrongTokens(request)
   const signer = cluster.users.signerOf(link)
   if (signer !== null) await request.server.limitWrongTokens(request, { refund: true })
-  request.user = checkLink(link, signer)
-  await request.server.limitUser(request)
-  return () => checkLink(link, cluster.users.signerOf(link))
+  const user = checkLink(link, signer, cluster)
+  request.user = { ...user, name: `links of ${user.name}` }
+  request.caller = linkCaller(request.raw, user)
+  await request.server.limitCaller(request)
+  return () => checkLink(link, cluster.users.signerOf(link), cluster)
 }
 
 function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Recheck): void {
@@ -123,15 +137,16 @@ function abortIfRefused({ route, abortController }: FastifyRequest, recheck: Rec
   }
 }
 
-function checkLink({ expireAtMs }: SignedLink, signer: User | null): User {
+function checkLink({ expireAtMs }: SignedLink, signer: User | null, { users }: Cluster): User {
+  if (users.isLocalOnly)
+    throw new ForbiddenError('this peer was removed from its cluster; ask for a link to another peer')
   if (signer === null)
     throw new ForbiddenError(
       'this link is not complete, or the user who made it has no valid token any more; ask for a new link',
     )
   if (expireAtMs <= Date.now())
     throw new ForbiddenError(`this link was valid until ${new Date(expireAtMs).toUTCString()}; ask for a new link`)
-  // The visitors of a link must not use up the limits of the user who made it.
-  return { ...signer, name: `links of ${signer.name}` }
+  return signer
 }
 
 function checkScope(user: User, needed: Permission): void {
@@ -151,6 +166,8 @@ function findUser(given: Credentials | null, { cluster }: Options): User | null 
   return given.name === null || given.name === user?.name ? user : null
 }
 
+const REMOVED =
+  'this peer was removed from its cluster, so it accepts only the token in its data directory. Use another peer, or run `pinset` on its machine without --api'
 const WRONG_TOKEN =
   'this token or password is not valid: it is wrong or has expired, or its user was removed. An administrator can create a new one with `pinset users add`'
 

@@ -1,45 +1,38 @@
-import { OverloadedError, type User } from '@pinset/interface'
+import { OverloadedError } from '@pinset/interface'
+import type { FastifyReply } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
+import { Shares } from '../limits/shares.ts'
 
-/**
- * Limits the requests that run at the same time, and each kind of stream. More requests get the status 503.
- *
- * One user gets at most half of the streams of a kind. Endpoints that need no login, such as `/health`, also respond while the peer is busy.
- */
+/** Their responses are small and come soon, and a load balancer must get them while the peer is busy. */
+const PROBES = new Set(['/health', '/ready'])
+
+/** Limits the requests that run at the same time, and each kind of stream. A request above the share of `request.caller` gets the status 503. */
 export const concurrencyLimits = fastifyPlugin<ApiSettings>(async (app, settings) => {
-  let requests = 0
-  app.addHook('preHandler', ({ route }, reply, done) => {
-    if (requests >= settings.maxConcurrentRequests && route?.scope !== 'open')
-      throw new OverloadedError(`this peer is busy with ${requests} requests; repeat the request later`)
-    if (route?.stream !== 'event-stream') {
-      requests += 1
-      reply.onClose(() => (requests -= 1))
-    }
-    done()
-  })
-
-  /** `users` has the user of each running stream. Null: not known. */
-  const semaphore = (max: number): { max: number; users: (User | null)[] } => ({ max, users: [] })
-  const streams = {
-    list: semaphore(settings.maxConcurrentLists),
-    file: semaphore(settings.maxConcurrentFiles),
-    upload: semaphore(settings.maxConcurrentUploads),
-    'event-stream': semaphore(settings.maxConcurrentFollowers),
+  const takeRequest = createLimit(settings.maxConcurrentRequests, 'busy with', 'requests')
+  const takeStream = {
+    list: createLimit(settings.maxConcurrentLists, 'already sending', 'lists'),
+    file: createLimit(settings.maxConcurrentFiles, 'already sending', 'files'),
+    upload: createLimit(settings.maxConcurrentUploads, 'already receiving', 'uploads'),
+    'event-stream': createLimit(settings.maxConcurrentFollowers, 'already sending', 'event-streams'),
   }
-  app.addHook('preHandler', ({ route, user }, reply, done) => {
-    const kind = route?.stream
-    if (kind === undefined) return done()
-    const { max, users } = streams[kind]
-    const own = user === null ? 0 : users.filter((each) => each?.name === user.name).length
-    if (users.length >= max || own >= max / 2) {
-      const serves = kind === 'upload' ? 'receiving' : 'sending'
-      const whose = users.length >= max ? `${users.length} ${kind}s` : `${own} ${kind}s of ${user?.name}`
-      throw new OverloadedError(`this peer is already ${serves} ${whose}; repeat the request later`)
-    }
-    users.push(user)
-    reply.onClose(() => users.splice(users.indexOf(user), 1))
+  app.addHook('preHandler', ({ route }, reply, done) => {
+    const isProbe = route?.scope === 'open' && PROBES.has(route.path)
+    if (!isProbe && route?.stream !== 'event-stream') takeRequest(reply)
+    if (route?.stream !== undefined) takeStream[route.stream](reply)
     done()
   })
 })
+
+/** The result takes a slot until the response has ended. It throws `OverloadedError`. */
+function createLimit(max: number, state: string, things: string): (reply: FastifyReply) => void {
+  const shares = new Shares(max)
+  return (reply) => {
+    const { caller } = reply.request
+    if (!shares.allows(caller))
+      throw new OverloadedError(`this peer is ${state} ${shares.describe(caller, things)}; repeat the request later`)
+    shares.take(caller)
+    reply.onClose(() => shares.release(caller))
+  }
+}

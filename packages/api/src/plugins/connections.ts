@@ -2,7 +2,7 @@
  * Closes connections that keep the server waiting, so that silent clients cannot block the API.
  *
  * - A client has limited time to send headers (`headersTimeout` of Node.js). See also `deadlines.ts` and `slow-readers.ts`.
- * - The number of connections is limited. At the limit, the server closes the connection that has been silent longest, and accepts the new one.
+ * - The number of connections is limited. At the limit, the server accepts the new one, and closes a silent connection of the address that has the most.
  * - A connection may have only a few unfinished requests. Browsers and proxies have one.
  */
 import type { FastifyReply } from 'fastify'
@@ -13,6 +13,7 @@ import type { Duplex } from 'node:stream'
 import { Server as TlsServer } from 'node:tls'
 
 import type { ApiSettings } from '../api-init.ts'
+import { networkOf } from '../limits/callers.ts'
 
 /** Limit of the request line and all headers of a request. */
 export const MAX_HEADER_BYTES = 16_384
@@ -21,20 +22,19 @@ const MAX_PIPELINED_REQUESTS = 8
 /** Keeps at most `maxConnections` open, and responds to bytes that are not a request. */
 export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnections, lingerMs }) => {
   const open = new Map<string, Socket>()
-  /** Connections that wait for their client, the longest wait first. */
-  const waiting = new Set<Socket>()
+  const waiting = new WaitingConnections()
   app.server.on('connection', (socket: Socket) => {
     const id = connectionId(socket)
     open.set(id, socket)
-    waiting.add(socket)
+    waiting.opened(socket)
     socket.once('close', () => {
       if (open.get(id) === socket) open.delete(id)
-      waiting.delete(socket)
+      waiting.closed(socket)
     })
     if (open.size <= maxConnections) return
-    const [longest = socket] = waiting
-    waiting.delete(longest)
-    longest.destroy()
+    const spare = waiting.spare() ?? socket
+    waiting.delete(spare)
+    spare.destroy()
   })
   limitPipelining(app.server)
   closeQueuedResponses(app.server)
@@ -59,6 +59,50 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
     else socket.destroy()
   })
 })
+
+/** The connections that wait for their client. */
+class WaitingConnections {
+  readonly #clients = new Map<string, Client>()
+  readonly #clientOf = new WeakMap<Socket, Client>()
+
+  opened(socket: Socket): void {
+    const address = networkOf(socket.remoteAddress)
+    const client = this.#clients.get(address) ?? { address, open: 0, waiting: new Set() }
+    client.open += 1
+    this.#clients.set(address, client)
+    this.#clientOf.set(socket, client)
+    this.add(socket)
+  }
+
+  closed(socket: Socket): void {
+    const client = this.#clientOf.get(socket)
+    this.delete(socket)
+    if (client !== undefined && (client.open -= 1) === 0) this.#clients.delete(client.address)
+  }
+
+  add(socket: Socket): void {
+    this.#clientOf.get(socket)?.waiting.add(socket)
+  }
+
+  delete(socket: Socket): void {
+    this.#clientOf.get(socket)?.waiting.delete(socket)
+  }
+
+  /** The connection to close at the limit: the longest wait of the address with the most waiting connections. */
+  spare(): Socket | undefined {
+    let most = new Set<Socket>()
+    for (const { waiting } of this.#clients.values()) if (waiting.size > most.size) most = waiting
+    const [longest] = most
+    return longest
+  }
+}
+
+interface Client {
+  readonly address: string
+  open: number
+  /** The longest wait first. */
+  readonly waiting: Set<Socket>
+}
 
 /** Reads and drops the rest of a refused request for `lingerMs`. If the connection closed at once, the client would not get the response. */
 export function discardRest(reply: FastifyReply, lingerMs: number): void {

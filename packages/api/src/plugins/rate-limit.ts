@@ -1,10 +1,11 @@
-/** Limits the requests of each user and the wrong tokens of each address, in windows of ten seconds. `authentication` decides what counts. */
+/** Limits the requests of each caller and the wrong tokens of each address, in windows of ten seconds. `authentication` decides what counts. */
 import fastifyRateLimit from '@fastify/rate-limit'
 import type { FastifyRequest } from 'fastify'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
 import { TooManyRequestsError } from '../failure.ts'
+import { clientAddress } from '../limits/callers.ts'
 
 /** Counts a request, or takes it back with `refund`. With `increment: false`, only checks the limit. @throws {TooManyRequestsError} */
 type Limit = (
@@ -14,9 +15,9 @@ type Limit = (
 
 declare module 'fastify' {
   interface FastifyInstance {
-    /** Counts for `request.user`. */
-    limitUser: Limit
-    /** Counts for the address of the client. An IPv6 network of 64 bits is one address. */
+    /** Counts for `request.caller`. */
+    limitCaller: Limit
+    /** Counts for the address of the client. */
     limitWrongTokens: Limit
   }
 }
@@ -26,7 +27,7 @@ const MAX_WRONG_TOKENS = 10
 /** With more clients, the least recently seen client is forgotten. */
 const MAX_CLIENTS = 10_000
 
-/** Adds `app.limitUser()` and `app.limitWrongTokens()`. */
+/** Adds `app.limitCaller()` and `app.limitWrongTokens()`. */
 export const rateLimit = fastifyPlugin<ApiSettings>(async (app, { maxRequestsPerSecond }) => {
   await app.register(fastifyRateLimit, { global: false, timeWindow: WINDOW_SECONDS * 1000, cache: MAX_CLIENTS })
   const createLimit = (options: Parameters<typeof app.createRateLimit>[0]): Limit => {
@@ -37,6 +38,9 @@ export const rateLimit = fastifyPlugin<ApiSettings>(async (app, { maxRequestsPer
     }
   }
   const max = maxRequestsPerSecond * WINDOW_SECONDS
-  app.decorate('limitUser', createLimit({ max, keyGenerator: ({ user }) => user?.name ?? '' }))
-  app.decorate('limitWrongTokens', createLimit({ max: MAX_WRONG_TOKENS }))
+  app.decorate('limitCaller', createLimit({ max, keyGenerator: ({ caller }) => caller.at(-1) ?? '' }))
+  app.decorate(
+    'limitWrongTokens',
+    createLimit({ max: MAX_WRONG_TOKENS, keyGenerator: ({ raw }) => clientAddress(raw) }),
+  )
 })

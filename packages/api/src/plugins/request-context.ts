@@ -2,6 +2,8 @@
 import type { RouteDefinition } from '@pinset/endpoints'
 import { fastifyPlugin } from 'fastify-plugin'
 
+import type { Caller } from '../limits/shares.ts'
+
 declare module 'fastify' {
   interface FastifyContextConfig {
     route?: RouteDefinition
@@ -11,6 +13,8 @@ declare module 'fastify' {
     route: RouteDefinition | undefined
     /** Aborted when the client disconnects, the deadline passes, the user is removed or the API stops. */
     abortController: AbortController
+    /** For whom the request counts in the limits. Each server sets it in a hook `onRequest`. */
+    caller: Caller
   }
   interface FastifyReply {
     /** Calls `listener` once, when the response has ended. Unlike the hook `onResponse`, this includes a client that disconnects. */
@@ -23,6 +27,7 @@ declare module 'fastify' {
 export const requestContext = fastifyPlugin(async (app) => {
   app.decorateRequest('route')
   app.decorateRequest('abortController')
+  app.decorateRequest('caller')
   app.decorateReply('closeListeners')
   // One method for all replies. V8 puts a function that is assigned to a property into the old generation, and the whole request would follow it.
   app.decorateReply('onClose', function (listener) {

@@ -23,6 +23,7 @@ import { locate, siteTarget } from '../gateway/addresses.ts'
 import { errorPage } from '../gateway/pages.ts'
 import { CORS_HEADERS } from '../gateway/responses.ts'
 import { type Policy, serve } from '../gateway/serve.ts'
+import { visitorCaller } from '../limits/callers.ts'
 import { concurrencyLimits } from '../plugins/concurrency-limits.ts'
 import { connections, discardRest, MAX_HEADER_BYTES } from '../plugins/connections.ts'
 import { deadlines } from '../plugins/deadlines.ts'
@@ -102,17 +103,21 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   app.removeAllContentTypeParsers()
   app.register(requestContext)
   app.register(metrics, options)
+  app.addHook('onRequest', (request, _reply, done) => {
+    request.caller = visitorCaller(request.raw)
+    done()
+  })
   for (const plugin of [connections, gracefulShutdown, concurrencyLimits, deadlines, slowReaders])
     app.register(plugin, options)
   app.route({
     method: METHODS,
     url: ROUTE.path,
     config: { route: ROUTE },
-    async handler({ method, raw, abortController: { signal } }, reply) {
+    async handler({ method, raw, caller, abortController: { signal } }, reply) {
       reply.headers(HEADERS)
       if (method === 'OPTIONS') return reply.code(204).send()
       const response = (await respond({ raw, signal }, components, subdomainHosts, policy)) as ApiResponse
-      if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(signal))
+      if (method === 'GET' && isDownload(response)) reply.onClose(await downloads.acquire(caller, signal))
       return await sendResponse(reply, response, sending)
     },
   })

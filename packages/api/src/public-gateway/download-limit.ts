@@ -1,11 +1,12 @@
 /**
- * Limits the large responses that are sent at the same time, because each one buffers some megabytes. More of them wait in a queue.
+ * Limits the large responses that are sent at the same time, because each one buffers some megabytes. Those above the share of their visitor wait in a queue.
  *
  * Small responses never wait, so slow downloads do not block pages.
  */
 import { addAbortListener } from 'node:events'
 
 import type { ApiResponse } from '../endpoint.ts'
+import { type Caller, Shares } from '../limits/shares.ts'
 
 const MAX_SMALL_BYTES = 512 * 1024
 
@@ -15,33 +16,37 @@ export function isDownload({ kind, headers }: ApiResponse): boolean {
 }
 
 export class DownloadLimit {
-  #free: number
+  readonly #shares: Shares
   /** The limit of concurrent requests also limits this queue. */
-  readonly #queue = new Set<() => void>()
+  readonly #queue = new Map<() => void, Caller>()
 
   constructor(max: number) {
-    this.#free = max
+    this.#shares = new Shares(max)
   }
 
   /** Resolves when the response may begin. Call the result once, when the response has ended. @throws the reason of `signal`. */
-  async acquire(signal: AbortSignal): Promise<() => void> {
-    if (this.#free > 0) this.#free -= 1
-    else await this.#wait(signal)
+  async acquire(caller: Caller, signal: AbortSignal): Promise<() => void> {
+    if (this.#shares.allows(caller)) this.#shares.take(caller)
+    else await this.#wait(caller, signal)
     // Many visitors may disconnect together. Without the delay, all queued responses would begin and end in one turn of the event loop.
-    return () => void setImmediate(() => this.#release())
+    return () => void setImmediate(() => this.#release(caller))
   }
 
-  async #wait(signal: AbortSignal): Promise<void> {
+  async #wait(caller: Caller, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
-    this.#queue.add(resolve)
+    this.#queue.set(resolve, caller)
     using _ = addAbortListener(signal, () => this.#queue.delete(resolve) && reject(signal.reason))
     await promise
   }
 
-  #release(): void {
-    const [next] = this.#queue
-    if (next === undefined) this.#free += 1
-    else if (this.#queue.delete(next)) next()
+  #release(ended: Caller): void {
+    this.#shares.release(ended)
+    for (const [begin, caller] of this.#queue) {
+      if (!this.#shares.allows(caller)) continue
+      this.#shares.take(caller)
+      this.#queue.delete(begin)
+      begin()
+    }
   }
 }

@@ -4,6 +4,7 @@
  * The token of a user with a password is the scrypt hash of that password. The state has the salt and the SHA-256 hash of the token. So every peer can
  * turn the password into the same token, and each guess of an attacker who has the state costs one scrypt.
  */
+import { Shares } from '@pinset/api'
 import { OverloadedError, type StoredUser } from '@pinset/interface'
 import { hash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 
@@ -12,9 +13,7 @@ import { createToken, hashOf, TOKEN_BYTES } from './tokens.ts'
 /** One of the settings in OWASP's Password Storage Cheat Sheet: 16 MiB, about 0.2 s. Stored hashes depend on it. */
 const SCRYPT = { N: 2 ** 14, r: 8, p: 5 }
 const SALT_BYTES = 16
-const MAX_PENDING = 32
-/** Wrong guesses for one user must not fill the queue. */
-const MAX_PENDING_PER_USER = 4
+const MAX_PENDING = 16
 
 export async function hashNewPassword(password: string): Promise<{ token: string; passwordSalt: Uint8Array }> {
   const passwordSalt = new Uint8Array(randomBytes(SALT_BYTES))
@@ -26,10 +25,10 @@ export class PasswordChecker {
   /** The pending checks and the successful check of each user, by a salted fast hash of the password. They go away with the user. */
   readonly #checks = new WeakMap<StoredUser, Map<string, Promise<string | null>>>()
   #queue: Promise<unknown> = Promise.resolve()
-  #pending = 0
+  readonly #pending = new Shares(MAX_PENDING)
 
   /** @returns the token, or null if the user has another password or none. @throws {OverloadedError} */
-  async check(user: StoredUser, password: string): Promise<string | null> {
+  async check(user: StoredUser, password: string, address: string): Promise<string | null> {
     const { passwordSalt, tokenHash } = user
     if (passwordSalt === null) return null
     const checks = this.#checks.get(user) ?? new Map<string, Promise<string | null>>()
@@ -37,7 +36,7 @@ export class PasswordChecker {
     const key = hash('sha256', Buffer.concat([passwordSalt, Buffer.from(password)]))
     const known = checks.get(key)
     if (known !== undefined) return await known
-    if (this.#pending >= MAX_PENDING || checks.size >= MAX_PENDING_PER_USER)
+    if (!this.#pending.allows([address]))
       throw new OverloadedError('too many passwords wait for their check; repeat the request later, or use a token')
     const check = this.#queue.then(async () => {
       const token = await deriveToken(password, passwordSalt)
@@ -45,10 +44,10 @@ export class PasswordChecker {
     })
     const settled = check.catch(() => null)
     checks.set(key, check)
-    this.#pending += 1
+    this.#pending.take([address])
     this.#queue = settled
     if ((await settled) === null) checks.delete(key)
-    this.#pending -= 1
+    this.#pending.release([address])
     return await check
   }
 }

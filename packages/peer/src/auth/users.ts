@@ -32,14 +32,17 @@ export class ClusterUsers implements Users {
   readonly #local: StoredUser
   readonly #unapplied: UnappliedEntries
   readonly #passwords = new PasswordChecker()
+  readonly #removal: { readonly isRemoved: boolean }
 
   /** @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum. */
   constructor(
     consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>,
     localToken: string,
     unapplied: UnappliedEntries,
+    removal: { readonly isRemoved: boolean } = { isRemoved: false },
   ) {
     this.#unapplied = unapplied
+    this.#removal = removal
     this.#consensus = consensus
     this.#local = {
       name: LOCAL_USER,
@@ -54,6 +57,10 @@ export class ClusterUsers implements Users {
 
   get count(): number {
     return this.#consensus.users().byName.size
+  }
+
+  get isLocalOnly(): boolean {
+    return this.#removal.isRemoved
   }
 
   list(): readonly User[] {
@@ -107,9 +114,11 @@ export class ClusterUsers implements Users {
     return { user: withoutHash(user), revision }
   }
 
-  async tokenOfPassword(name: string, password: string): Promise<string | null> {
+  async tokenOfPassword(name: string, password: string, address = ''): Promise<string | null> {
     const user = this.#consensus.users().byName.get(name)
-    return user === undefined || hasExpired(user, Date.now()) ? null : await this.#passwords.check(user, password)
+    return user === undefined || hasExpired(user, Date.now())
+      ? null
+      : await this.#passwords.check(user, password, address)
   }
 
   authenticate(token: string): User | null {

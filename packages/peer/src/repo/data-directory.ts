@@ -25,6 +25,8 @@ export interface DataDirectory {
   readonly run: string
   /** The token of the administrator of this machine. */
   readonly token: string
+  /** Marker file: this peer is out of its cluster. */
+  readonly removed: string
   /** TCP ports that the system chose for addresses with port 0. The next start tries them first. */
   readonly ports: string
   /** The last good address of each member. */
@@ -45,6 +47,7 @@ export function dataDirectory(path: string): DataDirectory {
     backups: join(path, 'backups'),
     run: join(path, 'run.json'),
     token: join(path, 'local.token'),
+    removed: join(path, 'removed'),
     ports: join(path, 'ports.json'),
     addresses: join(path, 'addresses.json'),
   }

@@ -1,0 +1,62 @@
+/**
+ * Divides a limit between callers. Each limit for work that runs at the same time is one `Shares`.
+ *
+ * A caller gets a slot only while it has fewer slots than are free. So it gets at most half of the slots that the others have left,
+ * and two callers cannot use up the limit either.
+ */
+
+/**
+ * Who uses a limit: the names of the caller's groups, and then its own name. Each name appears in messages.
+ *
+ * A group has the share of one caller, and divides it between its members by the same rule.
+ */
+export type Caller = readonly string[]
+
+/** May use all free slots, and has a reserve above the limit. */
+export const LOCAL_ADMINISTRATOR: Caller = []
+const RESERVE = 1 / 8
+
+export class Shares {
+  readonly #max: number
+  readonly #held = new Map<string, number>()
+  #used = 0
+  #usedLocally = 0
+
+  constructor(max: number) {
+    this.#max = max
+  }
+
+  /** Whether this caller may take a slot now. */
+  allows(caller: Caller): boolean {
+    let free = this.#max - this.#used
+    if (caller.length === 0) return free > 0 || this.#usedLocally < this.#max * RESERVE
+    for (const name of caller) free -= this.#held.get(name) ?? 0
+    return free > 0
+  }
+
+  /** Call this only if `allows(caller)`, and call `release` once afterwards. */
+  take(caller: Caller): void {
+    this.#add(caller, 1)
+  }
+
+  release(caller: Caller): void {
+    this.#add(caller, -1)
+  }
+
+  /** What keeps the caller from a slot, such as `8 lists of alice`. @param things - what the slots are for. */
+  describe(caller: Caller, things: string): string {
+    const name = caller.findLast((each) => this.#held.has(each))
+    if (name === undefined || this.#used >= this.#max) return `${this.#used} ${things}`
+    return `${this.#held.get(name)} ${things} of ${name}`
+  }
+
+  #add(caller: Caller, slots: number): void {
+    this.#used += slots
+    if (caller.length === 0) this.#usedLocally += slots
+    for (const name of caller) {
+      const held = (this.#held.get(name) ?? 0) + slots
+      if (held === 0) this.#held.delete(name)
+      else this.#held.set(name, held)
+    }
+  }
+}
