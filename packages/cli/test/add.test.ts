@@ -67,6 +67,7 @@ describe('commands/add.ts', () => {
         cid: cidOfA,
         bytes: 1,
         size: 1,
+        allocations: PEERS,
         request_id: expect.stringContaining(cidOfA),
         version: 1,
         unchanged: false,
