@@ -1,103 +1,144 @@
-import { globSync, readdirSync } from 'node:fs'
+import { globSync, readdirSync, readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { defineConfig } from 'vitest/config'
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-// The `pinset-source` condition runs the TypeScript sources of sibling packages without a build.
-const conditions = ['pinset-source', 'node', 'import', 'module', 'default']
-const resolve = { conditions }
-const ssr = { resolve: { conditions } }
+const root = import.meta.dirname
 
-/** The files that `npm test` leaves to `npm run test:all`: the longest simulations, and most tests with real processes. */
+/** The files that `npm test` leaves to `npm run test:all`. */
 const LONG = [
-  'test/simulator/*/{seeds-to-*,crash-points,fleet}.test.ts',
-  'test/end-to-end/**/!(clients|dates|local-cluster|nginx|open-api).test.ts',
-  'test/machines/*.test.ts',
-  'packages/api/test/car.test.ts',
-  'packages/cli/test/add-again.test.ts',
-  'packages/ipfs-node/test/{gateways,providers}.test.ts',
+  // Simulations and random cases.
+  'test/simulator/{campaign,shrink}.test.ts',
+  'test/simulator/*/{seeds-to-*,crash-points,fleet,simulate}.test.ts',
+  'test/simulator/peers/{calm,clients,sabotage}.test.ts',
+  'test/linearizability/{checker,random}.test.ts',
+  'packages/api/test/mutated-requests.test.ts',
+  'packages/consensus/test/machine/machine-properties.test.ts',
+  'packages/ipfs-node/test/{chaos,dag-oracles}.test.ts',
   'packages/kubo-rpc/test/generated-trees.test.ts',
-  'packages/peer/test/owners.test.ts',
+  'packages/raft/test/fuzz.test.ts',
+  'packages/storage/test/log/log-model.test.ts',
+  'packages/unixfs/test/diff-trees.test.ts',
+  // Many processes or libp2p nodes, or much content.
+  'test/end-to-end/**/!(clients).test.ts',
+  'test/machines/*.test.ts',
+  'packages/api/test/{browser,car,gateway-like-kubo}.test.ts',
+  'packages/cli/test/{add-again,completion}.test.ts',
+  'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
+  'packages/kubo-rpc/test/conformance/kubo.test.ts',
+  'packages/peer/test/{block-cache,owners,start-peer}.test.ts',
+  'packages/transport/test/{libp2p-transport,relay}.test.ts',
+  'packages/unixfs/test/streams.test.ts',
 ]
 
-/** Files that take more than 40 seconds. After all others, they would leave a core without work. */
-const FIRST =
-  /\/test\/(?:simulator\/peers\/(?:seeds-to-\d+|crash-points)|end-to-end\/(?:pages|faults|membership|content|dashboard|files-page|file-browser|problems|recovery|backups|allocations|copies))\.test\.ts$/
+/** In other files, `npm test` skips the tests and suites that have this word in their name. */
+const LONG_TEST = '@long'
+
+/** The longest files of their projects. After all others, they would leave a core without work. */
+const FIRST = [
+  'test/simulator/peers/{seeds-to-*,crash-points}.test.ts',
+  'test/end-to-end/{pages,faults,membership,content,dashboard,files-page,file-browser,problems,recovery,backups,allocations,copies,clients}.test.ts',
+  'test/scenarios/peer/peer.test.ts',
+  'packages/consensus/test/{lost-database,recovery}.test.ts',
+  'packages/cluster/test/move-pins-away.test.ts',
+  'packages/kubo-rpc/test/conformance/*.test.ts',
+]
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const isLong = ({ moduleId }: TestSpecification): number => Number(FIRST.test(moduleId))
+    const first = new Set(globSync(FIRST, { cwd: root }).map((file) => join(root, file)))
+    const isLong = ({ moduleId }: TestSpecification): number => Number(first.has(moduleId))
     return (await super.sort(files)).toSorted((one, other) => isLong(other) - isLong(one))
   }
 }
 
-const packages = readdirSync(new URL('./packages', import.meta.url))
+const IN_PROCESS = [
+  ...readdirSync(join(root, 'packages')).map((name) => ({ name, folder: `packages/${name}/test`, timeoutMs: 20_000 })),
+  ...['scenarios', 'linearizability', 'mutants'].map((name) => ({ name, folder: `test/${name}`, timeoutMs: 60_000 })),
+  { name: 'simulator', folder: 'test/simulator', timeoutMs: 300_000 },
+]
 
-/** The test files in a folder. @param mode - of `vitest --mode`. `quick`: without the long files. `long`: only those. Otherwise all. */
+/** Each worker and each process of a peer loads many modules. They start faster when they find compiled code. */
+const env = { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'pinset-tests') }
+
+/**
+ * The test files in a folder.
+ *
+ * @param mode - of `vitest --mode`. `quick`: without the long files. `long`: each file with a test that `quick` leaves out. Otherwise all.
+ */
 function filesIn(folder: string, mode: string): string[] {
-  const cwd = import.meta.dirname
-  const long = new Set(globSync(LONG, { cwd }))
-  const files = globSync(`${folder}/**/*.test.ts`, { cwd })
-  return files.filter((file) => (long.has(file) ? mode !== 'quick' : mode !== 'long'))
+  const long = new Set(globSync(LONG, { cwd: root }))
+  const files = globSync(`${folder}/**/*.test.ts`, { cwd: root })
+  if (mode === 'quick') return files.filter((file) => !long.has(file))
+  return files.filter(
+    (file) => mode !== 'long' || long.has(file) || readFileSync(join(root, file), 'utf8').includes(LONG_TEST),
+  )
+}
+
+/** Node.js runs the TypeScript sources itself, which is faster than Vite. The files of a project share their workers, and so the loaded modules. */
+function inProcess(
+  name: string,
+  include: string[],
+  timeoutMs: number,
+  maxWorkers: number,
+): TestProjectInlineConfiguration {
+  // The `pinset-source` condition runs the sources of sibling packages without a build.
+  const resolve = { conditions: ['pinset-source', 'node', 'import', 'module', 'default'] }
+  return {
+    resolve,
+    ssr: { resolve },
+    test: {
+      name,
+      include,
+      env,
+      maxWorkers,
+      setupFiles: ['test/property-seed.ts'],
+      testTimeout: timeoutMs,
+      hookTimeout: timeoutMs,
+      isolate: false,
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+    },
+  }
+}
+
+/** Real processes of the built packages. */
+function withProcesses(
+  name: string,
+  mode: string,
+  maxWorkers: number,
+  groupOrder: number,
+): TestProjectInlineConfiguration {
+  const include = filesIn(`test/${name}`, mode)
+  return {
+    test: { name, include, env, maxWorkers, testTimeout: 180_000, hookTimeout: 120_000, sequence: { groupOrder } },
+  }
+}
+
+/** All packages share their workers, and no group of tests waits for another one. Many tests wait, so there are more workers than cores. */
+function quickProjects(): TestProjectInlineConfiguration[] {
+  const workers = availableParallelism() + 1
+  const files = IN_PROCESS.flatMap(({ folder }) => filesIn(folder, 'quick'))
+  return [withProcesses('end-to-end', 'quick', workers, 0), inProcess('packages', files, 60_000, workers)]
+}
+
+/** One project for each package. Vitest leaves one core free by itself, which is half of a small machine. So the projects ask for all cores. */
+function allProjects(mode: string): TestProjectInlineConfiguration[] {
+  return [
+    ...IN_PROCESS.map(({ name, folder, timeoutMs }) =>
+      inProcess(name, filesIn(folder, mode), timeoutMs, availableParallelism()),
+    ),
+    // Peers wait more than they work, so three files together use two cores well. The three machines need both cores for themselves.
+    withProcesses('end-to-end', mode, 3, 1),
+    withProcesses('machines', mode, 1, 2),
+  ]
 }
 
 export default defineConfig(({ mode }) => ({
-  // Vitest leaves one core free by itself, which is half of a small machine. So each project asks for all of them.
   test: {
     sequence: { sequencer: LongestFirst },
+    ...(mode === 'quick' && { testNamePattern: new RegExp(`^(?!.*${LONG_TEST})`, 'su') }),
     coverage: { provider: 'v8', include: ['packages/*/src/**'] },
-    projects: [
-      ...packages.map((name) => ({
-        resolve,
-        ssr,
-        test: {
-          name,
-          include: filesIn(`packages/${name}/test`, mode),
-          setupFiles: ['test/property-seed.ts'],
-          testTimeout: 20_000,
-          hookTimeout: 20_000,
-          // Load the modules once for all files of a package. Fixtures of these two add their hooks when they are loaded, so each file must load them.
-          isolate: name === 'cluster' || name === 'peer',
-          maxWorkers: '100%',
-          sequence: { groupOrder: 0 },
-        },
-      })),
-      {
-        resolve,
-        ssr,
-        test: {
-          name: 'simulator',
-          include: filesIn('test/simulator', mode),
-          testTimeout: 300_000,
-          maxWorkers: '100%',
-          sequence: { groupOrder: 0 },
-        },
-      },
-      ...['scenarios', 'linearizability', 'mutants'].map((name) => ({
-        resolve,
-        ssr,
-        test: {
-          name,
-          include: filesIn(`test/${name}`, mode),
-          testTimeout: 60_000,
-          maxWorkers: '100%',
-          sequence: { groupOrder: 0 },
-        },
-      })),
-      // Real processes of the built packages, after everything else. The three machines need both cores for themselves.
-      ...['end-to-end', 'machines'].map((name, position) => ({
-        test: {
-          name,
-          include: filesIn(`test/${name}`, mode),
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
-          // Peers wait more than they work, so three files together use two cores well.
-          maxWorkers: name === 'machines' ? 1 : 3,
-          // The many processes start faster when they find compiled code.
-          env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules', '.cache', 'pinset-tests') },
-          sequence: { groupOrder: 1 + position },
-        },
-      })),
-    ],
+    projects: mode === 'quick' ? quickProjects() : allProjects(mode),
   },
 }))

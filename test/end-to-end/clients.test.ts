@@ -100,7 +100,7 @@ describe('the calls of ipfs-cluster-ctl', () => {
   })
 })
 
-describe.skipIf(!hasKubo)('ipfs --api', () => {
+describe.skipIf(!hasKubo)('ipfs --api @long', () => {
   const HELLO = 'QmZULkCELmmk5XNfCgTnCyFgAVxBRBXyDHGGMVoLFLiXEN'
 
   const start = (...args: readonly string[]): ReturnType<typeof ipfs> =>

@@ -32,10 +32,14 @@ describe('mutants', () => {
     expect(new Set(mutants.map(({ id }) => id)).size).toBe(mutants.length)
   })
 
-  it.each(mutants.map((mutant) => [mutant.id, mutant] as const))('%s changes what it means to', (_id, mutant) => {
-    expect(mutant.file).toMatch(/^packages\/(raft|model|consensus|storage|cluster|peer|ipfs-node|kubo-rpc)\/src\//)
-    for (const [before, after] of changed(mutant).values()) {
-      expect(after).not.toBe(before)
+  it('each changes what it means to', () => {
+    for (const mutant of mutants) {
+      expect(mutant.file, mutant.id).toMatch(
+        /^packages\/(raft|model|consensus|storage|cluster|peer|ipfs-node|kubo-rpc)\/src\//,
+      )
+      for (const [before, after] of changed(mutant).values()) {
+        expect(after, mutant.id).not.toBe(before)
+      }
     }
   })
 

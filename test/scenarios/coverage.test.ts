@@ -28,8 +28,12 @@ describe('coverage of the mistakes', () => {
     expect(mistakes).toEqual(Array.from({ length: 49 }, (_, at) => at + 1))
   })
 
-  it.for(mistakes)('P%i has a scenario', (mistake) => {
-    expect(scenarios.map(mistakeOf), `no scenario is named p${String(mistake).padStart(2, '0')}-…`).toContain(mistake)
+  it('each mistake has a scenario', () => {
+    const covered = new Set(scenarios.map(mistakeOf))
+    expect(
+      mistakes.filter((mistake) => !covered.has(mistake)),
+      'no scenario is named pNN-…',
+    ).toEqual([])
   })
 
   it('no scenario has the number of an unknown mistake', () => {
@@ -37,7 +41,7 @@ describe('coverage of the mistakes', () => {
     expect(numbers.filter((number) => !mistakes.includes(number))).toEqual([])
   })
 
-  it.for(scenarios)('%s begins with a comment that explains it', (path) => {
-    expect(readFileSync(join(here, `${path}.txt`), 'utf8')).toMatch(/^# \S/)
+  it('each scenario begins with a comment that explains it', () => {
+    expect(scenarios.filter((path) => !/^# \S/.test(readFileSync(join(here, `${path}.txt`), 'utf8')))).toEqual([])
   })
 })

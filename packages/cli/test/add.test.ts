@@ -298,7 +298,7 @@ describe('the wait for a second copy', () => {
     expect(cluster.calls.filter(({ method }) => method === 'status')).toHaveLength(3)
   })
 
-  it('fails with the reason, and keeps the pin, if no other peer responds', async () => {
+  it('fails with the reason, and keeps the pin, if no other peer responds @long', async () => {
     cluster.peersDown = PEERS.slice(1)
     const ran = await add()
 
@@ -307,7 +307,7 @@ describe('the wait for a second copy', () => {
     expect(cluster.records.size).toBe(1)
   })
 
-  it('ends --wait if a peer that must have the pin is full', async () => {
+  it('ends --wait if a peer that must have the pin is full @long', async () => {
     const status = cluster.status.bind(cluster)
     using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
       const info = await status(...query)

@@ -252,7 +252,7 @@ describe('unpack.ts', () => {
     expect(read('twice').equals(must(contents[0]))).toBe(true)
   })
 
-  it('stops at a limit if a few blocks repeat a folder very often, and so does the tar archive', async () => {
+  it('stops at a limit if a few blocks repeat a folder very often, and so does the tar archive @long', async () => {
     const copies = (count: number, entry: Built): Promise<Built> =>
       folderOf(Object.fromEntries(Array.from({ length: count }, (_, at) => [at, entry])))
     const root = await copies(15, await copies(15, await copies(15, await copies(15, await builderOf().file([])))))
@@ -262,7 +262,7 @@ describe('unpack.ts', () => {
   }, 60_000)
 })
 
-describe('pinset get, cat and ls with the folder `ipfs` of a stopped peer', () => {
+describe('pinset get, cat and ls with the folder `ipfs` of a stopped peer @long', () => {
   const offline = (...argv: string[]): Promise<Ran> =>
     runCommand([...argv, '--data', join(directory, 'ipfs')], { peer: { salvageBlocks, salvagePins } })
   const listing = (): string => execFileSync('ls', ['-lRA', '--full-time', join(directory, 'ipfs')]).toString()

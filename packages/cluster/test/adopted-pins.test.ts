@@ -2,7 +2,18 @@ import { type Pin, silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, stopTracker, tracker } from './tracker-fixture.ts'
+import {
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  startTracker,
+  stopTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
+
+useTracker()
 
 /** A pin that somebody else has made on the IPFS node. */
 function foreign(text: string, name = ''): Pin {

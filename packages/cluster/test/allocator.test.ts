@@ -262,7 +262,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
     expect(history).toEqual([])
   })
 
-  it('is replaced at once if the pin does not fit, and each peer tries only once', async ({ onTestFinished }) => {
+  it('is replaced at once if the pin does not fit, and each peer tries only once @long', async ({ onTestFinished }) => {
     const { history, pass } = clusterWith(on(first), () => ({ ...failed, error: DOES_NOT_FIT }), onTestFinished)
     await pass(5)
     expect(history).toHaveLength(1)

@@ -3,7 +3,9 @@ import { describe, expect, it } from 'vitest'
 import { MAX_CHANGED_PINS } from '../src/rpc/methods.ts'
 import { ChangedPins } from '../src/tracker/changed-pins.ts'
 import { cidOf, pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, tracker } from './tracker-fixture.ts'
+import { becomes, consensus, eventually, ipfs, startTracker, tracker, useTracker } from './tracker-fixture.ts'
+
+useTracker()
 
 describe('ChangedPins', () => {
   it('tells each change once, and a pin that has changed twice once', () => {

@@ -22,7 +22,10 @@ import {
   startTracker,
   stopTracker,
   tracker,
+  useTracker,
 } from './tracker-fixture.ts'
+
+useTracker()
 
 const [SELF, BOB, CAROL, DAVE] = ['self', 'bob', 'carol', 'dave'] as unknown as [PeerId, PeerId, PeerId, PeerId]
 
@@ -196,7 +199,7 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(0)
   })
 
-  it('asks for many pins at once, never for pins that it does not have, and does not delay other work', async () => {
+  it('asks for many pins at once, never for pins that it does not have, and does not delay other work @long', async () => {
     const texts = Array.from({ length: 600 }, (_, n) => `p ${n}`)
     for (const text of texts) consensus.put(held(`other ${text}`, BOB, CAROL))
     await becomes(pinOf('other p 599'), 'remote')
@@ -269,7 +272,7 @@ class LaggingPeer {
   }
 }
 
-it('a pin always has its minimum of copies, whatever moves and whoever lags behind', async () => {
+it('a pin always has its minimum of copies, whatever moves and whoever lags behind @long', async () => {
   const everybody = [SELF, BOB, CAROL, DAVE]
   const step = fc.oneof(
     fc.record({ move: fc.shuffledSubarray(everybody, { minLength: 2, maxLength: 3 }) }),

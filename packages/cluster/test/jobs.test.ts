@@ -4,7 +4,9 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Jobs } from '../src/tracker/jobs.ts'
 import { WorkTable } from '../src/tracker/work-table.ts'
 import { pinOf } from './fakes/samples.ts'
-import { consensus, environment } from './tracker-fixture.ts'
+import { consensus, environment, useTracker } from './tracker-fixture.ts'
+
+useTracker()
 
 it('does not begin a job again that is written to disk while a comparison looks for it', async () => {
   const jobs = new Jobs(

@@ -11,7 +11,10 @@ import {
   startTracker,
   stopTracker,
   tracker,
+  useTracker,
 } from './tracker-fixture.ts'
+
+useTracker()
 
 describe('PinTracker.neverFound', () => {
   const pin = pinOf('a')

@@ -14,7 +14,10 @@ import {
   pinSome,
   startTracker,
   tracker,
+  useTracker,
 } from './tracker-fixture.ts'
+
+useTracker()
 
 describe('PinTracker: reports', () => {
   it('does not report a pin as complete before it has read its table, nor after it has stopped', async () => {

@@ -16,7 +16,10 @@ import {
   startTracker,
   stopTracker,
   tracker,
+  useTracker,
 } from './tracker-fixture.ts'
+
+useTracker()
 
 describe('PinTracker', () => {
   describe('follows the pinset', () => {
@@ -242,7 +245,7 @@ describe('PinTracker', () => {
       expect([pinning.mock.calls.length, unpinning.mock.calls.length]).toEqual([1, 1])
     })
 
-    it('handles more changes than fit into its memory', async () => {
+    it('handles more changes than fit into its memory @long', async () => {
       await startTracker({ capacity: 4, concurrency: 1 })
       const pins = pinSome(300, 'p')
       await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
@@ -308,7 +311,7 @@ describe('PinTracker', () => {
     })
   })
 
-  it('the IPFS node has exactly the pins of the pinset after any changes, failures, snapshots and restarts', async () => {
+  it('the IPFS node has exactly the pins of the pinset after any changes, failures, snapshots and restarts @long', async () => {
     const step = fc.record({
       what: fc.constantFrom('put', 'put', 'put', 'remove', 'snapshot', 'break', 'restart', 'wait'),
       name: fc.nat(30),

@@ -2,7 +2,18 @@ import { OVER_QUOTA, type Pin } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, responseFor, startTracker, tracker } from './tracker-fixture.ts'
+import {
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  responseFor,
+  startTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
+
+useTracker()
 
 /** Only the guard lets a failed pin continue. */
 const SLOW_RETRIES = { retryDelayMs: 600_000, quotaPauseMs: 2, sizeTurnMs: 20, concurrency: 4 }

@@ -3,7 +3,18 @@ import { CID } from 'multiformats/cid'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { memberOf, pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, stopTracker, tracker } from './tracker-fixture.ts'
+import {
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  startTracker,
+  stopTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
+
+useTracker()
 
 const DAG_PB = 0x70
 const QUICK = { sizeTurnMs: 20 }

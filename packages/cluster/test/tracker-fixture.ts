@@ -23,22 +23,25 @@ export let rpc: FakeRpc
 export let tracker: PinTracker
 let watch: IpfsWatch
 
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
-  environment = new LevelEnvironment(directory)
-  consensus = new FakeConsensus()
-  ipfs = new FakeIpfs()
-  rpc = new FakeRpc()
-  disconnections.length = 0
-  createTracker()
-})
+/** Call this at the top of a test file. Files share this module, so it cannot add the hooks when it is loaded. */
+export function useTracker(): void {
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
+    environment = new LevelEnvironment(directory)
+    consensus = new FakeConsensus()
+    ipfs = new FakeIpfs()
+    rpc = new FakeRpc()
+    disconnections.length = 0
+    createTracker()
+  })
 
-afterEach(async () => {
-  await stopTracker()
-  await rm(directory, { recursive: true })
-  expect(consensus.openViews, 'every view is closed').toBe(0)
-  expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
-})
+  afterEach(async () => {
+    await stopTracker()
+    await rm(directory, { recursive: true })
+    expect(consensus.openViews, 'every view is closed').toBe(0)
+    expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
+  })
+}
 
 /** What the tracker knows about IPFS nodes that cannot connect. */
 export const disconnections: IpfsDisconnection[] = []

@@ -2,7 +2,9 @@ import type { TemporaryPin } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, tracker } from './tracker-fixture.ts'
+import { becomes, consensus, eventually, ipfs, startTracker, tracker, useTracker } from './tracker-fixture.ts'
+
+useTracker()
 
 describe('PinTracker: the temporary pin of an upload', () => {
   const pin = pinOf('uploaded')

@@ -23,7 +23,7 @@ const STOP_MS = 5_000
 const MIN_RESTART_MS = 1_000
 const MAX_RESTART_MS = 60_000
 /** Tests run the sources without a build. */
-const SOURCE_FLAGS = ['-C', 'pinset-source', '--experimental-transform-types']
+const SOURCE_FLAGS = ['-C', 'pinset-source']
 
 export class IpfsNodeProcess implements Startable {
   readonly #logger: Logger

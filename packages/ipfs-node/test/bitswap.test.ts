@@ -102,7 +102,7 @@ it('refuses a directory that is in use, and an API address that other machines c
 })
 
 it.skipIf(!hasKubo)(
-  'finds content through a DHT of Kubo nodes, and announces its own content there if configured',
+  'finds content through a DHT of Kubo nodes, and announces its own content there if configured @long',
   async () => {
     await using first = await TestKubo.start({ dht: '' })
     const dht = [await first.address()]

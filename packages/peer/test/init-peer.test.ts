@@ -32,7 +32,7 @@ describe('init-peer.ts', () => {
     await peer.stop()
   })
 
-  it('initPeer() in the directory of a running peer does not ask the user to stop that peer', async () => {
+  it('initPeer() in the directory of a running peer does not ask the user to stop that peer @long', async () => {
     await found(join(root, 'a'))
     const peer = await startPeer({ directory: join(root, 'a'), logger: silentLogger })
     await expect(found(join(root, 'a'))).rejects.toThrow('already contains a peer; nothing was changed')
@@ -84,7 +84,7 @@ describe('init-peer.ts', () => {
     expect(second.replacedPeerId).toBe(first.peerId)
   })
 
-  it('a peer that comes back to its cluster as a new one keeps the content of its IPFS node', async () => {
+  it('a peer that comes back to its cluster as a new one keeps the content of its IPFS node @long', async () => {
     const [a, b] = [join(root, 'a'), join(root, 'b')]
     await found(a)
     const peer = await startPeer({ directory: a, logger: silentLogger })
@@ -121,7 +121,7 @@ describe('init-peer.ts', () => {
     expect(await ipfsHint(dataDirectory(root), config)).toBeNull()
   })
 
-  it('a peer uses environment variables, and does not write them to config.json', async () => {
+  it('a peer uses environment variables, and does not write them to config.json @long', async () => {
     const directory = join(root, 'a')
     const env = { PINSET_NAME: 'nas', PINSET_API_IPFS_PROXY: 'off' }
     await initPeer({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0', name: 'other', env })
@@ -138,7 +138,7 @@ describe('init-peer.ts', () => {
     )
   })
 
-  it('startPeer() refuses the identity of another peer and names both, but accepts an old config without a peer id', async () => {
+  it('startPeer() refuses the identity of another peer and names both, but accepts an old config without a peer id @long', async () => {
     const [a, b] = [await found(join(root, 'a')), await found(join(root, 'b'))]
     await copyFile(join(root, 'b', 'identity.json'), join(root, 'a', 'identity.json'))
     const starting = startPeer({ directory: join(root, 'a'), logger: silentLogger })

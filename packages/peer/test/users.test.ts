@@ -53,7 +53,7 @@ describe('ClusterUsers', () => {
     await expect(users.remove('bob')).rejects.toThrow(NotFoundError)
   })
 
-  it('knows each of 10,000 users by token and by link, also after a crash', { timeout: 120_000 }, async () => {
+  it('knows each of 10,000 users by token and by link, also after a crash @long', { timeout: 120_000 }, async () => {
     const tokens: string[] = []
     while (tokens.length < 10_000) {
       const names = Array.from({ length: 500 }, (_, at) => `user-${tokens.length + at}`)

@@ -137,7 +137,7 @@ describe('operation-codec', () => {
     )
   })
 
-  it('decodeBatch() decodes or refuses mutated bytes, and never throws anything else', () => {
+  it('decodeBatch() decodes or refuses mutated bytes, and never throws anything else @long', () => {
     const batch = fc
       .array(operation, { minLength: 1, maxLength: 3 })
       .map((operations) => encodeBatch(operations.map(encodeOperation)))
