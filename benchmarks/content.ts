@@ -7,9 +7,8 @@
  * Each run has new nodes, and the other system does not run meanwhile. Kubo runs `ipfs add`, then `ipfs pin add` on the other two nodes.
  * `--quick` uses tiny sizes. Needs Linux, Kubo, and free space for five copies of the content in the temporary directory.
  */
-import { execFileSync, spawn, type SpawnOptions } from 'node:child_process'
-import { randomBytes } from 'node:crypto'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn, type SpawnOptions } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -18,17 +17,13 @@ import { parseArgs } from 'node:util'
 import { ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
 import { hasKubo, TestKubo } from '../test/kubo/test-kubo.ts'
 import { alternate, count, figureText, pick, record, type Runs } from './support/comparison.ts'
-import { mebibytesOf } from './support/usage.ts'
+import { changeOneFile, SMALL_FILE_BYTES, writeLargeFile, writeTree } from './support/sample-content.ts'
+import { type Cost, measureCost, mebibytesOf } from './support/usage.ts'
 
 const PEERS = 3
-const SMALL_FILE_BYTES = 4096
-const FILES_PER_FOLDER = 100
-const MEBIBYTE = 2 ** 20
 const MAX_MINUTES = 30
 /** Without this pause and a full mesh, one of the new Kubo nodes often fetched only a few blocks per second. */
 const KUBO_SETTLE_MS = 2_000
-/** The unit of CPU time in the Linux kernel. */
-const TICKS_PER_SECOND = 100
 
 const { values } = parseArgs({
   options: {
@@ -56,12 +51,6 @@ interface System {
   get(cid: string, target: string): Promise<unknown>
 }
 
-interface Cost {
-  readonly seconds: number
-  /** Of the commands and all machines together. */
-  readonly cpuSeconds: number
-}
-
 type Step = 'addTree' | 'addAgain' | 'getTree' | 'addFile' | 'getFile'
 type Run = Readonly<Record<Step, Cost>> & { readonly peakMebibytes: number }
 
@@ -80,9 +69,9 @@ class InterruptibleCluster extends TestCluster {
 const directory = mkdtempSync(join(tmpdir(), 'pinset-bench-'))
 try {
   const content = {
-    warmUp: writeTree('warm-up', Math.ceil(files / 10)),
-    tree: writeTree('tree', files),
-    file: writeFile(),
+    warmUp: writeTree(join(directory, 'warm-up'), Math.ceil(files / 10)),
+    tree: writeTree(join(directory, 'tree'), files),
+    file: writeLargeFile(join(directory, 'file'), mebibytes),
   }
   const results = await alternate(runs, async (side) => {
     await using stack = new AsyncDisposableStack()
@@ -125,7 +114,7 @@ async function measureRun(
   // The first calls compile code and open connections.
   await system.add(warmUp)
   const addTree = await measure('add the folder', system, add(tree))
-  writeFileSync(join(tree, '0', '0'), randomBytes(SMALL_FILE_BYTES))
+  changeOneFile(tree)
   const addAgain = await measure('add it again', system, add(tree))
   const getTree = await measure('get the folder', system, get)
   rmSync(copy, { recursive: true })
@@ -165,42 +154,12 @@ async function startKubos(stack: AsyncDisposableStack): Promise<System> {
   }
 }
 
-function writeTree(name: string, length: number): string {
-  for (let n = 0; n < length; n += 1) {
-    const folder = join(directory, name, `${Math.floor(n / FILES_PER_FOLDER)}`)
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(join(folder, `${n}`), randomBytes(SMALL_FILE_BYTES))
-  }
-  return join(directory, name)
-}
-
-function writeFile(): string {
-  const file = join(directory, 'file')
-  for (let done = 0; done < mebibytes; done += 1) writeFileSync(file, randomBytes(MEBIBYTE), { flag: 'a' })
-  return file
-}
-
 async function measure(title: string, { machines }: System, work: () => Promise<unknown>): Promise<Cost> {
   signal.throwIfAborted()
-  // No step pays for what an earlier step has left unwritten.
-  execFileSync('sync', ['--file-system', directory])
-  const read = (): number[] => [cpuSeconds('self', 'children'), ...machines.flat().map((pid) => cpuSeconds(pid, 'own'))]
-  const before = read()
-  const beginMs = performance.now()
-  await work()
-  const seconds = (performance.now() - beginMs) / 1000
-  const parts = read().map((after, at) => after - (before[at] ?? 0))
-  say(
-    `  ${title}: ${seconds.toFixed(2)} s; CPU s of commands, then of each process: ${parts.map((part) => part.toFixed(2)).join(' ')}`,
-  )
-  return { seconds, cpuSeconds: parts.reduce((sum, part) => sum + part) }
-}
-
-/** utime and stime, or cutime and cstime of the children that have ended. See proc_pid_stat(5). */
-function cpuSeconds(pid: number | 'self', whose: 'own' | 'children'): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? []
-  const at = whose === 'own' ? 11 : 13
-  return (Number(fields[at]) + Number(fields[at + 1])) / TICKS_PER_SECOND
+  const cost = await measureCost(machines.flat(), work)
+  const parts = cost.cpuParts.map((part) => part.toFixed(2)).join(' ')
+  say(`  ${title}: ${cost.seconds.toFixed(2)} s; CPU s of commands, then of each process: ${parts}`)
+  return cost
 }
 
 function say(line: string): void {

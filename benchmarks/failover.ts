@@ -1,16 +1,16 @@
 /**
- * How long three peers accept no writes after their leader has failed, beside three members of etcd.
+ * How long three peers with their IPFS nodes accept no writes after their leader has failed, beside three members of etcd.
  *
  *     npm run bench -- failover
  *     npm run bench -- failover --runs 20
  *
- * A crash is SIGKILL: the system closes the connections of the leader. A hang is SIGSTOP: the leader is silent, as after a power cut.
+ * A crash is SIGKILL for the peer and its node: the system closes the connections of the leader. A hang is SIGSTOP: the leader is silent, as after a power cut.
  * A client sends a new write to a follower every 50 ms, until one is acknowledged. `--quick` does one run. Needs Linux and etcd.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { cidOf, PinsetCluster } from '../test/end-to-end/harness.ts'
+import { inlineCidOf, ipfsNodeOf, TestCluster } from '../test/end-to-end/harness.ts'
 import { alternate, count, record } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
 
@@ -24,13 +24,14 @@ const runs = count('--runs', values.runs ?? (values.quick ? '1' : '5'), 1000)
 
 /** A healthy cluster. */
 interface System {
-  readonly leaderPid: number
+  /** The processes on the machine of the leader. */
+  readonly leaderPids: readonly number[]
   /** Sends a write to a follower. */
   write(key: string, signal: AbortSignal): Promise<unknown>
   restartLeader(): Promise<void>
 }
 
-await using pinset = await PinsetCluster.of(3)
+await using pinset = await TestCluster.of(3)
 await using etcd = await EtcdCluster.start()
 let nextKey = 0
 
@@ -42,7 +43,7 @@ for (const [title, signal] of [
     const system = await (side === 'ours' ? healthyPinset() : healthyEtcd())
     await delay(SETTLE_MS)
     await untilWritten(system)
-    process.kill(system.leaderPid, signal)
+    for (const pid of system.leaderPids) process.kill(pid, signal)
     const outageMs = await untilWritten(system)
     await system.restartLeader()
     return outageMs
@@ -81,9 +82,9 @@ async function healthyPinset(): Promise<System> {
   const leader = await pinset.leader()
   const follower = await pinset.follower()
   return {
-    leaderPid: leader.runFile.pid,
+    leaderPids: [leader.runFile.pid, ipfsNodeOf(leader)],
     async write(key, signal) {
-      const response = await follower.fetch(`/pins/${cidOf(key)}`, { method: 'POST', signal })
+      const response = await follower.fetch(`/pins/${inlineCidOf(key)}`, { method: 'POST', signal })
       const text = await response.text()
       if (!response.ok) throw new Error(text)
     },
@@ -99,7 +100,7 @@ async function healthyEtcd(): Promise<System> {
   const leader = await etcd.leader()
   const follower = etcd.members.find((member) => member !== leader) ?? leader
   return {
-    leaderPid: leader.pid,
+    leaderPids: [leader.pid],
     write: (key, signal) => follower.call('kv/put', { key: btoa(key), value: btoa(key) }, signal),
     async restartLeader() {
       await leader.kill()

@@ -1,11 +1,11 @@
 /**
- * Runs the comparisons with Kubo and etcd, stores their figures in docs/performance.json, and updates docs/PERFORMANCE.md with its chart.
+ * Runs the comparisons with Kubo, etcd and IPFS Cluster, stores their figures in docs/performance.json, and updates docs/PERFORMANCE.md with its chart.
  *
  *     npm run bench -- report                    all parts; run nothing else meanwhile
  *     npm run bench -- report content gateway    only these parts; the others keep their figures
  *     npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
  *
- * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd.
+ * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd. IPFS Cluster is measured if `ipfs-cluster-service` is on the PATH.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -17,6 +17,7 @@ import { parseArgs } from 'node:util'
 import { BINARY as KUBO } from '../test/kubo/test-kubo.ts'
 import { type Comparison, RESULTS_VARIABLE } from './support/comparison.ts'
 import { etcdVersion } from './support/etcd.ts'
+import { ipfsClusterVersion } from './support/ipfs-cluster.ts'
 import { type Part, PART_NAMES, readReport, REPORT_FILE } from './support/report-file.ts'
 
 const MAX_PART_MINUTES = 15
@@ -95,12 +96,17 @@ function rounded(_key: string, value: unknown): unknown {
 
 function describe(comparisons: readonly Comparison[]): Part {
   const isChanged = output('git', 'status', '--porcelain', 'packages', 'benchmarks') !== ''
-  const other =
-    comparisons[0]?.other === 'etcd' ? `etcd ${etcdVersion()}` : `Kubo ${output(KUBO, 'version', '--number')}`
+  const kubo = (): string => `Kubo ${output(KUBO, 'version', '--number')}`
+  const versions = {
+    Kubo: kubo,
+    etcd: () => `etcd ${etcdVersion()}`,
+    'IPFS Cluster': () => `IPFS Cluster ${ipfsClusterVersion()} with ${kubo()}`,
+  }
+  const others = [...new Set(comparisons.map(({ other }) => other))].map((other) => versions[other]())
   return {
     date: new Date().toISOString().slice(0, 'YYYY-MM-DD'.length),
     commit: output('git', 'rev-parse', '--short=8', 'HEAD') + (isChanged ? '-dirty' : ''),
-    versions: `Node.js ${process.versions.node}, ${other}`,
+    versions: `Node.js ${process.versions.node}, ${others.join(', ')}`,
     machine: `${availableParallelism()} cores of ${cpus()[0]?.model.trim() ?? 'an unknown processor'}, ${Math.round(totalmem() / 2 ** 30)} GiB`,
     isQuick: values.quick,
     comparisons,

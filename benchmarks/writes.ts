@@ -1,25 +1,35 @@
 /**
- * Writes, reads and memory of three peers, beside three members of etcd.
+ * Pins, reads and memory of three peers with their IPFS nodes, beside three members of etcd. If `ipfs-cluster-service` is on the PATH, also beside
+ * three peers of IPFS Cluster with their Kubos.
  *
  *     npm run bench -- writes
- *     npm run bench -- writes --callers 16 --pins 100000 --seconds 5 --runs 5
- *     npm run bench -- writes --with-nodes      the peers have IPFS nodes, which search in vain for the content of each pin
+ *     npm run bench -- writes --callers 16 --seconds 5 --runs 5
+ *     npm run bench -- writes --pins 40000 --beside etcd      a larger first burst, and only one other system
  *
- * Each run has a new cluster, and the other system does not run meanwhile. It first stores `--pins` entries, which also lets JavaScript
- * get compiled. Requests are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd.
+ * Each run has a new cluster, and the other systems do not run meanwhile. It begins with a burst of `--pins` identity CIDs, which also lets
+ * JavaScript get compiled. Each later load begins when the nodes have pinned everything. At the end, each machine must list every acknowledged pin.
+ * Requests are made before the clock runs. `--quick` uses tiny sizes. Needs Linux and etcd; IPFS Cluster needs Kubo.
  */
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, PinsetCluster, TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
-import { alternate, type Comparison, count, figureText, pick, record } from './support/comparison.ts'
+import { TestCluster } from '../test/end-to-end/harness.ts'
+import { type Comparison, count, figureText, record, takeTurns } from './support/comparison.ts'
 import { EtcdCluster } from './support/etcd.ts'
-import { LoadProcess, type Measured, type Work } from './support/load-process.ts'
+import { ipfsClusterVersion, startIpfsCluster } from './support/ipfs-cluster.ts'
+import { LoadProcess, type Measured } from './support/load-process.ts'
+import { PinLoad } from './support/pin-load.ts'
+import { etcdSystem, ipfsClusterSystem, pinsetSystem, type PinSystem } from './support/pin-systems.ts'
 import { KNOWN } from './support/pins.ts'
 import { mebibytesOf } from './support/usage.ts'
 
-/** More than either system answers. A run ends early if it uses up its requests, and its figures are still right. */
-const MOST_PER_SECOND = 20_000
-const MAX_FILL_SECONDS = 600
+const OTHERS = ['etcd', 'IPFS Cluster'] as const
+type Other = (typeof OTHERS)[number]
+
+const START: Readonly<Record<'Pinset' | Other, (stack: AsyncDisposableStack) => Promise<PinSystem>>> = {
+  Pinset: async (stack) => pinsetSystem(stack.use(await TestCluster.of(3))),
+  etcd: async (stack) => etcdSystem(stack.use(await EtcdCluster.start())),
+  'IPFS Cluster': async (stack) => ipfsClusterSystem(await startIpfsCluster(stack)),
+}
 
 const { values } = parseArgs({
   options: {
@@ -27,110 +37,100 @@ const { values } = parseArgs({
     pins: { type: 'string' },
     seconds: { type: 'string' },
     runs: { type: 'string' },
-    'with-nodes': { type: 'boolean', default: false },
+    beside: { type: 'string' },
     quick: { type: 'boolean', default: false },
   },
 })
 const callers = count('--callers', values.callers, 1000)
-const pins = Math.max(KNOWN, count('--pins', values.pins ?? (values.quick ? '2000' : '50000'), 1_000_000))
-const seconds = count('--seconds', values.seconds ?? (values.quick ? '1' : '3'), 60)
+const pins = Math.max(KNOWN, count('--pins', values.pins ?? (values.quick ? '1000' : '3000'), 1_000_000))
+const seconds = count('--seconds', values.seconds ?? (values.quick ? '1' : '2'), 60)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
-
-/** A cluster of three machines. Requests go to its leader. */
-interface System {
-  readonly write: Work
-  readonly read: Work
-  /** The processes on the machine of the leader. */
-  readonly leader: readonly number[]
-  readonly all: readonly number[]
-}
+const installed = OTHERS.filter((name) => name === 'etcd' || ipfsClusterVersion() !== null)
+if (installed.length < OTHERS.length) say('IPFS Cluster is left out, because ipfs-cluster-service is not on the PATH')
+const others = installed.filter((name) => name === (values.beside ?? name))
+if (others.length === 0) throw new Error(`--beside must be one of: ${installed.join(', ')}`)
 
 interface Run {
+  /** From the first request of the burst until all nodes have pinned it. */
+  readonly pinnedSeconds: number
   readonly mebibytes: number
-  readonly oneWriter: Measured
-  readonly writers: Measured
-  readonly readers: Measured
+  readonly oneClient: Measured
+  readonly identity: Measured
+  readonly follower: Measured
+  readonly absent: Measured
+  /** IPFS Cluster has no linearizable reads. */
+  readonly readsPerSecond: number
 }
+
+type Row = readonly [title: string, unit: string, conditions: string, figure: (run: Run) => number, only?: Other]
+
+const many = `${callers} clients`
+const burst = `${figureText(pins)} identity CIDs`
+const rows: readonly Row[] = [
+  ['Pins of identity CIDs', 'pins/s', many, (run) => run.identity.perSecond],
+  ['Pins of absent CIDs', 'pins/s', many, (run) => run.absent.perSecond],
+  ['Pins through a follower', 'pins/s', `identity CIDs, ${many}`, (run) => run.follower.perSecond],
+  ['Pin latency, one client', 'ms', 'identity CIDs, median', (run) => run.oneClient.p50Ms],
+  ['Pin latency under load', 'ms', `identity CIDs, 99th percentile, ${many}`, (run) => run.identity.p99Ms],
+  ['Until all nodes have pinned', 's', `${burst}, from the first request`, (run) => run.pinnedSeconds, 'IPFS Cluster'],
+  ['Linearizable reads', 'reads/s', many, (run) => run.readsPerSecond, 'etcd'],
+  ["Memory of the leader's machine", 'MiB', `at the end of ${burst}, without mapped files`, (run) => run.mebibytes],
+]
 
 await using resources = new AsyncDisposableStack()
 const generator = resources.adopt(new LoadProcess('generator.ts'), (load) => load.stop())
-const results = await alternate(runs, async (side) => {
+const results = await takeTurns(['Pinset', ...others] as const, runs, async (name) => {
   await using stack = new AsyncDisposableStack()
-  process.stdout.write(side === 'ours' ? 'Pinset\n' : 'etcd\n')
-  return await measureRun(await (side === 'ours' ? startPinset(stack) : startEtcd(stack)))
+  say(name)
+  return await measureRun(await START[name](stack), name !== 'IPFS Cluster')
 })
-const many = `${callers} clients`
-const rows: readonly [title: string, unit: string, Comparison['better'], conditions: string, (run: Run) => number][] = [
-  ['Writes', 'writes/s', 'higher', many, (run) => run.writers.perSecond],
-  ['Write latency, one client', 'ms', 'lower', 'median', (run) => run.oneWriter.p50Ms],
-  ['Write latency under load', 'ms', 'lower', `99th percentile, ${many}`, (run) => run.writers.p99Ms],
-  ['Linearizable reads', 'reads/s', 'higher', many, (run) => run.readers.perSecond],
-  [
-    'Memory of the leader',
-    'MiB',
-    'lower',
-    `after ${figureText(pins)} writes, without mapped files`,
-    (run) => run.mebibytes,
-  ],
-]
-for (const [title, unit, better, conditions, figureOf] of rows)
-  record({ title, other: 'etcd', unit, better, conditions, ...pick(results, figureOf) })
-
-async function measureRun({ write, read, leader, all }: System): Promise<Run> {
-  let nextPin = 0
-  const measure = async (
-    work: Work,
-    callers: number,
-    seconds: number,
-    requests = MOST_PER_SECOND * seconds,
-  ): Promise<Measured> => {
-    const measured = await generator.measure(
-      { work, callers, seconds, requests, first: work === read ? 0 : nextPin },
-      all,
-    )
-    nextPin += requests
-    if (measured.errors > 0) throw new Error(`${measured.errors} requests have failed: ${measured.firstError}`)
-    const [perSecond, p50, p99, cpu] = [
-      measured.perSecond,
-      measured.p50Ms,
-      measured.p99Ms,
-      measured.cpuMicroseconds,
-    ].map(figureText)
-    process.stdout.write(
-      `  ${work.kind} × ${callers}: ${perSecond}/s, p50 ${p50} ms, p99 ${p99} ms, ${cpu} µs of CPU each\n`,
-    )
-    return measured
-  }
-  await measure(write, callers, MAX_FILL_SECONDS, pins)
-  const mebibytes = mebibytesOf(leader, 'RssAnon')
-  const writers = await measure(write, callers, seconds)
-  // Each kind of load gets a second to warm up.
-  await measure(write, 1, 1)
-  const oneWriter = await measure(write, 1, seconds)
-  await measure(read, callers, 1)
-  return { mebibytes, writers, oneWriter, readers: await measure(read, callers, seconds) }
-}
-
-async function startPinset(stack: AsyncDisposableStack): Promise<System> {
-  const cluster = stack.use(await (values['with-nodes'] ? TestCluster : PinsetCluster).of(3))
-  const pidsOf = (peer: TestPeer): number[] => [peer.runFile.pid, ...(values['with-nodes'] ? [ipfsNodeOf(peer)] : [])]
-  const leader = await cluster.leader()
-  const port = Number(new URL(leader.runFile.api).port)
-  return {
-    write: { kind: 'pin', port },
-    read: { kind: 'read', port, linearizable: true },
-    leader: pidsOf(leader),
-    all: cluster.peers.flatMap(pidsOf),
+for (const other of others) {
+  for (const [title, unit, conditions, figure, only = other] of rows) {
+    if (only !== other) continue
+    const better: Comparison['better'] = unit.endsWith('/s') ? 'higher' : 'lower'
+    const [ours, theirs] = [results('Pinset').map(figure), results(other).map(figure)]
+    record({ title, other, unit, better, conditions, ours, theirs })
   }
 }
 
-async function startEtcd(stack: AsyncDisposableStack): Promise<System> {
-  const cluster = stack.use(await EtcdCluster.start())
-  const { port, pid } = await cluster.leader()
-  return {
-    write: { kind: 'etcd put', port },
-    read: { kind: 'etcd read', port, linearizable: true },
-    leader: [pid],
-    all: cluster.members.map((member) => member.pid),
+async function measureRun(system: PinSystem, hasReads: boolean): Promise<Run> {
+  const load = new PinLoad(system, generator)
+  /** @returns the seconds that the nodes still needed. */
+  const finish = async (): Promise<number> => {
+    const beginMs = performance.now()
+    await load.untilPinned()
+    const waited = (performance.now() - beginMs) / 1000
+    if (system.api !== 'etcd') say(`    pinned on all nodes ${waited.toFixed(1)} s later`)
+    return waited
   }
+  const first = print(`burst of ${pins}`, await load.write('identity', { callers, requests: pins }))
+  const mebibytes = mebibytesOf((await system.machines())[0]?.pids ?? [], 'RssAnon')
+  const pinnedSeconds = pins / first.perSecond + (await finish())
+  const oneClient = print('one client', await load.write('identity', { callers: 1, seconds }))
+  await finish()
+  const identity = print('identity CIDs', await load.write('identity', { callers, seconds }))
+  await finish()
+  const follower = print('through a follower', await load.write('identity', { callers, seconds, via: 'follower' }))
+  await finish()
+  let readsPerSecond = Number.NaN
+  if (hasReads) {
+    await load.read({ callers, requests: 2 * KNOWN })
+    readsPerSecond = print('reads', await load.read({ callers, seconds })).perSecond
+  }
+  // Absent CIDs are last, because the nodes never stop searching for them.
+  const absent = print('absent CIDs', await load.write('absent', { callers, seconds }))
+  say(`  each machine lists all ${await load.check()} acknowledged pins`)
+  return { pinnedSeconds, mebibytes, oneClient, identity, follower, absent, readsPerSecond }
+}
+
+function print(title: string, measured: Measured): Measured {
+  const [perSecond, p50, p99, cpu] = [measured.perSecond, measured.p50Ms, measured.p99Ms, measured.cpuMicroseconds].map(
+    figureText,
+  )
+  say(`  ${title}: ${perSecond}/s, p50 ${p50} ms, p99 ${p99} ms, ${cpu} µs of CPU each`)
+  return measured
+}
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`)
 }

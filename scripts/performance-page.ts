@@ -50,7 +50,7 @@ function page(): string {
   )
   return [
     ...(isQuick ? [`**${WARNING}**\n`] : []),
-    '![A bar chart of how many times Pinset is better or worse than Kubo and etcd. The tables below have the same figures.](images/performance.svg)\n',
+    '![A bar chart of how many times Pinset is better or worse than other programs. The tables below have the same figures.](images/performance.svg)\n',
     ...sections,
     `## When and where\n\n| part | runs | date | commit | versions | machine |\n|---|---|---|---|---|---|\n${parts.map(partRow).join('')}`,
   ].join('\n')
@@ -75,7 +75,7 @@ function chart(): string {
     shapes.push(
       text(MARGIN, y, 'bold', `Beside ${other}`),
       text(X.ours, y, 'end bold', 'Pinset'),
-      text(X.theirs, y, 'end bold', other),
+      text(X.theirs, y, 'end bold', other.replace('IPFS ', '')),
     )
     shapes.push(...axis(y, rows.length * ROW_HEIGHT))
     for (const row of rows) shapes.push(...chartRow(row, (y += ROW_HEIGHT)))
@@ -86,7 +86,7 @@ function chart(): string {
   shapes.push(text(MARGIN, y - 8, isQuick ? 'bold' : 'faint', isQuick ? WARNING : legend))
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${y + 8}" viewBox="0 0 ${WIDTH} ${y + 8}" role="img">`,
-    '<title>Pinset beside Kubo and etcd</title>',
+    '<title>Pinset beside other programs</title>',
     `<style>${STYLE}</style>`,
     '<rect class="paper" width="100%" height="100%" rx="6"/>',
     ...shapes,

@@ -13,7 +13,7 @@ export interface Runs<Figure = number> {
 export interface Comparison extends Runs {
   /** The label in the chart, at most 40 characters. */
   readonly title: string
-  readonly other: 'Kubo' | 'etcd'
+  readonly other: 'Kubo' | 'etcd' | 'IPFS Cluster'
   /** Such as `s`, `MiB` or `requests/s`. */
   readonly unit: string
   readonly better: 'higher' | 'lower'
@@ -21,17 +21,28 @@ export interface Comparison extends Runs {
   readonly conditions: string
 }
 
-/** Measures both sides `runs` times. They take turns at going first, so that neither always finds the warmer machine. */
+/** Measures each side `runs` times. They take turns at going first, so that none always finds the warmer machine. */
+export async function takeTurns<Side, Figure>(
+  sides: readonly Side[],
+  runs: number,
+  measure: (side: Side, run: number) => Promise<Figure>,
+): Promise<(side: Side) => readonly Figure[]> {
+  const figures = new Map(sides.map((side) => [side, [] as Figure[]]))
+  for (let run = 0; run < runs; run += 1) {
+    const first = run % sides.length
+    for (const side of [...sides.slice(first), ...sides.slice(0, first)])
+      figures.get(side)?.push(await measure(side, run))
+  }
+  return (side) => figures.get(side) ?? []
+}
+
+/** `takeTurns` for Pinset and one other program. */
 export async function alternate<Figure>(
   runs: number,
   measure: (side: keyof Runs, run: number) => Promise<Figure>,
 ): Promise<Runs<Figure>> {
-  const figures = { ours: [] as Figure[], theirs: [] as Figure[] }
-  for (let run = 0; run < runs; run += 1) {
-    const sides = run % 2 === 0 ? (['ours', 'theirs'] as const) : (['theirs', 'ours'] as const)
-    for (const side of sides) figures[side].push(await measure(side, run))
-  }
-  return figures
+  const figures = await takeTurns(['ours', 'theirs'] as const, runs, measure)
+  return { ours: figures('ours'), theirs: figures('theirs') }
 }
 
 /** Takes one figure from runs that have measured several. */

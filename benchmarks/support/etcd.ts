@@ -2,11 +2,11 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import { until } from '../../test/end-to-end/harness.ts'
+import { freePorts } from './free-ports.ts'
 
 const MEMBERS = 3
 const CALL_TIMEOUT_MS = 5_000
@@ -94,18 +94,4 @@ export class EtcdCluster implements AsyncDisposable {
     await Promise.all(this.members.map((member) => member.kill()))
     rmSync(this.#directory, { recursive: true, force: true })
   }
-}
-
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports = await Promise.all(
-    servers.map(
-      (server) =>
-        new Promise<number>((resolve) =>
-          server.listen(0, '127.0.0.1', () => resolve((server.address() as AddressInfo).port)),
-        ),
-    ),
-  )
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
 }

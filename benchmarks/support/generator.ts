@@ -1,6 +1,6 @@
-/** A separate process that sends requests to peers and to members of etcd, like other programs do. */
+/** A separate process that sends requests to peers of Pinset or IPFS Cluster, and to members of etcd, like other programs do. */
 import { GrpcConnection, HttpConnection } from './connections.ts'
-import { type Run, serveRuns } from './load-process.ts'
+import { serveRuns, type Work } from './load-process.ts'
 import { cidOfNumber, KNOWN } from './pins.ts'
 
 /** Callers on one HTTP/2 connection. */
@@ -28,29 +28,24 @@ serveRuns<Buffer>(async ({ work, callers, requests, first }) => {
 })
 
 /** Reads use a few pins again and again. */
-function prepared({ kind }: Run['work'], requests: number, make: (number: number) => Buffer): readonly Buffer[] {
+function prepared({ kind }: Work, requests: number, make: (number: number) => Buffer): readonly Buffer[] {
   if (kind === 'pin' || kind === 'etcd put') return Array.from({ length: requests }, (_, number) => make(number))
   const known = Array.from({ length: KNOWN }, (_, number) => make(number))
   return Array.from({ length: requests / KNOWN }, () => known).flat()
 }
 
-type HttpWork = Extract<Run['work'], { readonly kind: 'pin' | 'read' }>
-
-function httpRequest(work: HttpWork, number: number): Buffer {
-  const cid = cidOfNumber(number).toString()
-  const line =
-    work.kind === 'pin'
-      ? `POST /pins/${cid}`
-      : `GET /allocations/${cid}${work.linearizable ? '?consistency=linearizable' : ''}`
+function httpRequest(work: Work, number: number): Buffer {
+  const cid = cidOfNumber(number, work.content).toString()
+  const line = work.kind === 'pin' ? `POST /pins/${cid}` : `GET /allocations/${cid}?consistency=linearizable`
   const length = work.kind === 'pin' ? 'Content-Length: 0\r\n' : ''
   return Buffer.from(`${line} HTTP/1.1\r\nHost: 127.0.0.1:${work.port}\r\n${length}\r\n`)
 }
 
 /** A PutRequest or RangeRequest of etcd. See `rpc.proto` there. */
-function etcdRequest(work: Exclude<Run['work'], HttpWork>, number: number): Buffer {
-  const key = Buffer.from(cidOfNumber(number).toString())
+function etcdRequest(work: Work, number: number): Buffer {
+  const key = Buffer.from(cidOfNumber(number, work.content).toString())
   if (work.kind === 'etcd put') return Buffer.concat([bytesField(1, key), bytesField(2, VALUE)])
-  return Buffer.concat([bytesField(1, key), work.linearizable ? Buffer.alloc(0) : Buffer.of(7 << 3, 1)])
+  return bytesField(1, key)
 }
 
 function bytesField(number: number, value: Buffer): Buffer {

@@ -3,13 +3,15 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 import { type Figures, type Requests, runCallers } from './callers.ts'
+import type { Content } from './pins.ts'
 
 /** The kind of requests in a run. */
-export type Work =
-  | { readonly kind: 'pin'; readonly port: number }
-  | { readonly kind: 'read'; readonly port: number; readonly linearizable: boolean }
-  | { readonly kind: 'etcd put'; readonly port: number }
-  | { readonly kind: 'etcd read'; readonly port: number; readonly linearizable: boolean }
+export interface Work {
+  /** Reads are linearizable. */
+  readonly kind: 'pin' | 'read' | 'etcd put' | 'etcd read'
+  readonly port: number
+  readonly content?: Content
+}
 
 export interface Run {
   readonly work: Work

@@ -1,7 +1,8 @@
 /** The CPU time and the memory of real `pinset` processes, of any release. Needs Linux. */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 
@@ -72,10 +73,35 @@ export function mebibytesOf(pids: readonly number[], field: MemoryField): number
   return pids.reduce((sum, pid) => sum + Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024, 0)
 }
 
-export function cpuSecondsOfProcess(pid: number): number {
+export interface Cost {
+  readonly seconds: number
+  /** Of the commands and the given processes together. */
+  readonly cpuSeconds: number
+  /** Of the commands, then of each process. */
+  readonly cpuParts: readonly number[]
+}
+
+/** The time that `work` takes, and the CPU time of these processes and of the commands that end meanwhile. */
+export async function measureCost(pids: readonly number[], work: () => Promise<unknown>): Promise<Cost> {
+  // No step pays for what an earlier step has left unwritten.
+  execFileSync('sync', ['--file-system', tmpdir()])
+  const read = (): number[] => [
+    cpuSecondsOfProcess(process.pid, 'children'),
+    ...pids.map((pid) => cpuSecondsOfProcess(pid)),
+  ]
+  const before = read()
+  const beginMs = performance.now()
+  await work()
+  const seconds = (performance.now() - beginMs) / 1000
+  const cpuParts = read().map((after, at) => after - (before[at] ?? 0))
+  return { seconds, cpuSeconds: cpuParts.reduce((sum, part) => sum + part), cpuParts }
+}
+
+/** utime and stime, or cutime and cstime of the children that have ended. See proc_pid_stat(5). */
+export function cpuSecondsOfProcess(pid: number, whose: 'own' | 'children' = 'own'): number {
   const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /su, '')
     .split(' ')
-    .slice(11)
+    .slice(whose === 'own' ? 11 : 13)
   return (Number(user) + Number(system)) / TICKS_PER_SECOND
 }
