@@ -130,7 +130,10 @@ class Campaign {
     const signal = AbortSignal.any([ended.signal, this.#signal])
     const load = this.load.run(peers, random, signal)
     try {
-      await delay(random.between(200, 700), undefined, { signal })
+      // A fixed time would be too short on a slow machine.
+      const wanted = this.load.acknowledged + 2 + random.int(8)
+      await until('the load runs', async () => signal.aborted || this.load.acknowledged >= wanted, { pauseMs: 10 })
+      await delay(random.int(50), undefined, { signal })
       const faulting = fault()
       ended.abort()
       await faulting

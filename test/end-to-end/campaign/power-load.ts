@@ -1,5 +1,6 @@
 /** The operations of a power-cut campaign, and what the cluster has promised in its responses. They use HTTP, because a command costs more CPU time. */
 import { createHash } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Random } from '../../simulator/random.ts'
 import { inlineCidOf, type TestPeer, until } from '../harness.ts'
@@ -10,6 +11,7 @@ export type Operation = 'add' | 'add and wait' | 'add again' | 'pin' | 'move' | 
 const LOAD: readonly Operation[] = ['add', 'add', 'add and wait', 'add again', 'pin', 'move', 'remove', 'hide']
 /** With more pins, the load only removes pins. So a long campaign does not get slower. */
 const MAX_PINS = 16
+const RETRY_MS = 50
 
 /** A pin that the cluster has acknowledged. */
 export interface Item {
@@ -55,7 +57,7 @@ export class Load {
     const work = async (own: Random): Promise<void> => {
       while (!signal.aborted && (count -= 1) >= 0) {
         const operation = this.kept.filter(({ isBusy }) => !isBusy).length > MAX_PINS ? 'remove' : own.pick(LOAD)
-        await this.perform(operation, own.pick(peers), own, signal).catch(() => {})
+        await this.perform(operation, own.pick(peers), own, signal).catch(() => delay(RETRY_MS))
       }
     }
     await Promise.all([random.fork(), random.fork(), random.fork()].map(work))
@@ -75,6 +77,7 @@ export class Load {
       this.domains.set(site, `${site.name}.example`)
       await post(`/domains/${site.name}.example?name=${site.name}`)
       await hide(site, peer, signal)
+      site.isBusy = true // a new version of a published name would be public
     } else if (item === undefined) {
       const added = await this.#add(peer, random, signal, random.pick(['public', 'public', 'private']))
       if (operation === 'add and wait') await this.#waitForCopies(added, peer, signal)
