@@ -141,7 +141,7 @@ export const releaseMutants: readonly Mutant[] = [
     find: 'without: this.#peerId,',
     replace: '',
     harm: 'A peer leaves because it has a verified copy itself.',
-    test: removal,
+    test: { ...removal, name: 'copy of the leaving peer' },
   },
   {
     id: 'content-release-of-a-peer-during-the-check',

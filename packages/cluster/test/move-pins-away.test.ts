@@ -146,6 +146,16 @@ describe('movePinsAway', () => {
     expect(await move()).toEqual([{ pins: 0, copies: 1 }])
   })
 
+  it('does not count the copy of the leaving peer', async () => {
+    consensus.put(pinOf('films', { allocations: [leader.peerId, leaving.peerId], replicationFactorMin: 1 }))
+    rpc.respond(leaving.peerId, UNFINISHED, () => [])
+    rpc.respond(leaving.peerId, STATUS, () => statusOf('pinned'))
+    rpc.respond(leaving.peerId, CHECK, () => statusOf('pinned'))
+    const reported = [statusOf('pinning')]
+    rpc.respond(leader.peerId, STATUS, () => reported.shift() ?? statusOf('pinned'))
+    expect(await move()).toEqual([{ pins: 0, copies: 1 }])
+  })
+
   it('waits until another peer has verified each pin that all peers hold', async () => {
     const pin = pinOf('everywhere')
     consensus.put(pin)

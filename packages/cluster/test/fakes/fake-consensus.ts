@@ -28,6 +28,7 @@ import {
 } from '@pinset/interface'
 import { cidOfRequestId, mergeRequests, ownedBy, requestWithId } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
 
 import {
   replacedBy,
@@ -267,8 +268,8 @@ export class FakeConsensus implements Consensus {
     return { pins: () => [], mayChange: () => false }
   }
 
-  async ready(): Promise<void> {
-    await this.caughtUp
+  async ready({ signal }: ReadOptions = {}): Promise<void> {
+    await raceSignal(this.caughtUp, signal)
   }
 
   async start(): Promise<void> {}
