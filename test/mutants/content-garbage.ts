@@ -80,4 +80,20 @@ export const garbageMutants: readonly Mutant[] = [
     harm: 'A damaged copy on a Kubo counts as verified.',
     test: { file: kubo, name: 'verify() finds' },
   },
+  {
+    id: 'content-store-ignores-a-dead-disk',
+    file: `${node}/rpc/commands/cluster-commands.ts`,
+    find: 'await store.diskCheck.check()',
+    replace: '',
+    harm: 'The copies on a dead disk show `pinned`, so no other peer gets a copy.',
+    test: { file: 'packages/ipfs-node/test/verify.test.ts', name: 'fails the health check' },
+  },
+  {
+    id: 'content-store-on-the-wrong-disk',
+    file: `${node}/store-marker.ts`,
+    find: '(isEmpty || wasMountPoint) &&',
+    replace: 'wasMountPoint &&',
+    harm: 'A content folder whose disk is not mounted fills the system disk.',
+    test: { file: 'packages/ipfs-node/test/verify.test.ts', name: 'is not created again' },
+  },
 ]

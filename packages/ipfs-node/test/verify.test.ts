@@ -105,6 +105,22 @@ describe('the directory of the blocks', () => {
     await expect(node.one('pinset/status')).rejects.toThrow(/was deleted or replaced/u)
   })
 
+  it('fails the health check when its disk refuses a write', async () => {
+    const directory = await nodes.directory()
+    mkdirSync(join(directory, 'blocks', 'disk-check'), { recursive: true })
+    const node = await nodes.start({ directory })
+    const health = (): Promise<string> => node.one('pinset/status').then(() => 'works', String)
+    await expect.poll(health, { timeout: 10_000 }).toMatch(/does not work/u)
+  })
+
+  it('is not created again in a folder that has become empty', async () => {
+    const settings = { directory: await nodes.directory(), marker: join(await nodes.directory(), 'marker') }
+    await (await nodes.start(settings)).running?.close()
+    rmSync(settings.directory, { recursive: true })
+    mkdirSync(settings.directory)
+    await expect(nodes.start(settings)).rejects.toThrow(/seems not to be mounted/u)
+  })
+
   it.each([
     ['deleted', (path: string) => rmSync(path)],
     ['overwritten', (path: string) => writeFileSync(path, bytesOf(50_000, 3))],
