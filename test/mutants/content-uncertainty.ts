@@ -65,4 +65,12 @@ export const uncertaintyMutants: readonly Mutant[] = [
     harm: 'The comparison with the pinset removes the temporary pin of a running upload.',
     test: { file: builtIn, name: 'keeps an upload while' },
   },
+  {
+    id: 'content-gc-overtakes-a-queued-pin',
+    file: `${cluster}/tracker/pin-tracker.ts`,
+    find: 'await pinQueued({ ...this.#components, jobs: this.#jobs, quotas: this.#quotas }, signal)',
+    replace: '',
+    harm: 'Garbage collection deletes stored content that was just pinned again.',
+    test: { file: 'packages/cluster/test/reconciliation.test.ts' },
+  },
 ]

@@ -1,6 +1,7 @@
 /** The pin tracker with a real built-in node that loses pins and blocks. The bytes that the node can read are the judge. */
 import { type IpfsConnector, type Pin, silentLogger } from '@pinset/interface'
 import { MemoryDisk } from '@pinset/storage/testing'
+import { raceSignal } from 'race-signal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { leaf, parent, readable, store } from '../../kubo-rpc/test/conformance/blocks.ts'
@@ -89,6 +90,18 @@ describe('PinTracker: reconciliation', () => {
       caughtUp.resolve()
     }
     await collectGarbage()
+    expect(await readable(ipfs, root, sound, other)).toEqual([true, true, true])
+  })
+
+  it('pins stored content before a collection, even if its job has not ended', async () => {
+    await tracker.start()
+    await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
+    vi.spyOn(ipfs, 'pinPresent').mockResolvedValue([undefined])
+    vi.spyOn(ipfs, 'pin').mockImplementation((_, { signal }) => raceSignal(new Promise<never>(() => {}), signal))
+    consensus.put(pin)
+    await becomes({ status: 'pinning' })
+    await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
+    await ipfs.collectGarbage()
     expect(await readable(ipfs, root, sound, other)).toEqual([true, true, true])
   })
 
