@@ -46,8 +46,9 @@ describe('PinTracker: reconciliation', () => {
 
   const statusOf = async ({ cid }: Pin): Promise<unknown> =>
     (await tracker.statuses([{ cid, record: (await consensus.find([cid])).records[0] }]))[0]
-  const becomes = (status: object, of = pin): Promise<void> =>
-    expect.poll(() => statusOf(of), WAIT).toMatchObject(status)
+  const becomes = async (status: object): Promise<void> => {
+    await expect.poll(() => statusOf(pin), WAIT).toMatchObject(status)
+  }
   const collectGarbage = (): Promise<unknown> => vi.waitFor(() => ipfs.collectGarbage(), WAIT)
 
   async function startWithCopy(): Promise<void> {

@@ -4,4 +4,6 @@ import { hasKubo } from '../../../../test/kubo/test-kubo.ts'
 import { kubo } from './kinds.ts'
 import { describeConformance } from './suite.ts'
 
-describe.skipIf(!hasKubo)('conformance', () => describeConformance(kubo))
+describe.skipIf(!hasKubo)('conformance', () => {
+  describeConformance(kubo)
+})
