@@ -94,6 +94,13 @@ describe('movePinsAway', () => {
       await expect(move()).resolves.toHaveLength(2)
     })
 
+    it('stays if a pin has a size, although another peer has never found its content', async () => {
+      consensus.put(pinOf('films', { bytes: 5 }))
+      here = 'pinning'
+      rpc.respond(leader.peerId, NEVER_FOUND, (cids) => cids)
+      await expect(move()).rejects.toThrow('only copy')
+    })
+
     it('leaves if a former holder still has the content', async () => {
       consensus.put(pinOf('films', { allocations: [leaving.peerId] }))
       here = 'unpin_queued'

@@ -313,6 +313,11 @@ export class PinsetConsensus implements Consensus {
     return this.#replica.clusterStatus()
   }
 
+  /** The index of the last entry in the log, and the committed time of the applied entries. */
+  logPosition(): { readonly index: number; readonly timeMs: number } {
+    return { index: this.#replica.status().lastId.index, timeMs: this.#replica.meta.committedTimeMs }
+  }
+
   /** The state of the Raft core as text, for debugging. */
   describe(): string {
     return this.#replica.describe()

@@ -11,6 +11,7 @@ import {
   IpfsConnections,
   IpfsProblems,
   IpfsWatch,
+  LastSeen,
   PinTracker,
   PrivateContent,
   PublicContent,
@@ -323,8 +324,10 @@ async function startAboveConsensus(
   )
   owned.push(() => siblings.stop())
   watch.onChange(() => siblings.refresh())
+  const environment = new LevelEnvironment(directory.path)
+  const lastSeen = new LastSeen({ consensus, dialer: transport, rpc: transport, environment, logger })
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  for (const part of [removal, clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
+  for (const part of [lastSeen, removal, clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
     owned.push(() => part.stop())
     await part.start()
   }

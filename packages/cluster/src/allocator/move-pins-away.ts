@@ -6,6 +6,7 @@ import {
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
+  type PinRecord,
   RefusedError,
   type RemovalProgress,
   type Rpc,
@@ -14,16 +15,17 @@ import { hasCopy, nameOf } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { cidKey } from '../cid-key.ts'
+import { askLastSeen } from '../monitor/last-seen.ts'
 import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
-import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
+import { INFO, LEAVE, type LogPosition, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without a response, the peer counts as dead. */
 const MAX_FAILURES = 3
 /** A message names at most this many pins. */
-const MAX_NAMES = 5
+const MAX_NAMES = 20
 
 export interface MovePinsAwayComponents {
   readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'state'>
@@ -96,20 +98,19 @@ async function checkCopies(
 ): Promise<void> {
   const { consensus, rpc } = components
   let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
+  const lastSeen = await askLastSeen(components, peerId, { signal })
   const names: string[] = []
   let count = 0
   for await (const page of pinsWithoutOtherCopy(components, peerId, signal)) {
-    const responses = await askMembers(
-      rpc,
-      others,
-      NEVER_FOUND,
-      page.map(({ cid }) => cid),
-      { signal },
-    )
+    const cids = page.map(({ cid }) => cid)
+    const responses = await askMembers(rpc, others, NEVER_FOUND, cids, { signal })
     others = others.filter((_, at) => responses[at]?.response !== null)
     const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
-    for (const { cid, name: pinName } of page) {
-      if (neverFound.has(cidKey(cid))) continue
+    for (const record of (await consensus.find(cids, { signal })).records) {
+      if (record === undefined) continue
+      const { cid, name: pinName, bytes } = record.pin
+      // A pin has a size if it was uploaded, or if a peer has had all of it.
+      if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
       count += 1
       if (names.length < MAX_NAMES) names.push(pinName || cid.toString())
     }
@@ -120,6 +121,12 @@ async function checkCopies(
     `${name} was not removed: it does not answer, and it may have the only copy of ${count === 1 ? 'this pin' : `these ${count} pins`}: ${list}. ` +
       `Start ${name} again, so that others can copy the content. If its disk is lost, use \`--force\` (HTTP: \`?force=true\`); the pins stay, and you can add their content again`,
   )
+}
+
+/** The index alone is not enough, because it also grows when an old pin gets other options or peers. */
+function isMadeAfter({ modifiedIndex, requests }: PinRecord, position: LogPosition | null): boolean {
+  if (position === null) return false
+  return modifiedIndex > position.index && requests.every(({ createdMs }) => createdMs > position.timeMs)
 }
 
 /** Pins that no other peer has, in pages. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
