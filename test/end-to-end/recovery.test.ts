@@ -1,40 +1,12 @@
 /** Wrong clocks. Then most machines of a cluster are lost for good, and the last one goes on. Follows the messages of the command line. */
-import { spawn } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
-import { cidOf, PinsetCluster, TestPeer, until } from './harness.ts'
+import { ClockCluster } from './clock-cluster.ts'
+import { cidOf, type TestPeer, until } from './harness.ts'
 
 const YEAR_MS = 365 * 24 * 3_600_000
-/** Runs before the program of a peer. Moves its clock by the milliseconds in a file, also while it runs. */
-const MOVE_CLOCK = `
-  import { readFileSync } from 'node:fs'
-  const { now } = Date
-  let errorMs = 0
-  setInterval(() => {
-    try { errorMs = Number(readFileSync(process.env.CLOCK_ERROR)) } catch {}
-  }, 100).unref()
-  Date.now = () => now() + errorMs`
-
-/** Peers whose clocks can be wrong. */
-class ClockCluster extends PinsetCluster {
-  setClock({ name }: TestPeer, errorMs: number): void {
-    writeFileSync(this.directoryOf(`${name}.clock`), String(errorMs))
-  }
-
-  protected override createPeer(name: string): TestPeer {
-    const { host } = super.createPeer(name)
-    const more = {
-      NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(MOVE_CLOCK)}`,
-      CLOCK_ERROR: this.directoryOf(`${name}.clock`),
-    }
-    return new TestPeer(name, this.directoryOf(name), {
-      ...host,
-      spawn: (command, args, options) => spawn(command, args, { ...options, env: { ...options.env, ...more } }),
-    })
-  }
-}
 
 /** What the guide says about the log of a peer with a wrong clock, with any number of seconds. */
 function clockWarning(): RegExp {

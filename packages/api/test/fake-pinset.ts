@@ -183,6 +183,7 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
       find: (...query) => this.find(...query),
       state: (...query) => this.state(...query),
       status: () => this.clusterStatus(),
+      time: () => ({ passedMs: -Infinity, latestMs: Infinity }),
       logPin: (...write) => this.pin(...write),
       logUnpin: (...write) => this.unpin(...write),
     }

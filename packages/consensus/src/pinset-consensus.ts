@@ -89,6 +89,7 @@ export class PinsetConsensus implements Consensus {
   readonly #components: PinsetConsensusComponents
   readonly #init: PinsetConsensusInit
   readonly #replica: Replica
+  readonly #clocks: MemberClocks
   readonly #serials: Serials
   readonly #requests: Requests
   readonly #forwarder: Forwarder
@@ -129,7 +130,8 @@ export class PinsetConsensus implements Consensus {
       abandoned: (cluster, { message: reason }) =>
         this.#leaderSearch.abandoned(cluster, () => this.#events.emit('database:abandon', { reason })),
     })
-    const clocks = new MemberClocks(replica)
+    const clocks = new MemberClocks(replica, components.steadyMs)
+    this.#clocks = clocks
     this.#replica = replica
     this.#serials = new Serials((reservation) => replica.orHalt(storage.reserveSerials(reservation)))
     this.#proposer = new Proposer(replica, clocks, components)
@@ -311,6 +313,10 @@ export class PinsetConsensus implements Consensus {
 
   status(): ClusterStatus {
     return this.#replica.clusterStatus()
+  }
+
+  time(): ReturnType<Consensus['time']> {
+    return { passedMs: this.#clocks.passedMs(), latestMs: this.#clocks.latestMs() }
   }
 
   /** The index of the last entry in the log, and the committed time of the applied entries. */

@@ -45,6 +45,8 @@ export interface PinsetConsensusComponents {
   readonly rpc: Rpc
   readonly dialer: Dialer
   readonly clock: Clock
+  /** Unix milliseconds of a clock that follows a jump only after a wait. Nothing expires before this time. @default clock.wallMs */
+  readonly steadyMs?: () => number
   readonly logger: Logger
   /**
    * Chooses the peers that keep a pin, sorted by id. Runs on the leader before the pin is in the log.

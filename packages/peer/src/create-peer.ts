@@ -49,6 +49,7 @@ import { freeBytesOf, startDiskCheck, waitForWritableDisk } from './repo/disk-ch
 import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
+import { startSteadyClock } from './repo/steady-clock.ts'
 import { stopAll } from './stop-all.ts'
 import { VERSION } from './version.ts'
 
@@ -107,6 +108,9 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
     // The IPFS node starts at the same time as the other parts.
     const ipfsNode = startIpfsNode(options, owned)
     const storage = await openDatabase(options, counters, owned)
+    const knownMs = storage.state.meta.committedTimeMs
+    const steadyClock = await startSteadyClock({ clock, logger }, { file: directory.clock, knownMs })
+    owned.push(steadyClock.stop)
     const invitation = await readInvitation(directory)
     const listen = await recallPorts(directory, config.cluster.listen)
     const addressBook = await openAddressBook(directory, logger)
@@ -142,6 +146,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
         rpc: transport,
         dialer: transport,
         clock,
+        steadyMs: steadyClock.nowMs,
         logger,
         allocate: (request) => allocator.allocate(request),
       },

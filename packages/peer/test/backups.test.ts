@@ -83,6 +83,15 @@ describe('backups', () => {
     expect(await readdir(parent)).toEqual([])
   })
 
+  it('with a date in the future stay, and do not take the place of new ones', async () => {
+    const future = [await old(-365), await old(-366)]
+    const [, kept] = [await old(3), await old(2)]
+    const backups = start()
+    await until(() => Date.now() - (backups.status?.lastMs ?? 0) < 60_000)
+    await backups.stop()
+    expect(await readdir(directory)).toEqual([kept, expect.stringContaining('pins-'), ...future])
+  })
+
   it('tell why they fail', async () => {
     await writeFile(directory, 'not a folder')
     const errors: string[] = []

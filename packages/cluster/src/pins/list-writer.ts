@@ -98,7 +98,10 @@ export class ListWriter {
     let whole: (readonly StoredRequest[])[] = []
     let parts: (readonly StoredRequest[])[] = []
     for await (const record of view.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) })) {
-      const unlisted = replacement.unlisted(record, this.#ownRevisions.has(record.modifiedIndex))
+      // A list skips lines that have expired by the clock of this peer. That clock may be wrong, so only expiry removes such requests.
+      const unlisted = replacement
+        .unlisted(record, this.#ownRevisions.has(record.modifiedIndex))
+        .filter(({ expireAtMs }) => expireAtMs === null || expireAtMs > Date.now())
       if (unlisted.length > 0) (unlisted.length === record.requests.length ? whole : parts).push(unlisted)
       if (whole.length < PIN_MANY_LIMITS.maxPins && parts.length < MAX_REMOVED_IDS) continue
       yield await this.#remove(whole, parts, view.revision)

@@ -31,6 +31,7 @@ import {
   withOptions,
 } from '@pinset/model'
 
+import { correctOneDate, isInFuture } from './future-dates.ts'
 import type { VersionComponents } from './request-store.ts'
 import { cancelRemovals, noVersion, prune } from './retention.ts'
 
@@ -89,6 +90,9 @@ async function writeVersion(
       return { outcome: { kind: 'not-newest', newest: newest?.cid ?? null }, revision }
 
     const { request, isNew } = decide(read, options)
+    const followsFuture = isNew && read.name !== '' && newest !== undefined && isInFuture(components, newest)
+    if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options)))
+      continue
     if (newest !== undefined) await cancelRemovals(components, newest, request.keep ?? 0, options)
     // Without a visibility, the request would get that of other requests for this CID.
     const visibility = request.visibility ?? (isUpload && isNew ? components.consensus.status().visibility : undefined)

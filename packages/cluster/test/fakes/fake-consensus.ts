@@ -287,6 +287,10 @@ export class FakeConsensus implements Consensus {
     throw new Error('not part of this fake')
   }
 
+  time(): ReturnType<Consensus['time']> {
+    return { passedMs: Date.now(), latestMs: Date.now() }
+  }
+
   status(): ClusterStatus {
     const progress = {
       allocatedPins: 0,

@@ -15,10 +15,12 @@ export class MemberClocks {
   readonly #replica: Pick<Replica, 'peerId' | 'clock' | 'peerset' | 'logger'>
   /** For each peer: its time when this peer's monotonic clock was 0. */
   readonly #origins = new Map<PeerId, number>()
+  readonly #steadyMs: (() => number) | undefined
   #isWrong = false
 
-  constructor(replica: Pick<Replica, 'peerId' | 'clock' | 'peerset' | 'logger'>) {
+  constructor(replica: Pick<Replica, 'peerId' | 'clock' | 'peerset' | 'logger'>, steadyMs?: () => number) {
     this.#replica = replica
+    this.#steadyMs = steadyMs
   }
 
   /** Another member has just said what time it is, in Unix milliseconds. */
@@ -35,8 +37,19 @@ export class MemberClocks {
   }
 
   /** The latest time that the clocks of a majority have passed. −Infinity until a majority have sent their time. So one wrong clock removes nothing. */
-  passedMs(): number {
+  agreedMs(): number {
     return Math.min(this.#limits(this.#replica.clock.wallMs()).earliestMs, this.nowMs())
+  }
+
+  /** The same, but without a recent jump of the clock. So a wrong clock removes nothing even where there is one voter. */
+  passedMs(): number {
+    return Math.min(this.agreedMs(), this.#steadyMs?.() ?? Infinity)
+  }
+
+  /** A later date comes from a wrong clock. Infinity until a majority have sent their time. */
+  latestMs(): number {
+    const ownMs = this.#replica.clock.wallMs()
+    return Math.max(this.#limits(ownMs).latestMs, this.#steadyMs?.() ?? ownMs)
   }
 
   /** The clocks of a majority are not before `earliestMs`, and the clocks of a majority are not after `latestMs`. */

@@ -39,7 +39,7 @@ export interface PinRequest extends PinOptions {
 export interface StoredRequest extends PinRequest {
   readonly owner: string
   /**
-   * Never changes. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
+   * Never changes: a new request replaces a version with a future date. The cluster gives each request of an owner a later millisecond than the one before. Equal times come from imported dates, from one
    * list of pins, or from more than 1,000 requests per second for a long time.
    */
   readonly createdMs: number

@@ -394,6 +394,11 @@ export interface Consensus extends Startable {
   state(options?: ReadOptions): Promise<PinsetView>
   /** The newest membership in the log of this peer. It may not be committed yet. Reads only memory. */
   peers(): MembershipAt
+  /**
+   * Limits for the present time, in Unix milliseconds, from the clocks of the voters. A recent jump of this peer's clock widens them. Code that deletes
+   * something by its date uses `passedMs`. Both are infinite until a majority have sent their time.
+   */
+  time(): { readonly passedMs: number; readonly latestMs: number }
   /** The role, the log indexes and the quorum, as this peer sees them. Reads only memory. */
   status(): ClusterStatus
 }

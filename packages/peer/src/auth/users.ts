@@ -28,7 +28,7 @@ import { hashNewPassword, PasswordChecker } from './passwords.ts'
 import { createToken, hashOf, TOKEN } from './tokens.ts'
 
 export class ClusterUsers implements Users {
-  readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>
+  readonly #consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>
   readonly #local: StoredUser
   readonly #unapplied: UnappliedEntries
   readonly #passwords = new PasswordChecker()
@@ -36,7 +36,7 @@ export class ClusterUsers implements Users {
 
   /** @param localToken - the token of the administrator of this machine. It also counts when the cluster has no quorum. */
   constructor(
-    consensus: Pick<Consensus, 'find' | 'logUserChange' | 'users'>,
+    consensus: Pick<Consensus, 'find' | 'logUserChange' | 'time' | 'users'>,
     localToken: string,
     unapplied: UnappliedEntries,
     removal: { readonly isRemoved: boolean } = { isRemoved: false },
@@ -146,10 +146,10 @@ export class ClusterUsers implements Users {
   }
 
   #expiredNames(): readonly string[] {
-    const nowMs = Date.now()
+    const { passedMs } = this.#consensus.time()
     const names: string[] = []
     for (const user of this.#consensus.users().byName.values())
-      if (hasExpired(user, nowMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
+      if (hasExpired(user, passedMs) && names.push(user.name) === USER_LIMITS.maxExpiredPerChange) break
     return names
   }
 }

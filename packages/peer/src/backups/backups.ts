@@ -54,10 +54,11 @@ export function startBackups(
 
   /** @returns how long to wait for the next attempt. */
   const writeIfDue = async (signal: AbortSignal): Promise<number> => {
-    const lastMs = (await backupsIn(directory)).at(-1)?.timeMs ?? null
+    // Either the clock was wrong when it wrote a file of the future, or it is wrong now. So such a file stays, and does not count.
+    const past = (await backupsIn(directory)).filter((backup) => backup.timeMs <= Date.now())
+    const lastMs = past.at(-1)?.timeMs ?? null
     status = { ...status, lastMs }
-    // A clock that was wrong may have written a file of the future.
-    const waitMs = lastMs === null || lastMs > Date.now() ? 0 : lastMs + everyMs - Date.now()
+    const waitMs = lastMs === null ? 0 : lastMs + everyMs - Date.now()
     if (waitMs > 0) return waitMs
     if (consensus.status().relation !== 'member') return RETRY_MS
     await using view = await consensus.state()
@@ -65,7 +66,8 @@ export function startBackups(
     const timeMs = Date.now()
     await write(directory, view, timeMs, signal)
     status = { lastMs: timeMs, failure: null }
-    for (const { name } of (await backupsIn(directory)).slice(0, -keep)) await rm(join(directory, name))
+    const written = (await backupsIn(directory)).filter((backup) => backup.timeMs <= timeMs)
+    for (const { name } of written.slice(0, -keep)) await rm(join(directory, name))
     return everyMs
   }
 

@@ -31,6 +31,8 @@ export interface DataDirectory {
   readonly ports: string
   /** The last good address of each member. */
   readonly addresses: string
+  /** The time when the peer last ran. */
+  readonly clock: string
 }
 
 export function dataDirectory(path: string): DataDirectory {
@@ -50,6 +52,7 @@ export function dataDirectory(path: string): DataDirectory {
     removed: join(path, 'removed'),
     ports: join(path, 'ports.json'),
     addresses: join(path, 'addresses.json'),
+    clock: join(path, 'clock.json'),
   }
 }
 

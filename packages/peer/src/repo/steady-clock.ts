@@ -1,0 +1,92 @@
+/**
+ * A clock for deletions. It shows the time of the system, but follows a jump only after the jump has lasted.
+ *
+ * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a start with a wrong clock. A file
+ * keeps the time and the rest of the wait across restarts.
+ */
+import type { Clock } from '@pinset/consensus'
+import type { Logger } from '@pinset/interface'
+
+import { tryReadFile, writeFileAtomic } from './data-directory.ts'
+
+const DAY_MS = 86_400_000
+/** Smaller jumps count at once. */
+const TOLERANCE_MS = 300_000
+/** A jump has to last as long as it is large, but at most this long. To stay ahead deletes nothing, so a jump back can wait longer. */
+const MAX_WAIT_MS = { ahead: DAY_MS, back: 30 * DAY_MS }
+const SAVE_PAUSE_MS = 120_000
+
+interface Reading {
+  /** Unix milliseconds. */
+  readonly timeMs: number
+  /** The jump that does not count yet. Negative: back. 0: none. */
+  readonly jumpMs: number
+  /** How much longer the jump has to last. */
+  readonly waitMs: number
+}
+
+export interface SteadyClock {
+  /** Unix milliseconds. */
+  readonly nowMs: () => number
+  readonly stop: () => Promise<void>
+}
+
+/** @param knownMs - the last time that this peer knows if there is no file. 0: none. */
+export async function startSteadyClock(
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  { file, knownMs }: { readonly file: string; readonly knownMs: number },
+): Promise<SteadyClock> {
+  let reading = (await recall(file)) ?? { timeMs: knownMs || clock.wallMs(), jumpMs: 0, waitMs: 0 }
+  let readAtMs = clock.nowMs()
+  const nowMs = (): number => {
+    const beforeMs = readAtMs
+    readAtMs = clock.nowMs()
+    reading = advance(reading, readAtMs - beforeMs, clock.wallMs())
+    return Math.floor(reading.timeMs)
+  }
+  let saved = Promise.resolve()
+  const save = (): Promise<void> => {
+    nowMs()
+    const text = `${JSON.stringify(reading)}\n`
+    return (saved = saved
+      .then(() => writeFileAtomic(file, text))
+      .catch((err: unknown) => logger.debug('The time could not be written down', { err })))
+  }
+  let cancel: () => void
+  const saveRegularly = (): void => {
+    void save()
+    cancel = clock.setTimer(SAVE_PAUSE_MS, saveRegularly)
+  }
+  saveRegularly()
+  return {
+    nowMs,
+    stop: () => {
+      cancel()
+      return save()
+    },
+  }
+}
+
+function advance(before: Reading, elapsedMs: number, wallMs: number): Reading {
+  const timeMs = before.timeMs + elapsedMs
+  const gapMs = wallMs - timeMs
+  if (Math.abs(gapMs) <= TOLERANCE_MS) return { timeMs: wallMs, jumpMs: 0, waitMs: 0 }
+  const direction = Math.sign(gapMs)
+  if (direction !== Math.sign(before.jumpMs)) {
+    const waitMs = Math.min(Math.abs(gapMs), direction > 0 ? MAX_WAIT_MS.ahead : MAX_WAIT_MS.back)
+    return { timeMs, jumpMs: gapMs, waitMs }
+  }
+  // Only the part that has lasted all the time counts. A further jump waits for its own turn, so daily suspends do not stop this clock.
+  const jumpMs = direction * Math.min(Math.abs(gapMs), Math.abs(before.jumpMs))
+  const waitMs = before.waitMs - elapsedMs
+  return waitMs > 0 ? { timeMs, jumpMs, waitMs } : advance({ timeMs: timeMs + jumpMs, jumpMs: 0, waitMs: 0 }, 0, wallMs)
+}
+
+async function recall(file: string): Promise<Reading | null> {
+  try {
+    const { timeMs, jumpMs, waitMs } = JSON.parse((await tryReadFile(file)) ?? '') as Reading
+    return [timeMs, jumpMs, waitMs].every(Number.isFinite) ? { timeMs, jumpMs, waitMs } : null
+  } catch {
+    return null
+  }
+}
