@@ -4,7 +4,7 @@
  * The state and the commit index are not synced. So after a power cut, this peer may have confirmed such entries already, and only a leader can
  * commit them again.
  */
-import type { EntrySubject, PinMode, UnappliedEntries } from '@pinset/interface'
+import { DataLossError, type EntrySubject, type PinMode, type UnappliedEntries } from '@pinset/interface'
 import type { EntryId } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
@@ -16,7 +16,7 @@ import type { Replica } from './replica.ts'
 const READ_BYTES = 256 << 10
 
 /** See `Consensus.unapplied`. */
-export async function readUnapplied(replica: Pick<Replica, 'meta' | 'storage'>): Promise<UnappliedEntries> {
+export async function readUnapplied(replica: Pick<Replica, 'driver' | 'meta' | 'storage'>): Promise<UnappliedEntries> {
   const { log } = replica.storage
   const last: EntryId = { index: log.boot.lastIndex, term: log.boot.termRuns.at(-1)?.term ?? 0 }
   // Terms never decrease in a log. So after an entry of a newer term, no entry of the old log can be committed.
@@ -35,8 +35,10 @@ export async function readUnapplied(replica: Pick<Replica, 'meta' | 'storage'>):
     }
   }
   const current = (): Named => (isDecided() && !named.isEmpty ? (named = new Named()) : named)
+  // A damaged log may have had entries that want any content.
+  const isLogLost = (): boolean => replica.driver.haltCause instanceof DataLossError
   return {
-    pins: () => (current().isComplete ? [...named.pins.values()] : null),
+    pins: () => (current().isComplete && !isLogLost() ? [...named.pins.values()] : null),
     mayChange: (subject) => !current().isComplete || (named.subjects.size > 0 && named.subjects.has(keyOf(subject))),
   }
 }

@@ -154,6 +154,7 @@ describe('a peer that the others cannot replace', () => {
           expect(peer.status).toMatchObject({ relation: 'member', role: 'halted' })
           expect(peer.status.haltedReason).toMatch(/entry \d+ .* damaged.*read-only.*pinset init/)
           expect(await namesIn(await peer.consensus.state())).toEqual(['a'])
+          expect((await peer.consensus.unapplied()).pins(), 'so no content is deleted').toBeNull()
           await peer.stop()
         }
         expect(peer.disk.databases()).not.toContain('consensus.set-aside/log')
