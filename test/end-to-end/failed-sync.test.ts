@@ -12,8 +12,8 @@ const canTrace =
   hasTools('strace') &&
   checkAbility('failed syncs', isRoot && spawnSync('strace', ['true']).status === 0, 'strace cannot attach to a peer')
 
-/** Lets the syncs of the present files of the Raft logs fail, until the result is disposed of. */
-async function failSyncs(peers: readonly TestPeer[]): Promise<AsyncDisposable> {
+/** Lets the syncs of the present files of the Raft logs fail, until the result is called. */
+async function failSyncs(peers: readonly TestPeer[]): Promise<() => Promise<void>> {
   const targets = peers.flatMap(({ pid, directory }) => {
     const log = join(directory, 'consensus', 'log')
     const paths = readdirSync(log).flatMap((name) => (name.endsWith('.log') ? ['-P', join(log, name)] : []))
@@ -25,11 +25,9 @@ async function failSyncs(peers: readonly TestPeer[]): Promise<AsyncDisposable> {
   let output = ''
   strace.stderr.setEncoding('utf8').on('data', (text: string) => (output += text))
   await until('strace has attached', async () => peers.every(({ pid }) => output.includes(`${pid} attached`)))
-  return {
-    async [Symbol.asyncDispose]() {
-      strace.kill()
-      await ended
-    },
+  return async () => {
+    strace.kill()
+    await ended
   }
 }
 
@@ -47,12 +45,14 @@ describe.runIf(canTrace)('fault: a sync of the Raft log fails on a majority (N=3
     const { membershipIndex } = await cluster.agree()
     const failing = [leader, ...cluster.peers.filter((peer) => peer !== leader)].slice(0, count)
     const logged = failing.map(({ log }) => log.length)
-    {
-      await using _faults = await failSyncs(failing)
+    const endFault = await failSyncs(failing)
+    try {
       await leader.fetch(`/pins/${cidOf(`during ${count}`)}`, { method: 'POST' })
       await until('the syncs have failed', async () =>
         failing.every(({ log }, at) => log.slice(logged[at]).includes('cannot write the log')),
       )
+    } finally {
+      await endFault()
     }
     for (const peer of cluster.peers)
       await until(`${peer.name} writes`, async () => (await peer.fetch(`/pins/${after}`, { method: 'POST' })).ok)
