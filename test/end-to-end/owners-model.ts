@@ -69,10 +69,17 @@ export class OwnersModel {
   }
 
   pin({ owner, name, file, note, expireAtMs }: VersionChoice, neededBytes: number): Result {
-    const present = this.versions(owner, name).findLast((each) => each.file === file)
-    if (present !== undefined) Object.assign(present, { note, expireAtMs })
-    const request = { owner, name, file, note, expireAtMs, version: 0, keep: 0, isPartial: false }
-    return present !== undefined || this.#add(request, neededBytes) ? 'done' : 'ERR_QUOTA_EXCEEDED'
+    const versions = this.versions(owner, name)
+    const present = versions.findLast((each) => each.file === file)
+    if (present !== undefined && (name === '' || present === versions.at(-1))) {
+      Object.assign(present, { note, expireAtMs })
+      return 'done'
+    }
+    const request = { owner, name, file, note, expireAtMs, version: 0, keep: 0, isPartial: present?.isPartial ?? false }
+    if (!this.#add(request, neededBytes)) return 'ERR_QUOTA_EXCEEDED'
+    // An old version without a number moves to the end.
+    if (present?.version === 0) this.remove((each) => each === present)
+    return 'done'
   }
 
   rollback(owner: string, name: string, number: number | undefined): Result {

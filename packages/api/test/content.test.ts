@@ -19,7 +19,7 @@ describe('endpoints/content.ts', () => {
       { path: 'd/e/f.txt', content: 'F' },
       { path: 'g', content: 'G' },
     ])
-    const response = await send(`${url}/add?name=n&replication-min=1&replication-max=2`, files)
+    const response = await send(`${url}/add?replication-min=1&replication-max=2`, files)
 
     expect(response.status).toBe(200)
     expect(response.headers['x-chunked-output']).toBe('1')
@@ -32,13 +32,15 @@ describe('endpoints/content.ts', () => {
       size: 1,
       allocations: cluster.peerIds.slice(0, 2),
       request_id: expect.stringContaining(await cidText('G')),
-      version: 1,
+      version: 0,
       unchanged: false,
       was_pinned: false,
     })
+    const named = await send(`${url}/add?name=n&replication=2`, multipart([{ path: 'g', content: 'G' }]))
+    expect(lines(named)).toMatchObject([{ version: 1 }])
     expect([...cluster.records.values()].map(({ pin }) => [pin.name, pin.replicationFactorMax])).toEqual([
       ['n', 2],
-      ['n', 2],
+      ['', 2],
     ])
   })
 

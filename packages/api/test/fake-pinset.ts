@@ -4,6 +4,7 @@ import {
   type ClusterStatus,
   type ClusterVersions,
   type Committed,
+  type ContentVisibility,
   type FoundPins,
   InvalidRequestError,
   type ListedPin,
@@ -131,6 +132,13 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
   async find(cids: readonly CID[], options: ReadOptions = {}): Promise<FoundPins> {
     await this.enter('find', options, options.signal)
     return { revision: this.revision, records: cids.map((cid) => this.records.get(cid.toString())) }
+  }
+
+  async visibility(cid: CID): Promise<ContentVisibility> {
+    await this.enter('visibility', { cid })
+    const pin = this.records.get(cid.toString())?.pin
+    const isPublic = pin !== undefined && pin.visibility !== 'private'
+    return isPublic ? { visibility: 'public', reason: 'pin', publicPin: cid } : { visibility: 'private' }
   }
 
   async state(options: ReadOptions = {}): Promise<PinsetView> {

@@ -1,6 +1,7 @@
 /** Names and versions over a cluster in memory. `test/end-to-end/versions.test.ts` has several peers, and the leader that removes old versions. */
-import { DEFAULT_PIN_OPTIONS, type PinRequest } from '@pinset/interface'
-import { describe, expect, it } from 'vitest'
+import { carHeader } from '@pinset/dag'
+import { CAR_TYPE, DEFAULT_PIN_OPTIONS, NoLeaderError, type PinRequest } from '@pinset/interface'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { json, lines, multipart, type RawResponse, send, startSharedApi } from './api-fixture.ts'
 import { cidOf, cidText } from './fake-cluster.ts'
@@ -16,6 +17,10 @@ const upload = (content: string, query: string, headers = {}): Promise<RawRespon
 }
 const add = async (content: string, query = ''): Promise<Line | undefined> =>
   lines(await upload(content, `name=site&${query}`))[0]
+const uploadRoots = async (...contents: string[]): Promise<RawResponse> => {
+  const body = carHeader(await Promise.all(contents.map((content) => cidOf(content))))
+  return await send(`${url}/add?name=site`, { method: 'POST', headers: { 'content-type': CAR_TYPE }, body })
+}
 /** The oldest first. */
 const versions = async (query = 'name=site'): Promise<Line[]> => lines(await get(`/requests?${query}`)).toReversed()
 const column = async (name: string, query?: string): Promise<unknown[]> =>
@@ -88,11 +93,11 @@ describe('a new version', () => {
     expect((await post(`/pins/${B}?if-newest=none`)).status).toBe(400)
   })
 
-  it('follows versions without a number, and a plain pin changes no order', async () => {
+  it('follows versions without a number, and a change of options changes no order', async () => {
     await store('A', { createdMs: 1 })
     await store('B', { createdMs: 2 })
     expect(await add('C')).toMatchObject({ version: 3 })
-    await post(`/pins/${A}?name=site&replication=1`)
+    expect((await post(`/requests/${String((await column('id'))[0])}?replication=1`)).status).toBe(200)
     expect(await column('cid')).toEqual([A, B, C])
   })
 
@@ -139,17 +144,20 @@ describe('retention', () => {
     expect(await leaving()).toEqual([1, 2])
   })
 
-  it('keeps all roots of one upload', async () => {
+  it('keeps all roots of one CAR file', async () => {
     await add('old', 'keep=1')
-    await send(`${url}/add?name=site`, multipart(['A', 'B'].map((content) => ({ path: content, content }))))
+    await uploadRoots('A', 'B')
     await post('/names/prune?name=site')
     expect([await column('version'), await leaving()]).toEqual([[1, 2, 3], [1]])
   })
 
   it('removes nothing for an upload that fails after its first root', async () => {
     await add('old', 'keep=1')
-    const { body = '', ...request } = multipart(['A', 'B', 'C'].map((content) => ({ path: content, content })))
-    await send(`${url}/add?name=site`, { ...request, body: body.slice(0, -20) })
+    const pin = cluster.pin.bind(cluster)
+    cluster.pin = (request, options) =>
+      request.cid.toString() === B ? Promise.reject(new NoLeaderError('no quorum')) : pin(request, options)
+    onTestFinished(() => void (cluster.pin = pin))
+    await uploadRoots('A', 'B', 'C')
     expect(await column('cid')).toContain(A)
     expect(await leaving()).toEqual([])
   })

@@ -239,11 +239,13 @@ describe('pin add and pin set', () => {
   it('name the stronger pin, and a command that changes it', async () => {
     const cid = await cidOf('x')
     await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid, name: 'site', owner: 'bob', visibility: 'public' })
-    const { stderr } = await pinset(['pin', 'add', cid.toString(), '-r', '1', '--expire-in', '2d', '--private'])
+    const { code, stderr } = await pinset(['pin', 'add', cid.toString(), '-r', '1', '--expire-in', '2d', '--private'])
     const change = 'pin set --replication 1 --expire-in 2d --private --owner bob site@1'
     expect(stderr).toBe(
-      `site@1 of bob has the same content and still counts: it is kept on all peers, and it never expires, and it is public; to change that: \`pinset ${change}\`\n`,
+      `site@1 of bob has the same content and still counts: it is kept on all peers, and it never expires, and it is public; to change that: \`pinset ${change}\`\n` +
+        `pinset: ${cid.toString()} is still public, because site@1 of bob is public and has the same content; to change that: \`pinset pin set --private --owner bob site@1\`\n`,
     )
+    expect(code).toBe(2)
     expect((await pinset(change.split(' '))).stderr).toContain('site@1 was permanent, and now expires')
     expect(cluster.records.get(cid.toString())?.pin).toMatchObject({ replicationFactorMax: 1, visibility: 'private' })
   })

@@ -5,6 +5,7 @@ import type {
   AddSource,
   ClusterEvent,
   ClusterStatus,
+  ContentVisibility,
   CreatedInvitation,
   ExportedRequest,
   GlobalPinInfo,
@@ -117,6 +118,8 @@ export interface ClusterCalls {
   setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
   setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
+  /** Whether the content of a pin is public, also through another pin. @throws {NotFoundError} when the CID is not pinned. */
+  visibility(cid: CidInput, options?: ReadOptions): Promise<ContentVisibility>
   /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
   setVisibility(cid: CidInput, visibility: Visibility, options?: AbortOptions): Promise<Pin>
   /**

@@ -95,6 +95,10 @@ function clusterCalls(http: Http): ClusterCalls {
     cluster: async ({ signal } = {}) => (await http.call(REST.cluster, { signal })).value,
     setDefaultVisibility: async (visibility, { signal } = {}) =>
       committed((await http.call(REST.setDefaultVisibility, { query: { visibility }, signal })).headers),
+    async visibility(cid, options = {}) {
+      const request = { params: { cid: toCid(cid) }, query: readQuery(options), signal: options.signal }
+      return (await http.call(REST.visibility, request)).value
+    },
     setVisibility: async (cid, visibility, { signal } = {}) =>
       (await http.call(REST.setVisibility, { params: { cid: toCid(cid) }, query: { visibility }, signal })).value,
     setReplication: async ({ min, max }, { signal } = {}) =>

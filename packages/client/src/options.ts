@@ -122,8 +122,10 @@ export type UnpinResult = Pick<PinResult, 'pin' | 'revision'>
 
 /** The options of `add`. With the same import options, the CIDs are those of `ipfs add`. */
 export interface ClientAddOptions extends Omit<AddOptions, 'onImported'> {
-  /** Options of the new requests. With a name, each is a new version, and inherits the other options. */
+  /** Options of the new requests. With a name, the upload must be one file or folder. It is a new version, and inherits the other options. */
   readonly pin?: Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>> & VersionOptions
+  /** Add the version although it is empty, and the newest version is not. @default false */
+  readonly allowEmpty?: boolean
   /** Import the files without pinning them. @default false */
   readonly noPin?: boolean
 }

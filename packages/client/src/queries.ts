@@ -68,6 +68,7 @@ export function addQuery(options: ClientAddOptions): QueryOf<(typeof REST)['add'
     'max-directory-links': options.maxDirectoryLinks,
     'max-hamt-fanout': options.maxHamtFanout,
     'empty-dirs': options.emptyDirectories,
+    'allow-empty': options.allowEmpty,
     'no-pin': options.noPin,
     format: options.format,
   }

@@ -20,6 +20,7 @@ import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsProblems } from './monitor/ipfs-problems.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
+import type { PublicContent } from './privacy/public-content.ts'
 import type { PinTracker } from './tracker/pin-tracker.ts'
 
 export interface ClusterComponents {
@@ -32,6 +33,7 @@ export interface ClusterComponents {
   readonly tracker: PinTracker
   readonly ipfs: IpfsConnector
   readonly privateContent: Pick<PrivateContent, 'check'>
+  readonly publicContent: Pick<PublicContent, 'parentOf'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly ipfsProblems: IpfsProblems

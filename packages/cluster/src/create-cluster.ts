@@ -12,6 +12,7 @@ import { EventFeed } from './events/event-feed.ts'
 import { Alerts } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterPins } from './pins/cluster-pins.ts'
+import { clusterVisibility, handlePublicParents } from './privacy/content-visibility.ts'
 import { handleMemberRequests } from './rpc/handlers.ts'
 import { PinStatusReader } from './status/pin-status.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
@@ -31,7 +32,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const ends: (() => void)[] = []
   return {
     async start() {
-      ends.push(handleMemberRequests(components, init), served.followPinset())
+      ends.push(handleMemberRequests(components, init), handlePublicParents(components), served.followPinset())
       await feed.start()
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
@@ -45,6 +46,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     ...clusterPeers(components, init, statuses),
     ...pins,
     ...clusterVersions({ ...components, pin }),
+    ...clusterVisibility(components, init.peerId),
     domains: clusterDomains({ consensus, pin, served }),
     invitations,
     users,

@@ -1,7 +1,7 @@
 import type { ClusterStatus, CopyCounts, MemberStatus, PeerId, PeerInfo, PinCounts } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { summaryOf } from '../src/page/summary.ts'
+import { othersText, summaryOf } from '../src/page/summary.ts'
 
 interface Machine {
   readonly off?: boolean
@@ -250,5 +250,17 @@ describe('the sentence at the top', () => {
     expect(said({ nas: {}, attic: {}, office: { pins: { pinned: 9, pin_error: 3 } } })[1]).toBe(
       'office cannot get 3 pins',
     )
+  })
+})
+
+describe('othersText()', () => {
+  it.each([
+    [[], 1, /^$/u],
+    [[true], 2, /cannot add or remove/u],
+    [[true, true], 2, /go on without it/u],
+    [[true, false], 2, /cannot add or remove/u],
+  ])('tells whether the other voters have a quorum: %j', (others, size, expected) => {
+    const members = [true, ...others].map((reachable, at) => ({ peerId: `p${at}`, suffrage: 'voter', reachable }))
+    expect(othersText({ peerId: 'p0', members, quorum: { size } } as unknown as ClusterStatus)).toMatch(expected)
   })
 })

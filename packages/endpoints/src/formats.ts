@@ -229,6 +229,8 @@ export const ADDED = format<AddedRoot>(
       version: optional(integer),
       unchanged: optional(z.boolean()),
       was_pinned: optional(z.boolean()),
+      dropped_blocks: optional(integer),
+      unchecked_blocks: optional(integer),
     },
     {
       name: 'path',
@@ -237,6 +239,8 @@ export const ADDED = format<AddedRoot>(
       request_id: 'requestId',
       unchanged: 'isUnchanged',
       was_pinned: 'wasPinned',
+      dropped_blocks: 'droppedBlocks',
+      unchecked_blocks: 'uncheckedBlocks',
     },
   ),
   'Added',

@@ -2,6 +2,7 @@
 import {
   type ClusterEvent,
   type ClusterStatus,
+  type ContentVisibility,
   type CopyCounts,
   type CreatedInvitation,
   type Invitation,
@@ -23,6 +24,19 @@ import { PIN, PROGRESS } from './formats.ts'
 
 /** How many peers keep a pin. -1: all. */
 export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, max: integer }), 'Replication')
+
+/** Who gets the content of a pin. */
+export const CONTENT_VISIBILITY = format<ContentVisibility>(
+  renamed(
+    {
+      visibility: z.enum(['private', 'public']),
+      reason: optional(z.enum(['pin', 'parent'])),
+      public_pin: optional(cid),
+    },
+    { public_pin: 'publicPin' },
+  ),
+  'ContentVisibility',
+)
 
 const suffrage = z.enum(['voter', 'learner'])
 const vote = z.enum(VOTE_SETTINGS)

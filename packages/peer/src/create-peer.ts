@@ -297,6 +297,7 @@ async function startAboveConsensus(
       tracker,
       ipfs,
       privateContent,
+      publicContent,
       watch,
       ipfsConnections,
       ipfsProblems,

@@ -83,6 +83,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         tracker,
         ipfs,
         privateContent: { check: async (cids) => cids.map(() => 'foreign') },
+        publicContent: { parentOf: async () => undefined },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
         ipfsProblems: new IpfsProblems({ watch, tracker }, init),

@@ -20,7 +20,7 @@ type Decision = 'hides' | 'pins' | 'refuses'
 const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = {
   api: {
     hides: `
-      unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility pins countPins getPin statusAll status recover recoverAll
+      unpin unpinIpfsPath unpinIpnsPath unpinIpldPath pinIpnsPath setVisibility visibility pins countPins getPin statusAll status recover recoverAll
       usage exportRequests requests names changeRequest rmRequest prune rollback domains file signedFile list blocks
       id version peers cluster verify copies events graph alerts bandwidth monitorNames monitorMetric me token`,
     pins: 'pin pinIpfsPath pinIpldPath pinMany add has',
@@ -76,7 +76,7 @@ function sample(route: RouteDefinition, api: ApiName, user: 'alice' | 'ci', cid:
   if (route.path.endsWith('/update')) query.append('arg', cid)
   if (route.path === '/events') query.set('after', String(firstRevision))
   if (route.path.startsWith('/names/')) query.set('name', cid === file ? 'hush-file' : 'nothing')
-  if (route.path.endsWith('/visibility')) query.set('visibility', 'private')
+  if ('visibility' in route.query && route.path.endsWith('/visibility')) query.set('visibility', 'private')
   for (const name of ['cids', 'cid']) if (name in route.query) query.set(name, cid)
   let request: RawRequest = {}
   if (route.stream === 'upload')

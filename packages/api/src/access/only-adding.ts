@@ -48,7 +48,8 @@ function strengthened(present: StoredRequest, asked: PinRequest): PinRequest {
   const next = withOptions(present, { replicationFactorMin, replicationFactorMax, mode, expireAtMs })
   if (isWeaker(next, present)) throw onlyAdds('give a pin fewer copies, fewer blocks or an earlier expiry')
   if ((asked.visibility ?? visibility) !== visibility) throw onlyAdds('change the visibility of a pin')
-  return { ...next, pinUpdate: null }
+  // Without a date, the request becomes the newest version. It must not bring the retention of an old version along.
+  return { ...next, pinUpdate: null, createdMs: asked.createdMs, keep: asked.createdMs ? next.keep : 0 }
 }
 
 /** The next upload inherits the retention of the newest version, and removes old versions. */

@@ -13,7 +13,15 @@ import { ownContent } from './owner-content.ts'
 import { countOwn, withOwnCounts } from './owner-counts.ts'
 import { ownEvents, withoutCounts } from './owner-events.ts'
 import { ownStatus, ownStatuses, recoverOwn } from './owner-status.ts'
-import { checkOwner, countOwnPins, findOwn, needsAllPins, openOwnView, type Owned } from './owner-view.ts'
+import {
+  checkOwner,
+  countOwnPins,
+  findOwn,
+  needsAllPins,
+  openOwnView,
+  type Owned,
+  ownVisibility,
+} from './owner-view.ts'
 import { pinManyOwn, pinOwn, unpinOwn, writeIf } from './owner-writes.ts'
 
 /** Creates the cluster for one request of this user. Methods that the user may not call throw `ForbiddenError`. */
@@ -30,6 +38,7 @@ export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User
       return needsAdmin()
     },
     domains: ownDomains(owned),
+    visibility: (cid, options) => ownVisibility(owned, cid, options),
     newSecret: needsAdmin,
     version: () => cluster.version(),
     alerts: () => cluster.alerts(),

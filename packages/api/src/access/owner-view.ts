@@ -2,6 +2,7 @@
 import type {
   AbortOptions,
   Cluster,
+  ContentVisibility,
   FoundPins,
   IndexedRequest,
   PinRecord,
@@ -9,7 +10,7 @@ import type {
   PinsOptions,
   ReadOptions,
 } from '@pinset/interface'
-import { ownedBy } from '@pinset/model'
+import { ownedBy, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { ForbiddenError } from '../failure.ts'
@@ -31,6 +32,15 @@ export async function findOwn(
 ): Promise<FoundPins> {
   const { revision, records } = await cluster.find(cids, options)
   return { revision, records: records.map((record) => ownedBy(record, owner)) }
+}
+
+/** Like `Cluster.visibility`. Everybody can find out that content is public, but not the pins of another owner. */
+export async function ownVisibility(owned: Owned, cid: CID, options?: ReadOptions): Promise<ContentVisibility> {
+  if ((await findOwn(owned, [cid], options)).records[0] === undefined) return { visibility: 'private' }
+  const { publicPin, ...found } = await owned.cluster.visibility(cid, options)
+  if (publicPin === undefined) return found
+  const [record] = (await findOwn(owned, [publicPin], options)).records
+  return record?.requests.some((each) => visibilityOf(each) === 'public') === true ? { ...found, publicPin } : found
 }
 
 /** Like `Cluster.state`. Lists use the index of owners or of names, so they never read the whole pinset. */

@@ -112,7 +112,7 @@ async function recordOf(
   return owner === undefined ? record : ownedBy(record, owner)
 }
 
-/** Pins the CID for ever, as Kubo does. An existing request keeps its other options. A new request wants as many copies as the owner has. */
+/** Pins the CID for ever, as Kubo does. An existing request keeps its other options. */
 async function keepPin(
   cluster: Cluster,
   cid: CID,
@@ -123,9 +123,9 @@ async function keepPin(
     const record = await recordOf(cluster, cid, owner, signal)
     if (record?.pin.mode === 'recursive' && mode === 'direct')
       throw new RefusedError(`${cid.toString()} already pinned recursively`)
-    const { replicationFactorMin, replicationFactorMax, userAllocations } = record?.pin ?? DEFAULT_PIN_OPTIONS
     const present = newestRequest(record, (request) => request.name === name)
-    const base = present ?? { ...DEFAULT_PIN_OPTIONS, replicationFactorMin, replicationFactorMax, userAllocations }
+    // Without its date, the request becomes the newest version.
+    const base = present === undefined ? DEFAULT_PIN_OPTIONS : { ...present, createdMs: undefined, keep: 0 }
     const request = { ...base, cid, owner, name, mode, expireAtMs: null, pinUpdate: null, successor: undefined }
     const { outcome } = await cluster.pin(request, { actor, signal, ifModifiedIndex: record?.modifiedIndex })
     if (outcome.kind !== 'conflict') return void pinnedOrThrow(outcome, cid)

@@ -21,6 +21,7 @@ import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.t
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
+import { asOneVersion } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import type { UPLOAD_COMMANDS } from './commands.ts'
 import { API_PATH, cidFormatOf, searchOf } from './options.ts'
@@ -58,14 +59,15 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
         let Stats: unknown
         const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
           (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
-        for await (const { cid } of addedFrom(
+        for await (const { cid, droppedBlocks, uncheckedBlocks } of addedFrom(
           call,
           context,
           { format: 'car', onImported, signal: call.signal },
           nameUnnamed,
         )) {
           await pinRoot({ cid, owner: call.owner })
-          yield { Root: { Cid: { '/': cid.toString() }, PinErrorMsg: '' } }
+          const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
+          yield { Root, DroppedBlocks: droppedBlocks, UncheckedBlocks: uncheckedBlocks }
         }
         if (stats === true) yield { Stats }
       }
@@ -108,9 +110,12 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
   const pinRoot = createRootPinner(context.cluster, call)
   const entries = addedFrom(call, context, options, wrapWithDirectory ? keepUnnamed : nameUnnamed)
   const format = cidFormatOf(call)
-  for await (const { path, cid, dagBytes, isRoot } of entries) {
+  for await (const { path, cid, dagBytes, isRoot, emptyBytes } of asOneVersion(entries, name)) {
     if (pin && isRoot && !onlyHash)
-      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) })
+      await pinRoot(
+        { cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) },
+        emptyBytes,
+      )
     if (query.silent !== true)
       yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: format(cid), Size: String(dagBytes) }
   }

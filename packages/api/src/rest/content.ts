@@ -25,6 +25,7 @@ import { entriesAt } from '../gateway/entries.ts'
 import { file, signedFile } from '../gateway/handlers.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
+import { asOneVersion, type Uploaded } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { checkCanPinFiles } from './readiness.ts'
 import { chosenOptions } from './requests.ts'
@@ -49,9 +50,12 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     const add = async function* (): AsyncGenerator<AddedRoot> {
       const options = { ...addOptions, signal: call.signal }
       const pinRoot = createRootPinner(cluster, call)
-      for await (const entry of addedFrom(call, context, options)) {
+      const name = noPin ? undefined : pinOptions.name
+      const entries = asOneVersion(addedFrom(call, context, options), name, addOptions.format === 'car')
+      for await (const entry of entries) {
+        const emptyBytes = query['allow-empty'] === true ? undefined : entry.emptyBytes
         const isPinned = !noPin && entry.isRoot
-        const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }) : null
+        const pinned = isPinned ? await pinRoot({ ...pinOptions, cid: entry.cid }, emptyBytes) : null
         // For a CAR file, IPFS Cluster has the sum of its blocks in the field `bytes`.
         const contentBytes = addOptions.format === 'car' ? entry.dagBytes : entry.contentBytes
         yield { ...entry, contentBytes, allocations: [], ...pinned }
@@ -96,11 +100,6 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
     }
     return { kind: 'lines', items: verify(), heartbeat: true }
   },
-}
-
-interface Uploaded extends AddedEntry {
-  /** The entry is not inside of another one, so it needs a pin. */
-  readonly isRoot: boolean
 }
 
 /**

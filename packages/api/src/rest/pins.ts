@@ -51,6 +51,12 @@ export const PIN_HANDLERS: Handlers<typeof PINS> = {
     }
   },
 
+  async visibility(call, { cluster }) {
+    const [record] = (await cluster.find([call.params.cid], readOptions(call))).records
+    if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
+    return { kind: 'json', value: await cluster.visibility(call.params.cid, readOptions(call)) }
+  },
+
   pinMany({ query, raw, actor, scope, owner, onlyOwner, signal }, { cluster, limits }) {
     const { adopt, replace, 'dry-run': dryRun, 'unchanged-since': unchangedSince } = query
     if (adopt === true && scope !== 'admin')

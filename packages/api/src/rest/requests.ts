@@ -105,6 +105,7 @@ export function selectedOwner({ onlyOwner }: Caller, asked: string | undefined):
 export function chosenOptions(
   call: Caller & { readonly query: QueryOf<typeof PIN_OPTIONS & typeof VERSION_OPTIONS> },
 ): Omit<VersionRequest, 'cid'> {
-  const { owner, keep, source, partial: isPartial, 'if-newest': ifNewest } = call.query
-  return { ...chosenPinOptions(call.query, Date.now()), owner: ownerOf(call, owner), keep, source, isPartial, ifNewest }
+  const { owner, keep, source, 'new-source': isNewSource, partial: isPartial, 'if-newest': ifNewest } = call.query
+  const options = chosenPinOptions(call.query, Date.now())
+  return { ...options, owner: ownerOf(call, owner), keep, source, isNewSource, isPartial, ifNewest }
 }

@@ -10,12 +10,13 @@ type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isU
 
 /** Pins one root. */
 interface RootPinner {
-  (root: VersionRequest): Promise<PinnedRoot>
+  /** @param emptyBytes - see `VersionWriteOptions`. */
+  (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot>
   /** Applies the retention of the names. Call this after the last root, because the first root alone cannot replace an old version. */
   readonly finish: () => Promise<void>
 }
 
-/** Creates the function for one upload. Its roots with one name get one date, so that they never replace each other. */
+/** Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace each other. */
 export function createRootPinner(
   cluster: Cluster,
   { actor, scope, signal }: Pick<Call, 'actor' | 'scope' | 'signal'>,
@@ -27,7 +28,7 @@ export function createRootPinner(
   /** A pin for all peers has no allocations, but this response of IPFS Cluster names the peers. */
   const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
     allocations.length > 0 ? allocations : (members ??= cluster.clusterStatus().members.map(({ peerId }) => peerId))
-  const pinRoot = async (root: VersionRequest): Promise<PinnedRoot> => {
+  const pinRoot = async (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot> => {
     const { cid } = root
     if (first !== undefined && first.name !== '' && first.name === root.name) {
       const { outcome } = await cluster.pin({ ...first, cid, pinUpdate: null }, options)
@@ -36,7 +37,7 @@ export function createRootPinner(
     }
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, onlyAdds: scope === 'add', deferRetention: (retain) => void deferred.push(retain) },
+      { ...options, emptyBytes, onlyAdds: scope === 'add', deferRetention: (retain) => void deferred.push(retain) },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
     first = request

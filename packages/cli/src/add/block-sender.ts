@@ -124,7 +124,9 @@ export async function pinRoot(
 ): Promise<AddedRoot> {
   const [added] = await client.addCar([carHeader([root]), ...sections], options)
   if (added === undefined) throw endedEarly()
-  return added
+  // The sections are only the last part of the upload, so their counts say nothing.
+  const { droppedBlocks: _dropped, uncheckedBlocks: _unchecked, ...pinned } = added
+  return pinned
 }
 
 /** Some proxies end a response as if it was complete when they lose the peer. */

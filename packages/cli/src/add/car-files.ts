@@ -1,5 +1,6 @@
 /** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import { countText } from '@pinset/model'
 import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
 import { basename } from 'node:path'
 
@@ -40,12 +41,25 @@ export async function uploadCarFiles(
   const added = await client.add(files, { ...options, ...(pinsLater && { noPin: true }), format: 'car', signal })
   if (added.length === 0)
     throw new CommandError('nothing was pinned, because no file names a root; add all parts with one command')
+  noteUnlinked(context, added[0])
   const roots: AddedRoot[] = []
   for (const root of added) {
     const pinned = pinsLater ? await pinRoot(client, root.cid, { ...optionsOf(root.path), signal }) : root
-    roots.push({ ...pinned, path: root.path, dagBytes: root.dagBytes })
+    roots.push({ ...root, ...pinned, path: root.path, dagBytes: root.dagBytes })
   }
   return { roots, files: paths.length, bytes, unreadable: 0, changed: 0 }
+}
+
+function noteUnlinked(context: Context, { droppedBlocks = 0, uncheckedBlocks = 0 }: Partial<AddedRoot> = {}): void {
+  const advice = 'to keep everything, name all roots in the CAR file, or add the file itself without --format car'
+  if (droppedBlocks > 0)
+    context.note(
+      `warning: ${countText(droppedBlocks, 'block is', 'blocks are')} not kept, because no root links there; ${advice}`,
+    )
+  if (uncheckedBlocks > 0)
+    context.note(
+      `the cluster keeps only blocks that a root links to, and could not check this for ${countText(uncheckedBlocks, 'block')}`,
+    )
 }
 
 /** @throws {CommandError} when the file cannot be read. */

@@ -1,4 +1,8 @@
-/** Refuses an upload that would become the newest version of something else. Retention would then remove the real versions. */
+/**
+ * Refuses an upload that would become the newest version of something else. Retention would then remove the real versions.
+ *
+ * The peer checks the source again. Here, the person gets the refusal before the upload, and also for a folder that is sent as blocks.
+ */
 import type { ListedRequest } from '@pinset/client'
 import { bytesText } from '@pinset/model'
 import type { Built } from '@pinset/unixfs'
@@ -57,17 +61,20 @@ export async function checkPlannedPins(
     if (pin.name === '') continue
     const [newest] = await names.requests({ name: pin.name, owner: await names.owner(), limit: 1 })
     if (newest === undefined) continue
-    if (flags.newSource !== true) checkSource(pin, newest, flags)
+    if (!mayHaveNewSource(pin.paths, flags)) checkSource(pin, newest)
     if (flags.allowEmpty !== true) await checkNotEmpty(pin, newest)
   }
 }
 
-function checkSource({ name, paths }: PlannedPin, newest: ListedRequest, flags: SafetyFlags): void {
+/** A file with `--name` may come from anywhere, as in `pinset add db-2026-05-01.sql --name db`. */
+export function mayHaveNewSource(paths: readonly string[], { name, newSource = false }: SafetyFlags): boolean {
+  if (newSource || name === undefined || paths.length !== 1) return newSource
+  return statSync(paths[0] ?? '', { throwIfNoEntry: false })?.isFile() === true
+}
+
+function checkSource({ name, paths }: PlannedPin, newest: ListedRequest): void {
   const source = sourceOf(paths)
   if (newest.source === '' || newest.source === source) return
-  // Such as `pinset add db-2026-05-01.sql --name db`.
-  const isFile = paths.length === 1 && statSync(paths[0] ?? '', { throwIfNoEntry: false })?.isFile() === true
-  if (isFile && flags.name !== undefined) return
   throw refusal(`${name} comes from ${newest.source}, and this is ${source}`, [
     'to keep both: choose another name with --name',
     `if this is the next version of ${name}: add --new-source`,

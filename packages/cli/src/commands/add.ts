@@ -14,7 +14,7 @@ import { bytesText, visibilityOf } from '@pinset/model'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
-import { checkPlannedPins, type SafetyFlags, sourceOf } from '../add/safety-checks.ts'
+import { checkPlannedPins, mayHaveNewSource, type SafetyFlags, sourceOf } from '../add/safety-checks.ts'
 import type { Counts, Uploaded } from '../add/uploader.ts'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -34,6 +34,7 @@ import { PinNames } from '../options/pin-names.ts'
 import { addedText, commandText, requestText, versionText, visibleJson } from '../output/format.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
 import { pinnedOn } from '../output/status-list.ts'
+import { checkPrivate } from '../output/still-public.ts'
 import { wrapped } from '../output/table.ts'
 import { SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
 import { limitOf } from './wait-flags.ts'
@@ -177,6 +178,8 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
       added.map(({ name }) => ({ owner, name })),
     )
   }
+  const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
+  if (flags.pin) await checkPrivate(context, client, flags, pinned)
   failIfIncomplete(total)
 }
 
@@ -199,6 +202,7 @@ async function* uploads(
       ...pinOptions,
       name: nameOf(group, flags),
       source: sourceOf(group),
+      isNewSource: mayHaveNewSource(group, flags) || undefined,
       isPartial: !isWhole(counts) || undefined,
     },
     noPin: !flags.pin,

@@ -157,7 +157,8 @@ async function showPin(context: Context, what: string): Promise<void> {
   const merged = (await client.get(cid, { signal })).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
   if (!isTable(context)) return await context.print(pin, PIN.write, pinText)
-  const [peers, requests, owner] = await Promise.all([
+  const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
+    client.visibility(cid, { signal }),
     peerNames(client, { signal }),
     names.requests({ cid }),
     names.owner(),
@@ -171,7 +172,7 @@ async function showPin(context: Context, what: string): Promise<void> {
     ['PEERS', max === -1 ? 'all' : peersText(pin.allocations, peers)],
     ['REPLICATION', max === -1 ? '' : replicationText({ min, max })],
     ['PREFERRED', peersText(pin.userAllocations, peers)],
-    ['VISIBILITY', visibilityOf(pin)],
+    ['VISIBILITY', reason === 'parent' ? 'public, because a public pin contains it' : visibility],
     ['MODE', pin.mode === 'direct' ? 'direct: only the first block' : ''],
     ['METADATA', tagsText(pin.metadata)],
     ['KEPT FOR', someOf(requests.map((each) => requestText(each, owner))).join(', ')],

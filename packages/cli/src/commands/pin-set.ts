@@ -1,5 +1,5 @@
 /** `pinset pin set`. */
-import type { ListedRequest, RequestChange } from '@pinset/client'
+import type { ListedRequest, PinsetClient, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import type { Pin } from '@pinset/interface'
 import { countText, visibilityOf } from '@pinset/model'
@@ -12,6 +12,7 @@ import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags 
 import { type FoundPin, PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
 import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
+import { failIfStillPublic, findStillPublic } from '../output/still-public.ts'
 
 interface SetFlags extends PinFlags {
   readonly mode?: Pin['mode']
@@ -52,8 +53,11 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   const changed: ListedRequest[] = []
   // The newest version comes last, because its retention may remove the others.
   for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change, { signal })).request)
-  for (const request of changed) {
-    await context.print(request, LISTED_REQUEST.write, () => visible(changeText(request, change)))
+  const labelled = changed.map((request) => ({ request, cid: request.cid, label: versionText(request) }))
+  const reasons = await findStillPublic(context, client, flags.private === true ? labelled : [])
+  for (const each of labelled) {
+    const { request } = each
+    await context.print(request, LISTED_REQUEST.write, () => visible(changeText(request, change, reasons.has(each))))
     noteVainAllocations(context, flags, request)
     noteNewExpiry(context, before, request)
     const others = (await names.requests({ cid: request.cid })).filter(({ id }) => !before.some((own) => own.id === id))
@@ -61,11 +65,21 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   }
   await noteDomains(context, client, changed)
   const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
-  if (flags.private !== true || stillPublic[0] === undefined) return
-  const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)
-  context.note(
-    `${countText(stillPublic.length, 'other version is', 'other versions are')} still public; to change that: ${all}`,
-  )
+  if (flags.private === true && stillPublic[0] !== undefined) {
+    const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)
+    context.note(
+      `${countText(stillPublic.length, 'other version is', 'other versions are')} still public; to change that: ${all}`,
+    )
+  }
+  failIfStillPublic(reasons)
+  if (flags.private === true && !context.json) await noteKubo(context, client)
+}
+
+/** A Kubo does not know private content. */
+async function noteKubo(context: Context, client: PinsetClient): Promise<void> {
+  for await (const { ipfs } of client.peers({ signal: context.signal }))
+    if (ipfs?.isKubo === true)
+      return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
 }
 
 async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Promise<readonly ListedRequest[]> {
@@ -80,11 +94,10 @@ async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Pr
 }
 
 /** For example `site@3 is public: every IPFS node that knows the CID can get it`. */
-function changeText(request: ListedRequest, change: RequestChange): string {
-  const { replicationFactorMin: min, replicationFactorMax: max, expireAtMs, keep } = request
+function changeText(request: ListedRequest, change: RequestChange, isStillPublic: boolean): string {
+  const { expireAtMs, keep } = request
   const parts = [
-    (change.replicationFactorMin ?? change.replicationFactorMax) !== undefined &&
-      `is kept on ${replicationText({ min, max })}`,
+    (change.replicationFactorMin ?? change.replicationFactorMax) !== undefined && copiesText(request),
     change.userAllocations !== undefined && `prefers ${countText(request.userAllocations.length, 'peer')}`,
     change.expireAtMs !== undefined &&
       (expireAtMs === null ? 'never expires' : `expires at ${dateText(expireAtMs)} UTC`),
@@ -92,7 +105,18 @@ function changeText(request: ListedRequest, change: RequestChange): string {
     change.metadata !== undefined && `has the metadata ${tagsText(request.metadata)}`,
     change.keep !== undefined && `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
     change.visibility === 'public' && 'is public: every IPFS node that knows the CID can get it',
-    change.visibility === 'private' && 'is private: only members get it, but other nodes keep what they have fetched',
+    change.visibility === 'private' &&
+      (isStillPublic
+        ? 'does not publish its content'
+        : 'is private: only members get it, but other nodes keep what they have fetched'),
   ]
   return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`
+}
+
+/** The allocations are those of all pins of the content, also of other owners. */
+function copiesText({ replicationFactorMin: min, replicationFactorMax: max, allocations }: ListedRequest): string {
+  const wanted = replicationText({ min, max })
+  const copies = allocations.length || -1
+  if (max === -1 || (copies !== -1 && copies <= max)) return `is kept on ${wanted}`
+  return `asks for ${wanted}, but another pin keeps the content on ${replicationText({ min: copies, max: copies })}`
 }

@@ -27,6 +27,7 @@ import {
   noteStronger,
   noteVainAllocations,
 } from '../output/pin-notes.ts'
+import { checkPrivate } from '../output/still-public.ts'
 import { importCommand } from './import.ts'
 import { listCommand } from './list.ts'
 import { setPinCommand } from './pin-set.ts'
@@ -106,9 +107,13 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
     noteStronger(context, flags, request, after)
     if (request.name !== '' && flags.newVersion !== true) {
       const newestTwo = { name: request.name, owner: request.owner, limit: 2, minRevision: revision }
-      noteEndOfRetention(context, request, await names.requests(newestTwo))
+      const versions = await names.requests(newestTwo)
+      if (versions.length > 1 && versions[0]?.id === request.id && !context.json && context.io.stdout.isTTY === true)
+        context.note(`${versionText(request)} is the newest version`)
+      noteEndOfRetention(context, request, versions)
     }
   }
+  await checkPrivate(context, client, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned' })
 }
 
@@ -133,6 +138,7 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
     client.pin(found, options, writeOptions(context, flags)),
   )
   notePrivate(context, flags, pin)
+  await checkPrivate(context, client, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
   await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned' })
   if (context.json || old === undefined || pin.cid.equals(pinUpdate)) return
   const next = versionText({ name, version, cid: pin.cid })

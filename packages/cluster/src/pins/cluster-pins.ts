@@ -2,11 +2,12 @@
 import {
   type AbortOptions,
   type ClusterPins,
+  type Committed,
   type Consensus,
   InvalidRequestError,
   type Member,
-  NoLeaderError,
   type PeerId,
+  type PinOutcome,
   type PinRequest,
   RefusedError,
   type RpcMethod,
@@ -17,6 +18,7 @@ import { entriesFromSource, ownedBy } from '@pinset/model'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
+import type { Verdict } from '../privacy/private-content.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
 import { countCopies } from '../status/count-copies.ts'
@@ -24,6 +26,7 @@ import type { PinStatusReader } from '../status/pin-status.ts'
 import { unpinAfter } from '../versions/cluster-versions.ts'
 import { Adoption } from './adoption.ts'
 import { LogReserve } from './log-reserve.ts'
+import { explainNoLeader, logPinAgain } from './pin-again.ts'
 import { pinMany } from './pin-many.ts'
 import { throwIfOverQuota } from './quota-refusal.ts'
 import { withSize } from './upload-size.ts'
@@ -51,8 +54,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     async pin(given, options) {
       const valid = await withSize(components, validatePinRequest(given), options)
       await reserve.check(options)
-      const decided = withVisibility(components, [valid], options)
-      const written = await counters.write(decided.then(([request = valid]) => consensus.logPin(request, options)))
+      const written = await counters.write(logPin(components, valid, options))
       if (written.outcome.kind === 'refused') await throwIfOverQuota(consensus, valid, written.outcome.reason, options)
       return written
     },
@@ -62,7 +64,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
         logPins: async (pins, writing) => {
           await reserve.check(options)
           const decided = withVisibility(components, pins, writing)
-          return await counters.write(decided.then((all) => consensus.logPins(all, writing)))
+          return await counters.write(decided.then((all) => consensus.logPins(all.requests, writing)))
         },
         logUnpins: (...operation) => counters.write(consensus.logUnpins(...operation)),
         state: (...query) => consensus.state(...query),
@@ -119,30 +121,39 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
   }
 }
 
-/** Sets `private` in requests without a visibility, if they are for private content or for a new upload that is private by default. */
+async function logPin(
+  components: ClusterComponents,
+  given: PinRequest,
+  options: PinWriteOptions = {},
+): Promise<Committed<PinOutcome>> {
+  const { requests, verdicts } = await withVisibility(components, [given], options)
+  return await logPinAgain(components.consensus, requests[0] ?? given, options, verdicts?.[0] === 'foreign')
+}
+
+/**
+ * Sets `private` in requests without a visibility, if they are for private content or for a new upload that is private by default.
+ *
+ * @returns also the verdicts for these requests, unless they are uploads.
+ */
 async function withVisibility(
   { consensus, privateContent }: ClusterComponents,
   requests: readonly PinRequest[],
   { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
-): Promise<readonly PinRequest[]> {
+): Promise<{ readonly requests: readonly PinRequest[]; readonly verdicts?: readonly Verdict[] | undefined }> {
   const open = requests.filter(({ visibility }) => visibility === undefined)
-  if (open.length === 0) return requests
+  if (open.length === 0) return { requests }
   const cids = open.map(({ cid }) => cid)
   let arePrivate: readonly boolean[]
-  if (!isUpload) {
-    const verdicts = await privateContent.check(cids, { signal }).catch((cause: unknown) => {
-      if (!(cause instanceof NoLeaderError)) throw cause
-      const why = cause.message.replace('no leader confirmed the read', 'the write found no leader')
-      throw new NoLeaderError(`${why}; nothing has changed, so you can repeat it`, { cause })
-    })
-    arePrivate = verdicts.map((verdict) => verdict === 'private')
-  } else if (consensus.status().visibility === 'public') return requests
+  const verdicts = isUpload ? undefined : await privateContent.check(cids, { signal }).catch(explainNoLeader)
+  if (verdicts !== undefined) arePrivate = verdicts.map((verdict) => verdict === 'private')
+  else if (consensus.status().visibility === 'public') return { requests }
   else {
     const { records } = await consensus.find(cids, { signal })
     arePrivate = open.map(({ owner = '' }, at) => ownedBy(records[at], owner) === undefined)
   }
   const chosen = new Set(open.filter((_, at) => arePrivate[at]))
-  return requests.map((request) => (chosen.has(request) ? { ...request, visibility: 'private' } : request))
+  const decided = requests.map((each): PinRequest => (chosen.has(each) ? { ...each, visibility: 'private' } : each))
+  return { requests: decided, verdicts }
 }
 
 function checkEnoughPeers(

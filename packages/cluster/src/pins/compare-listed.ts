@@ -2,6 +2,8 @@
 import type { ListedPin, PinRecord, PinRequest, ReplicationFactors, StoredRequest } from '@pinset/interface'
 import { pinOptionsKey } from '@pinset/model'
 
+import { withPresentCopies } from './pin-again.ts'
+
 /** The clock of the leader that gave a request its date may be ahead of this peer's clock. */
 const CLOCK_TOLERANCE_MS = 10_000
 /** The date 0 would mean that the request has none. */
@@ -36,6 +38,7 @@ export function compareListed(
   const present = createdMs === undefined ? newest(named) : named.find((request) => request.createdMs === createdMs)
   let wanted: PinRequest = createdMs === listed.createdMs ? listed : { ...listed, createdMs }
   if (record === undefined) return { matches: [], wanted }
+  wanted = withPresentCopies(wanted, { record, same: present })
   if (listed.visibility === undefined || listed.staysPrivate === true) {
     const { visibility } = present ?? record.pin
     // A new request must not take over `public` from another owner, because its later versions would inherit it.

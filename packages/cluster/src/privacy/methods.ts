@@ -16,6 +16,11 @@ const provenances = field.mapped(field.bytes({ max: MAX_PROVENANCES }), {
 /** Sends the id of this peer's IPFS node, and returns that of the member. Empty: the node does not respond. */
 export const NODE_ID = call('ipfs.node-id', nodeId, nodeId)
 
+const oneCid = createCodec('ipfs.public-parent', pb.CidList, field.single('cids', field.list(field.cid, 1)))
+
+/** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
+export const PUBLIC_PARENT = call('ipfs.public-parent', oneCid, oneCid)
+
 /** See `IpfsAccess.provenance`. */
 export const PROVENANCE = call(
   'ipfs.provenance',

@@ -8,7 +8,7 @@ import {
   messageOf,
   NotFoundError,
   type OwnedName,
-  type PeerId,
+  type Pin,
   type PinRecord,
   type PinRequest,
   type PinsetView,
@@ -89,6 +89,7 @@ async function writeVersion(
     if (given.ifNewest !== undefined && !isExpected)
       return { outcome: { kind: 'not-newest', newest: newest?.cid ?? null }, revision }
 
+    checkSameContent(read, options)
     const { request, isNew } = decide(read, options)
     const followsFuture = isNew && read.name !== '' && newest !== undefined && isInFuture(components, newest)
     if (followsFuture && options.ifModifiedIndex === undefined && (await correctOneDate(components, read, options)))
@@ -102,7 +103,7 @@ async function writeVersion(
       ...(request.name !== '' && { ifNameUnchangedSince: revision }),
     }
     const written = await components.pin(
-      { ...request, visibility, ...(isUpload && { holders: read.holders }) },
+      { ...request, visibility, ...(isUpload && { holders: read.newestPin?.allocations }) },
       { actor, signal, isUpload, isNew, ...conditions },
     )
     const { outcome } = written
@@ -123,8 +124,8 @@ interface ReadName extends Wanted, OwnedName {
   /** The record of the given CID. */
   readonly record: PinRecord | undefined
   readonly newest: StoredRequest | undefined
-  /** The allocations of `newest`. They have the blocks that the next version shares with it. */
-  readonly holders?: readonly PeerId[] | undefined
+  /** The pin of `newest`. Its peers have the blocks that the next version shares with it. */
+  readonly newestPin?: Pin | undefined
   /** The number of `newest`. */
   readonly number: number
   /** The request for `pinUpdate`. */
@@ -158,8 +159,24 @@ async function readName(
     newest ??= request
     if (stored.push(request.version) >= VERSIONS_TO_COUNT && request.version) break
   }
-  const holders = newest && (await view.find([newest.cid]))[0]?.pin.allocations
-  return { ...read, newest, holders, number: versionNumbers(stored)[0] ?? 0 }
+  const newestPin = newest && (await view.find([newest.cid]))[0]?.pin
+  return { ...read, newest, newestPin, number: versionNumbers(stored)[0] ?? 0 }
+}
+
+/** Refuses a version that probably belongs to something else. Retention would remove the real versions. */
+function checkSameContent({ given, name, newest, newestPin }: ReadName, { emptyBytes }: VersionWriteOptions): void {
+  if (name === '' || newest === undefined) return
+  const { source, keep } = newest
+  if (source !== '' && given.source && given.source !== source && given.isNewSource !== true)
+    throw new RefusedError(
+      `${name} comes from ${source}, and this is ${given.source}; choose another name, or add the option new-source`,
+    )
+  // Clients of IPFS Cluster and Kubo cannot allow it. Their names have no source and no retention.
+  if (emptyBytes === undefined || (source === '' && keep === 0)) return
+  if (!given.cid.equals(newest.cid) && (newestPin?.bytes ?? Infinity) > emptyBytes)
+    throw new RefusedError(
+      `the upload is empty, and the newest version of ${name} is not; check that its disk is mounted, or use \`pinset add --allow-empty\` or the option allow-empty of POST /add`,
+    )
 }
 
 /** The request to write: a new version, or the newest version with the given options. */
@@ -167,7 +184,8 @@ function decide(
   { given, owner, name, newest, number, updated }: ReadName,
   { onlyAdds = false }: VersionWriteOptions,
 ): { readonly request: PinRequest; readonly isNew: boolean } {
-  const { cid, bytes, ifNewest: _condition, isPartial = false, keep = newest?.keep ?? 0, source, ...options } = given
+  const { ifNewest: _condition, isNewSource: _checked, ...wanted } = given
+  const { cid, bytes, isPartial = false, keep = newest?.keep ?? 0, source, ...options } = wanted
   if (onlyAdds && newest !== undefined && keep !== newest.keep)
     throw new RefusedError('this token can only add, so it cannot change how many versions stay; leave out --keep')
   const parent = updated ?? newest

@@ -16,7 +16,7 @@ import { hash } from 'node:crypto'
 import type { MembershipChange } from '../membership/membership-change.ts'
 import { cidsOf, type Envelope } from './entry-codec.ts'
 import { bytesKey, parseIdempotencyKey, type RequestId } from './fields.ts'
-import { encodePinsetRequest, type PinsetRequest } from './pin-codec.ts'
+import { encodePinsetRequest, type PinsetRequest, toLoggedRequest } from './pin-codec.ts'
 
 /** A pin or unpin before the leader has added allocations and time. */
 export interface ProposedOperation extends Omit<Envelope, 'timeMs'> {
@@ -65,7 +65,7 @@ export function askedOf(
   request: ProposedOperation['request'],
   options: PinWriteOptions & PinManyOptions,
 ): Omit<ProposedOperation, 'requestId'> {
-  const { idempotencyKey, isNew = false, isUpload = false, ifNameUnchangedSince = null } = options
+  const { idempotencyKey, isNew = false, isUpload = false, ifNameUnchangedSince = null, original } = options
   const ifModifiedIndex = options.ifModifiedIndex ?? options.ifUnchangedSince ?? null
   if (ifModifiedIndex !== null && (!Number.isSafeInteger(ifModifiedIndex) || ifModifiedIndex < 0)) {
     throw new InvalidRequestError(`ifModifiedIndex must be an integer from 0, not ${ifModifiedIndex}`)
@@ -79,7 +79,11 @@ export function askedOf(
     isNew,
     isUpload,
     request,
-    fingerprint: fingerprintOf({ request, ifModifiedIndex, isNew }),
+    fingerprint: fingerprintOf(
+      original === undefined
+        ? { request, ifModifiedIndex, isNew }
+        : { request: { kind: 'pin', pin: toLoggedRequest(original) }, ifModifiedIndex, isNew: false },
+    ),
   }
 }
 

@@ -325,3 +325,13 @@ function relayWarning({ members, quorum, links = [] }: ClusterStatus): string {
     '`pinset cluster status` names the port to open.'
   )
 }
+
+/** What the other machines can do without this one, by the last known status. */
+export function othersText(status: ClusterStatus | null): string {
+  if (status === null || status.members.length < 2) return ''
+  const { members, peerId, quorum } = status
+  const voters = members.filter((each) => each.peerId !== peerId && each.reachable && each.suffrage === 'voter')
+  return voters.length >= quorum.size
+    ? ' The other machines go on without it.'
+    : ' Until then, the other machines keep their files, but cannot add or remove anything.'
+}

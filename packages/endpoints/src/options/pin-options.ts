@@ -59,6 +59,7 @@ export const VERSION_OPTIONS = {
   owner: about(`For administrators: whose requests are meant. \`${LOCAL_USER}\`: those of the administrators`, OWNER),
   keep: about('How many complete versions of the name stay. 0: all. Later versions inherit it', number(0, 1_000_000)),
   source: about('The folder that was added, as `host:/absolute/path`', TEXT),
+  'new-source': about('Add the version although the newest one has another `source`', FLAG),
   partial: about('Some files could not be read. Such a version replaces no other', FLAG),
   'if-newest': about(
     'Add the version only if the newest one has this CID. `none`: only if the name is new',
@@ -72,8 +73,8 @@ export const VERSION_OPTIONS = {
 
 /** Writes the options of a version into a query. */
 export function versionOptionsToQuery(options: VersionOptions): QueryOf<typeof VERSION_OPTIONS> {
-  const { owner, keep, source, isPartial, ifNewest } = options
-  return { owner, keep, source, partial: isPartial, 'if-newest': ifNewest }
+  const { owner, keep, source, isNewSource, isPartial, ifNewest } = options
+  return { owner, keep, source, 'new-source': isNewSource, partial: isPartial, 'if-newest': ifNewest }
 }
 
 type PinQuery = QueryOf<typeof PIN_OPTIONS>

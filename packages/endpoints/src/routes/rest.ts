@@ -12,7 +12,7 @@ import { EXPORTED_REQUEST } from '../listed-pin.ts'
 import { ADD_OPTIONS } from '../options/add-options.ts'
 import { PIN_OPTIONS, VERSION_OPTIONS, VISIBILITY } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
-import { PIN_LIST_PROGRESS } from '../own-formats.ts'
+import { CONTENT_VISIBILITY, PIN_LIST_PROGRESS } from '../own-formats.ts'
 import {
   about,
   CID_TEXT,
@@ -112,6 +112,13 @@ export const PINS = {
     scope: 'pin',
     query: { visibility: about('Whether IPFS nodes outside of the cluster get the content', VISIBILITY) },
     response: json(PIN),
+  }),
+  visibility: get({
+    path: '/pins/:cid/visibility',
+    summary: 'Whether the content of a pin is public, also through another pin or a folder that contains it',
+    scope: 'list',
+    query: READ_OPTIONS,
+    response: json(CONTENT_VISIBILITY),
   }),
   pinMany: post({
     path: '/pins',
@@ -263,7 +270,12 @@ export const CONTENT = {
     scope: 'add',
     deadline: 'none',
     stream: 'upload',
-    query: { ...PIN_OPTIONS, ...VERSION_OPTIONS, ...ADD_OPTIONS },
+    query: {
+      ...PIN_OPTIONS,
+      ...VERSION_OPTIONS,
+      'allow-empty': about('Add the version although it is empty, and the newest one is not', FLAG),
+      ...ADD_OPTIONS,
+    },
     body: 'upload',
     response: lines(ADDED),
   }),

@@ -75,6 +75,8 @@ export interface PinWriteOptions extends WriteOptions {
   readonly ifNameUnchangedSince?: number | undefined
   /** The content was just uploaded to this peer, which may have the only copy. The write always counts as a change. */
   readonly isUpload?: boolean
+  /** The request before it was completed from the pinset. `idempotencyKey` belongs to this request, because a repetition may be completed differently. */
+  readonly original?: PinRequest | undefined
 }
 
 /** Says which requests for a CID are removed. By default: all. */

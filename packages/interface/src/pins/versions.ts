@@ -52,6 +52,8 @@ export interface VersionOptions {
   readonly keep?: number | undefined
   /** See `ListedRequest.source`. At most 1 KiB. */
   readonly source?: string | undefined
+  /** Add the version although the newest version has another `source`. */
+  readonly isNewSource?: boolean | undefined
   /** See `ListedRequest.isPartial`. A partial version never replaces another version. */
   readonly isPartial?: boolean | undefined
   /** Add the version only if the newest version of the name has this CID. Null: only if the name has no version. */
@@ -72,6 +74,8 @@ export interface VersionWriteOptions extends Pick<
 > {
   /** The caller has the scope `add`. The write must not change the retention or the visibility of what exists. */
   readonly onlyAdds?: boolean | undefined
+  /** The content has no data, and its blocks have this size. It is refused as the next version of a larger folder with a source or a retention. */
+  readonly emptyBytes?: number | undefined
   /** For a version that may get more roots. The write removes no old versions; call `retain` when the version is whole. It never rejects. */
   readonly deferRetention?: ((retain: () => Promise<void>) => void) | undefined
 }
@@ -123,6 +127,7 @@ export interface ClusterVersions {
    * unnamed request for this CID counts as the newest version.
    *
    * @throws {NotFoundError} when the owner has no request for `pinUpdate`.
+   * @throws {RefusedError} when the version may replace others by mistake: see `isNewSource` and `emptyBytes`.
    * @example
    * ```ts
    * const { outcome } = await cluster.addVersion({ cid, name: 'site', keep: 5 })

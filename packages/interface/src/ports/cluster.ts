@@ -10,7 +10,7 @@ import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { ClusterVersions } from '../pins/versions.ts'
-import type { Visibility } from '../pins/visibility.ts'
+import type { ClusterVisibility, Visibility } from '../pins/visibility.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
@@ -367,7 +367,7 @@ export interface ClusterPins {
 }
 
 /** A peer of a running cluster. All methods check their arguments and throw `InvalidRequestError` before they propose anything. */
-export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions {
+export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions, ClusterVisibility {
   readonly invitations: Invitations
   readonly users: Users
   readonly domains: Domains

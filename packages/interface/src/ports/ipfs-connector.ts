@@ -177,6 +177,10 @@ export interface AddedEntry {
   readonly contentBytes: number
   /** Bytes of all blocks of the entry. For the root of an archive: of all blocks of the upload. */
   readonly dagBytes: number
+  /** For the root of an archive: the blocks of the upload that none of its roots links to. No pin of the upload keeps them. */
+  readonly droppedBlocks?: number
+  /** Instead of `droppedBlocks`, if the DAG continues outside of the upload, or is very large: the blocks for which this is not known. */
+  readonly uncheckedBlocks?: number
 }
 
 /** The options of `IpfsContent.open`. The signal ends all reads of the `DagReader`. */

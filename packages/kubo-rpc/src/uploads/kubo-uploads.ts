@@ -4,7 +4,7 @@
  * - The node gets only finished blocks, so its own import settings never change a CID.
  * - Each upload has its own temporary pin. So the end of one upload never removes the pin of another upload with the same content.
  */
-import { type Block, carSection, splitCar } from '@pinset/dag'
+import { type Block, carSection, splitCar, UnlinkedBlocks } from '@pinset/dag'
 import {
   type AbortOptions,
   type AddedEntry,
@@ -145,6 +145,7 @@ export class KuboUploads {
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
 async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGenerator<AddedEntry> {
   const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
+  const unlinked = new UnlinkedBlocks()
   async function* sections(): AsyncGenerator<Uint8Array> {
     for await (const { path, content } of entries) {
       if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
@@ -155,12 +156,14 @@ async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGe
       for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
       if (roots.size > MAX_CAR_ROOTS)
         throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
-      yield* car.sections
+      // A file without a path is the whole upload. Without a root, it only stores blocks for a later upload.
+      yield* path === '' && roots.size === 0 ? car.sections : unlinked.read(car.sections)
     }
   }
   const cids = (): CID[] => Array.from(roots.values(), ({ cid }) => cid)
   const { blockBytes } = await store({ sections: sections(), roots: cids, isComplete: false })
-  for (const root of roots.values()) yield { ...root, contentBytes: 0, dagBytes: blockBytes }
+  const counts = unlinked.count(cids())
+  for (const root of roots.values()) yield { ...root, ...counts, contentBytes: 0, dagBytes: blockBytes }
 }
 
 /** Builds while it sends. The roots come when their temporary pin exists. */

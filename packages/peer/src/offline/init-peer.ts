@@ -234,8 +234,8 @@ async function clear(
 ): Promise<string | null> {
   // `ipfs` may be a second volume that is still empty.
   const isIpfsEmpty = (await namesIn(directory.ipfs).catch(() => null))?.length === 0
-  const staying = ['lock', isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json']
-  const there = (await namesIn(directory.path)).filter((name) => !staying.includes(name))
+  const staying = new Set(['lock', isIpfsEmpty && 'ipfs', !(await hasPeer(directory.path)) && 'config.json'])
+  const there = (await namesIn(directory.path)).filter((name) => !staying.has(name))
   if (there.length === 0) return null
   if (!force) throw occupied(directory, there)
   const aside = join(directory.path, `replaced-${randomUUID()}`)

@@ -26,7 +26,7 @@ export interface InitSettings {
 }
 
 /** The settings that `InitSettings` name. `newSettings` derives the others from them. */
-const NAMED_SETTINGS = ['name', 'tags', 'cluster.listen', 'api.listen', 'ipfs.api']
+const NAMED_SETTINGS = new Set(['name', 'tags', 'cluster.listen', 'api.listen', 'ipfs.api'])
 const MAX_PORT = 65_535
 const DEFAULT_CLUSTER_PORT = '9096'
 const DEFAULT_IPFS_PORT = '4001'
@@ -65,7 +65,7 @@ export function withInitSettings(prepared: ConfigFile, options: InitSettings): C
   const wanted = newConfigFile('the options', newSettings(options))
   return ALL_SETTINGS.reduce((file, setting) => {
     const value = valueInFile(setting, wanted)
-    const mayChange = NAMED_SETTINGS.includes(setting.name) || valueInFile(setting, file) === undefined
+    const mayChange = NAMED_SETTINGS.has(setting.name) || valueInFile(setting, file) === undefined
     return value !== undefined && mayChange ? withSetting(file, setting, value) : file
   }, prepared)
 }

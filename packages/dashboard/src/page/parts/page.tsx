@@ -9,7 +9,7 @@ import type { Mark } from '../copies.ts'
 import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
-import { CONNECTING, summaryOf, type Summary, type Tone } from '../summary.ts'
+import { CONNECTING, othersText, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
@@ -131,9 +131,7 @@ function useSummary(): Summary {
     return {
       tone: 'problem',
       title: `${here === undefined ? 'This machine' : nameOf(here)} does not answer`,
-      detail:
-        'This page needs it to show the cluster. Start it again with `pinset start`, and the page continues by itself. ' +
-        'The other machines go on without it.',
+      detail: `This page needs it to show the cluster. Start it again with \`pinset start\`, and the page continues by itself.${othersText(status)}`,
     }
   }
   if (status === null) return CONNECTING

@@ -81,6 +81,7 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
     pin: (await session.client.get(cid, { signal })).pin,
     requests: await all(session.client.requests({ cid, limit: MAX_OTHERS, signal })),
   }))
+  const { value: visibility } = useLive(cid, (signal) => session.client.visibility(cid, { signal }))
   const others = content?.requests.filter(({ id }) => id !== shown.id && !removals.has(id)) ?? []
   const copies = copiesOf(cluster.status.value?.members ?? [], shown, statuses.all.value.get(cid))
   const isDirect = shown.mode === 'direct' && content?.pin.mode !== 'recursive'
@@ -96,7 +97,7 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
       <div class="name-side">
         <Versions place={place} shown={shown} versions={versions} others={others} />
         <CopyList pin={shown} />
-        <Sharing place={place} shown={shown} newest={versions[0] ?? shown} pin={content?.pin} />
+        <Sharing place={place} shown={shown} newest={versions[0] ?? shown} content={visibility} />
       </div>
     </div>
   )

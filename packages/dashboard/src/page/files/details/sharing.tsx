@@ -1,7 +1,6 @@
 /** Who gets the content of a name: its visibility, its domains, and links. */
 import type { ListedRequest } from '@pinset/client'
-import type { Pin } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import type { ContentVisibility } from '@pinset/interface'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
@@ -16,10 +15,10 @@ interface Props {
   readonly shown: ListedRequest
   readonly newest: ListedRequest
   /** Undefined: not known yet. */
-  readonly pin: Pin | undefined
+  readonly content: ContentVisibility | undefined
 }
 
-export function Sharing({ place, shown, newest, pin }: Props): JSX.Element {
+export function Sharing({ place, shown, newest, content }: Props): JSX.Element {
   const app = useApp()
   const { session, pins, cluster } = app
   const hasKubo = [...cluster.peers.value.values()].some(({ ipfs }) => ipfs?.isKubo === true)
@@ -28,11 +27,11 @@ export function Sharing({ place, shown, newest, pin }: Props): JSX.Element {
   return (
     <section class="panel" aria-labelledby="sharing-title">
       <h2 id="sharing-title">Sharing</h2>
-      {pin !== undefined && (
+      {content !== undefined && (
         <p>
-          {visibilityOf(pin) === 'private'
+          {content.visibility === 'private'
             ? `Private: it needs a token or a link.${hasKubo ? ' But a machine with a Kubo gives it to every IPFS node that can reach it.' : ''}`
-            : 'Public: every IPFS node that knows the CID gets it.'}
+            : `Public: every IPFS node that knows the CID gets it${content.reason === 'parent' ? ', because a public pin contains it' : ''}.`}
         </p>
       )}
       {domains.map((domain) => (

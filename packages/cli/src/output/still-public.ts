@@ -1,0 +1,60 @@
+/** `--private` changes one pin. The content is private only if no other pin publishes it. */
+import type { PinsetClient } from '@pinset/client'
+import type { ContentVisibility } from '@pinset/interface'
+import { visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { CommandError, EXIT } from '../command-error.ts'
+import type { Context } from '../context.ts'
+import { PinNames } from '../options/pin-names.ts'
+import { commandText, requestText, versionText } from './format.ts'
+
+/** A CID, and how the person knows it. */
+interface Labelled {
+  readonly cid: CID
+  readonly label: string
+}
+
+/** Call this after the write. @returns a sentence for each of these pins whose content is public. */
+export async function findStillPublic<Pin extends Labelled>(
+  context: Context,
+  client: PinsetClient,
+  pins: readonly Pin[],
+): Promise<ReadonlyMap<Pin, string>> {
+  const reasons = new Map<Pin, string>()
+  for (const pin of pins) {
+    const found = await client.visibility(pin.cid, { consistency: 'linearizable', signal: context.signal })
+    if (found.visibility === 'public')
+      reasons.set(pin, `${pin.label} is still public, because ${await reasonText(context, client, found)}`)
+  }
+  return reasons
+}
+
+/** @throws {CommandError} if there is a reason. */
+export function failIfStillPublic(reasons: ReadonlyMap<unknown, string>): void {
+  const [first, ...details] = reasons.values()
+  if (first !== undefined) throw new CommandError(first, { details, exitCode: EXIT.refused })
+}
+
+/** Both steps for a command with this flag. */
+export async function checkPrivate(
+  context: Context,
+  client: PinsetClient,
+  flags: { readonly private?: boolean },
+  pins: readonly Labelled[],
+): Promise<void> {
+  if (flags.private === true) failIfStillPublic(await findStillPublic(context, client, pins))
+}
+
+async function reasonText(context: Context, client: PinsetClient, found: ContentVisibility): Promise<string> {
+  const { reason, publicPin } = found
+  const names = new PinNames(context, client)
+  const requests = publicPin === undefined ? [] : await names.requests({ cid: publicPin })
+  const other = requests.find((request) => visibilityOf(request) === 'public')
+  const relation = reason === 'parent' ? 'contains it' : 'has the same content'
+  if (other === undefined) return `a public pin of another owner ${relation}; ask an administrator to make it private`
+  const reader = await names.owner()
+  const owner = other.owner === reader ? context.options.owner : other.owner
+  const change = commandText('pin set --private', owner, versionText(other))
+  return `${requestText(other, reader)} is public and ${relation}; to change that: ${change}`
+}

@@ -1,0 +1,43 @@
+/** Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains. */
+import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
+import { bothVersionsOf, visibilityOf } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
+
+import { askMembers } from '../rpc/ask-members.ts'
+import { PUBLIC_PARENT } from './methods.ts'
+import type { PublicContent } from './public-content.ts'
+
+interface VisibilityComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'peers' | 'status'>
+  readonly rpc: Rpc
+  readonly publicContent: Pick<PublicContent, 'parentOf'>
+}
+
+/** Responds to the other members. @returns a function that ends this. */
+export function handlePublicParents({ rpc, publicContent }: VisibilityComponents): () => void {
+  return rpc.handle(PUBLIC_PARENT, async ([cid], { signal }) => {
+    const parent = cid && (await publicContent.parentOf(cid, { signal }))
+    return parent === undefined ? [] : [parent]
+  })
+}
+
+export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self: PeerId): ClusterVisibility {
+  return {
+    async visibility(cid, options = {}) {
+      const firstPublic = async (cids: readonly CID[]): Promise<CID | undefined> => {
+        const { records } = await consensus.find(cids, options)
+        return records.find((record) => record !== undefined && visibilityOf(record.pin) === 'public')?.pin.cid
+      }
+      const same = await firstPublic(bothVersionsOf(cid))
+      if (same !== undefined) return { visibility: 'public', reason: 'pin', publicPin: same }
+      const reachable = consensus.status().members.flatMap((each) => (each.reachable ? each.peerId : []))
+      const members = consensus.peers().membership.members.filter(({ peerId }) => [self, ...reachable].includes(peerId))
+      const responses = await askMembers(rpc, members, PUBLIC_PARENT, [cid], options)
+      // A member may be behind, so the pinset of this peer decides.
+      const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
+      return parent === undefined
+        ? { visibility: 'private' }
+        : { visibility: 'public', reason: 'parent', publicPin: parent }
+    },
+  }
+}

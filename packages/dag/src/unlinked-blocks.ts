@@ -1,0 +1,93 @@
+/** Finds the blocks of CAR files that their roots do not link to. A pin does not keep such blocks. */
+import { CID } from 'multiformats/cid'
+
+import { multihashKey } from './cid-set.ts'
+import { IDENTITY, RAW } from './hashes.ts'
+import { readableLinks } from './link-cache.ts'
+
+/** The limit for blocks and links together. Each needs about 100 bytes. */
+const MAX_KEYS = 500_000
+/** The longest CID in front of a block. */
+const MAX_HEAD_BYTES = 256
+
+/** A number is missing if it is 0. */
+export interface UnlinkedCounts {
+  /** No root links to these blocks. */
+  readonly droppedBlocks?: number
+  /** Nothing in the files shows that a root links to these blocks. The DAG continues in other blocks, or is too large for the check. */
+  readonly uncheckedBlocks?: number
+}
+
+export class UnlinkedBlocks {
+  /** The links of each block. Null: there are too many. */
+  #links: Map<string, readonly string[]> | null = new Map()
+  #keys = 0
+  #blocks = 0
+
+  /** Passes the sections of a CAR file on, and notes their links. @param sections - from `splitCar`, which has checked their lengths. */
+  async *read(sections: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    let pieces: Uint8Array[] = []
+    let [length, shift, left] = [0, 0, 0]
+    for await (const chunk of sections) {
+      for (let at = 0; at < chunk.length;) {
+        if (left === 0) {
+          const byte = chunk[at++] as number
+          length += (byte & 0x7f) * 2 ** shift
+          shift += 7
+          if (byte < 0x80) [left, length, shift] = [length, 0, 0]
+          continue
+        }
+        const piece = chunk.subarray(at, at + left)
+        pieces.push(piece)
+        at += piece.length
+        left -= piece.length
+        if (left > 0) continue
+        this.#add(pieces)
+        pieces = []
+      }
+      yield chunk
+    }
+  }
+
+  /** Call this once, after the last section. */
+  count(roots: readonly CID[]): UnlinkedCounts {
+    const rest = this.#links
+    if (rest === null) return { uncheckedBlocks: this.#blocks }
+    const stored = roots.flatMap((cid) =>
+      cid.multihash.code === IDENTITY ? readableLinks(cid, cid.multihash.digest) : cid,
+    )
+    const reached = new Set(stored.map(keyOf))
+    let isWhole = true
+    for (const key of reached) {
+      for (const link of rest.get(key) ?? []) reached.add(link)
+      if (!rest.delete(key)) isWhole = false
+    }
+    if (rest.size === 0) return {}
+    return isWhole ? { droppedBlocks: rest.size } : { uncheckedBlocks: rest.size }
+  }
+
+  #add(pieces: readonly Uint8Array[]): void {
+    this.#blocks += 1
+    if (this.#links === null) return
+    const cid = tryCid(pieces)
+    if (cid === undefined || cid.multihash.code === IDENTITY) return
+    const links = cid.code === RAW ? [] : readableLinks(cid, Buffer.concat(pieces).subarray(cid.bytes.length))
+    this.#keys += 1 + links.length
+    if (this.#keys > MAX_KEYS) this.#links = null
+    else this.#links.set(keyOf(cid), links.map(keyOf))
+  }
+}
+
+/** Undefined: the section is damaged. The IPFS node refuses it. */
+function tryCid(pieces: readonly Uint8Array[]): CID | undefined {
+  try {
+    return CID.decodeFirst(Buffer.concat(pieces, MAX_HEAD_BYTES))[0]
+  } catch {
+    return undefined
+  }
+}
+
+/** Both versions of a CID have the same key. */
+function keyOf({ code, multihash }: CID): string {
+  return `${code}/${multihashKey(multihash)}`
+}
