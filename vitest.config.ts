@@ -117,7 +117,7 @@ function withProcesses(
 
 /** All packages share their workers, and no group of tests waits for another one. Many tests wait, so there are more workers than cores. */
 function quickProjects(): TestProjectInlineConfiguration[] {
-  const workers = availableParallelism() + 1
+  const workers = availableParallelism() + 2
   const files = IN_PROCESS.flatMap(({ folder }) => filesIn(folder, 'quick'))
   return [withProcesses('end-to-end', 'quick', workers, 0), inProcess('packages', files, 60_000, workers)]
 }
