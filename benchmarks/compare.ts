@@ -54,12 +54,12 @@ const repeats = values.quick ? 1 : 3
 const scale = count('--scale', values.scale, 1000) / (values.quick ? 10 : 1)
 const scaled = (size: number): number => Math.ceil(size * scale)
 const SIZES = {
-  lonePins: scaled(100),
-  identityPins: scaled(600),
-  absentPins: scaled(2000),
-  importedPins: scaled(6000),
-  files: scaled(1500),
-  mebibytes: scaled(48),
+  lonePins: scaled(50),
+  identityPins: scaled(400),
+  absentPins: scaled(1500),
+  importedPins: scaled(5000),
+  files: scaled(1000),
+  mebibytes: scaled(32),
 }
 const programs = { ours: PINSET, theirs: findBaseline(baseline) }
 type SideName = keyof typeof programs

@@ -42,9 +42,9 @@ const { values } = parseArgs({
   },
 })
 const callers = count('--callers', values.callers, 1000)
-const pins = Math.max(KNOWN, count('--pins', values.pins ?? (values.quick ? '1000' : '3000'), 1_000_000))
+const pins = Math.max(KNOWN, count('--pins', values.pins ?? (values.quick ? '1000' : '2000'), 1_000_000))
 const seconds = count('--seconds', values.seconds ?? (values.quick ? '1' : '2'), 60)
-const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
+const runs = count('--runs', values.runs ?? (values.quick ? '1' : '2'), 100)
 const installed = OTHERS.filter((name) => name === 'etcd' || ipfsClusterVersion() !== null)
 if (installed.length < OTHERS.length) say('IPFS Cluster is left out, because ipfs-cluster-service is not on the PATH')
 const others = installed.filter((name) => name === (values.beside ?? name))
