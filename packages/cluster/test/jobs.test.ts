@@ -21,6 +21,7 @@ it('does not begin a job again that is written to disk while a comparison looks 
       isBehind: () => false,
       hasDisconnections: () => false,
       onCopy: () => {},
+      onResult: () => {},
       onChange: () => {},
       signal: new AbortController().signal,
     },
