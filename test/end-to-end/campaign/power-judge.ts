@@ -1,10 +1,8 @@
 /** Compares the disks and the responses of peers with what the cluster has acknowledged. The files come from the packs, not from Pinset. */
-import { once } from 'node:events'
-import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 
 import type { TestPeer } from '../harness.ts'
-import { call, type Item, type Load, type PinStatus } from './power-load.ts'
+import { call, type Item, type Load, type PinStatus, serves } from './power-load.ts'
 import { StoredFiles } from './stored-files.ts'
 
 /** A compaction can move a block while the judge reads, so a finding has to repeat. */
@@ -104,13 +102,6 @@ function incompleteOn(peer: TestPeer, items: readonly Item[]): Item[] {
     incomplete = incomplete.filter(({ cid, files }) => stored.missing(cid, files).length > 0)
   }
   return incomplete
-}
-
-/** Asks the public gateway. Unlike `fetch`, `get` can set the header `Host`. */
-async function serves(peer: TestPeer, path: string, host = '127.0.0.1'): Promise<boolean> {
-  const request = get(`${peer.runFile.gateway}${path}`, { headers: { host }, agent: false })
-  const [response] = (await once(request, 'response')) as [IncomingMessage]
-  return response.resume().statusCode === 200
 }
 
 function nameOf({ name, cid }: Item): string {

@@ -1,5 +1,7 @@
 /** The operations of a power-cut campaign, and what the cluster has promised in its responses. They use HTTP, because a command costs more CPU time. */
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
+import { get, type IncomingMessage } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { Random } from '../../simulator/random.ts'
@@ -12,6 +14,7 @@ const LOAD: readonly Operation[] = ['add', 'add', 'add and wait', 'add again', '
 /** With more pins, the load only removes pins. So a long campaign does not get slower. */
 const MAX_PINS = 16
 const RETRY_MS = 50
+const ON_ALL = 'replication=-1'
 
 /** A pin that the cluster has acknowledged. */
 export interface Item {
@@ -72,10 +75,11 @@ export class Load {
       await post(`/pins/${inlineCidOf(name)}?name=${name}&visibility=public`)
       this.items.push(newItem(name, inlineCidOf(name), new Map(), 'public'))
     } else if (operation === 'hide a site') {
-      const site = await this.#add(peer, random, signal, 'public')
+      const site = await this.#add(peer, random, signal, 'public', ON_ALL)
       await this.#waitForCopies(site, peer, signal)
       this.domains.set(site, `${site.name}.example`)
       await post(`/domains/${site.name}.example?name=${site.name}`)
+      await until('the site is served', () => serves(peer, '/file-0', this.domains.get(site)))
       await hide(site, peer, signal)
       site.isBusy = true // a new version of a published name would be public
     } else if (item === undefined) {
@@ -109,7 +113,13 @@ export class Load {
   }
 
   /** @returns a busy item. */
-  async #add(peer: TestPeer, random: Random, signal: AbortSignal, visibility: Item['visibility']): Promise<Item> {
+  async #add(
+    peer: TestPeer,
+    random: Random,
+    signal: AbortSignal,
+    visibility: Item['visibility'],
+    placement = this.#placement(random),
+  ): Promise<Item> {
     const name = this.#newName()
     const sizes = [random.int(900_000), random.int(9000), random.int(9000)]
     const bytesOf = (at: number, size: number): Buffer =>
@@ -117,7 +127,7 @@ export class Load {
         .update(`${name} ${at}`)
         .digest()
     const files = new Map(sizes.map((size, at) => [`file-${at}`, bytesOf(at, size)]))
-    const cid = await upload({ name, files }, `visibility=${visibility}&${this.#placement(random)}`, peer, signal)
+    const cid = await upload({ name, files }, `visibility=${visibility}&${placement}`, peer, signal)
     const item = { ...newItem(name, cid, files, visibility), isBusy: true }
     this.items.push(item)
     return item
@@ -133,7 +143,7 @@ export class Load {
   /** One copy on any peer that runs, or a copy on each peer. */
   #placement(random: Random): string {
     const { peerId } = random.pick(this.#peers.filter(({ isReady }) => isReady)).runFile
-    return random.chance(0.5) ? `replication=1&user-allocations=${peerId}` : 'replication=-1'
+    return random.chance(0.5) ? `replication=1&user-allocations=${peerId}` : ON_ALL
   }
 
   #newName(): string {
@@ -186,4 +196,11 @@ export async function call(
   const text = await response.text()
   if (!response.ok) throw new Error(`${method} ${path} on ${peer.name}: ${text}`)
   return text
+}
+
+/** Asks the public gateway. Unlike `fetch`, `get` can set the header `Host`. */
+export async function serves(peer: TestPeer, path: string, host = '127.0.0.1'): Promise<boolean> {
+  const request = get(`${peer.runFile.gateway}${path}`, { headers: { host }, agent: false })
+  const [response] = (await once(request, 'response')) as [IncomingMessage]
+  return response.resume().statusCode === 200
 }
