@@ -1,25 +1,12 @@
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { expectAllHold, streamOfPins } from './acknowledged-pins.ts'
-import { cidOf, PinsetCluster, type TestPeer, until } from './harness.ts'
+import { flipByte } from './damaged-log.ts'
+import { cidOf, PinsetCluster, until } from './harness.ts'
 
 const NODE_OPTIONS = `--import=${new URL('./kill-after-rename.mjs', import.meta.url).href}`
-
-/** Changes one byte in the middle of the newest file of the Raft log. */
-function flipByte({ directory }: TestPeer): void {
-  const log = join(directory, 'consensus', 'log')
-  const files = readdirSync(log)
-    .filter((name) => /\.(log|ldb)$/.test(name))
-    .map((name) => join(log, name))
-  const file = files.toSorted((one, other) => readFileSync(one).length - readFileSync(other).length).at(-1)
-  if (file === undefined) throw new Error('the log has no files')
-  const bytes = readFileSync(file)
-  const middle = Math.floor(bytes.length / 2)
-  bytes[middle] = (bytes[middle] ?? 0) ^ 0x10
-  writeFileSync(file, bytes)
-}
 
 describe('fault: a byte of the Raft log changes while a peer is stopped (N=3, follower)', () => {
   it('the peer gets a new database and all pins, and votes again, even if it is killed several times on the way', async () => {

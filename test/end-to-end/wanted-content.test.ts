@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
+import { flipByte } from './damaged-log.ts'
 import { ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const ROUNDS = 20
@@ -28,7 +29,8 @@ async function upload(peer: TestPeer, files: readonly Buffer[], query = '', toke
 }
 
 async function collect(peer: TestPeer): Promise<void> {
-  expect(await call(peer, 'POST', '/ipfs/gc?local=true')).not.toMatch(/"error":"[^"]/u)
+  const result = await call(peer, 'POST', '/ipfs/gc?local=true')
+  if (/"error":"[^"]/u.test(result)) throw new Error(result)
 }
 
 async function whileCollecting(peer: TestPeer, work: () => Promise<void>): Promise<void> {
@@ -214,6 +216,18 @@ describe('a peer that starts alone after a power cut', () => {
     await other.start()
     await whileCollecting(peer, () => pinned(other, cids[2] ?? ''))
     expect(await stored(other, cids[2] ?? '')).toEqual(forOther)
+  })
+
+  it('deletes nothing if its log is damaged', async () => {
+    await using cluster = await TestCluster.of(1)
+    const peer = cluster.peer(1)
+    const file = randomBytes(1000)
+    let cid = ''
+    await cutAfter(cluster, async () => ([cid = ''] = await upload(peer, [file])))
+    flipByte(peer)
+    await peer.start()
+    await expect(collect(peer)).rejects.toThrow(/cannot read its log/u)
+    expect(await stored(peer, cid)).toEqual(file)
   })
 
   it('accepts no token and serves no site or link that its log may have ended', async () => {

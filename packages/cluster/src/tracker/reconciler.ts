@@ -135,6 +135,10 @@ export class Reconciler {
   async reconciled(signal: AbortSignal): Promise<void> {
     const { error } = await this.#watch.check()
     if (error !== '') throw new IpfsError(error)
+    if ((await this.#consensus.unapplied()).pins() === null)
+      throw new IpfsError(
+        'This peer cannot read its log, so it deletes nothing. `pinset cluster status` says what to do.',
+      )
     if (this.isReconciled) return
     const timeout = AbortSignal.timeout(WAIT_MS)
     await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, this.#stopped.signal]) }).catch(
