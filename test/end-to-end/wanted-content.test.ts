@@ -93,6 +93,20 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     })
   })
 
+  it('keeps an upload with a name, on every API', async () => {
+    await whileCollecting(peer, async () => {
+      for (let round = 0; round < ROUNDS; round++) {
+        const [file, other] = [randomBytes(100), randomBytes(100)]
+        const [cid = ''] = await upload(peer, [file], 'name=rest')
+        const body = new FormData()
+        body.append('file', new Blob([other]), 'file')
+        const response = await fetch(`${peer.runFile.ipfsProxy}/api/v0/add?pin-name=proxy`, { method: 'POST', body })
+        const { Hash } = (await response.json()) as { Hash: string }
+        expect([await stored(peer, cid), await stored(peer, Hash)], `round ${round}`).toEqual([file, other])
+      }
+    })
+  })
+
   it('keeps the first block while its pin becomes direct', async () => {
     await addUser(peer, 'dave', '--scope', 'pin')
     await whileCollecting(peer, async () => {

@@ -52,10 +52,18 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ends-with-an-unknown-outcome',
     file: `${cluster}/tracker/uploads.ts`,
-    find: 'if (!isOutcomeKnown) {',
+    find: 'if (writes.length > 0) {',
     replace: 'if (false) {',
     harm: 'A pin is committed after its uploaded content was deleted.',
     test: uploads,
+  },
+  {
+    id: 'content-upload-ends-with-its-stream',
+    file: 'packages/api/src/rest/content.ts',
+    find: 'onProtected: pinRoot.onProtected, ',
+    replace: '',
+    harm: 'An upload with a name loses its protection before its root is pinned.',
+    test: { file: wanted, name: 'built-in node keeps an upload with a name' },
   },
   {
     id: 'content-upload-looks-abandoned',

@@ -1,4 +1,4 @@
-import type { TemporaryPin } from '@pinset/interface'
+import { CommitOutcomeUnknownError, type TemporaryPin } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
@@ -11,10 +11,10 @@ describe('PinTracker: the temporary pin of an upload', () => {
   const key = pin.cid.toString()
 
   /** @returns a list that tells, at the end of the temporary pin, whether the content has another pin. */
-  async function endUpload(isOutcomeKnown: boolean): Promise<readonly boolean[]> {
+  async function endUpload(): Promise<readonly boolean[]> {
     const ends: boolean[] = []
     const remove: TemporaryPin['remove'] = async () => void ends.push(ipfs.pinned.has(key))
-    await tracker.endUpload({ roots: [pin.cid], remove, abandon() {} }, isOutcomeKnown)
+    await tracker.uploads.end({ roots: [pin.cid], remove, abandon() {} })
     return ends
   }
 
@@ -22,7 +22,7 @@ describe('PinTracker: the temporary pin of an upload', () => {
     await startTracker()
     ipfs.immediate = false
     consensus.put(pin, { isUpload: true })
-    const ends = await endUpload(true)
+    const ends = await endUpload()
     await eventually(() => {
       ipfs.fetching.get(key)?.finish()
       expect(ends).toHaveLength(1)
@@ -34,7 +34,8 @@ describe('PinTracker: the temporary pin of an upload', () => {
     await startTracker()
     const caughtUp = Promise.withResolvers<void>()
     consensus.caughtUp = caughtUp.promise
-    const ends = await endUpload(false)
+    tracker.uploads.addWrite(pin.cid, Promise.reject(new CommitOutcomeUnknownError('the leader is gone')))
+    const ends = await endUpload()
     consensus.put(pinOf('later'))
     await becomes(pinOf('later'), 'pinned').finally(() => {
       consensus.put(pin, { isUpload: true })

@@ -21,30 +21,31 @@ export async function readUnapplied(replica: Pick<Replica, 'driver' | 'meta' | '
   const last: EntryId = { index: log.boot.lastIndex, term: log.boot.termRuns.at(-1)?.term ?? 0 }
   // Terms never decrease in a log. So after an entry of a newer term, no entry of the old log can be committed.
   const isDecided = (): boolean => replica.meta.appliedIndex >= last.index || replica.meta.appliedTerm > last.term
-  let named = new Named()
+  let affected = new Affected()
   for (let next = 0; !isDecided() && next <= last.index;) {
     const from = Math.max(next, replica.meta.appliedIndex + 1)
     const entries = await log.read(from, last.index, READ_BYTES).catch(() => [])
     const { decoded, stopped } = decodeEntries(entries)
-    for (const { content } of decoded) if (content.kind === 'operations') content.operations.forEach(named.add)
+    for (const { content } of decoded) if (content.kind === 'operations') content.operations.forEach(affected.add)
     next = from + entries.length
     const isCompacted = replica.meta.appliedIndex >= from
     if (stopped !== null || (entries.length === 0 && !isCompacted)) {
-      named.isComplete = false
+      affected.isComplete = false
       break
     }
   }
-  const current = (): Named => (isDecided() && !named.isEmpty ? (named = new Named()) : named)
+  const current = (): Affected => (isDecided() && !affected.isEmpty ? (affected = new Affected()) : affected)
   // A damaged log may have had entries that want any content.
   const isLogLost = (): boolean => replica.driver.haltCause instanceof DataLossError
   return {
-    pins: () => (current().isComplete && !isLogLost() ? [...named.pins.values()] : null),
-    mayChange: (subject) => !current().isComplete || (named.subjects.size > 0 && named.subjects.has(keyOf(subject))),
+    pins: () => (current().isComplete && !isLogLost() ? [...affected.pins.values()] : null),
+    mayChange: (subject) =>
+      !current().isComplete || (affected.subjects.size > 0 && affected.subjects.has(keyOf(subject))),
   }
 }
 
-/** What some operations name. */
-class Named {
+/** The pins, names, users and domains that some operations change. */
+class Affected {
   readonly pins = new Map<string, { readonly cid: CID; readonly mode: PinMode | undefined }>()
   readonly subjects = new Set<string>()
   /** False if an entry could not be read. */

@@ -5,8 +5,9 @@ import { multihashKey } from './cid-set.ts'
 import { IDENTITY, RAW } from './hashes.ts'
 import { readableLinks } from './link-cache.ts'
 
-/** The limit for blocks and links together. Each needs about 100 bytes. */
+/** The limit for the blocks and links of all uploads of this process together. Each needs about 100 bytes. */
 const MAX_KEYS = 500_000
+let usedKeys = 0
 /** The longest CID in front of a block. */
 const MAX_HEAD_BYTES = 256
 
@@ -18,7 +19,7 @@ export interface UnlinkedCounts {
   readonly uncheckedBlocks?: number
 }
 
-export class UnlinkedBlocks {
+export class UnlinkedBlocks implements Disposable {
   /** The links of each block. Null: there are too many. */
   #links: Map<string, readonly string[]> | null = new Map()
   #keys = 0
@@ -66,6 +67,12 @@ export class UnlinkedBlocks {
     return isWhole ? { droppedBlocks: rest.size } : { uncheckedBlocks: rest.size }
   }
 
+  [Symbol.dispose](): void {
+    usedKeys -= this.#keys
+    this.#keys = 0
+    this.#links = null
+  }
+
   #add(pieces: readonly Uint8Array[]): void {
     this.#blocks += 1
     if (this.#links === null) return
@@ -73,7 +80,8 @@ export class UnlinkedBlocks {
     if (cid === undefined || cid.multihash.code === IDENTITY) return
     const links = cid.code === RAW ? [] : readableLinks(cid, Buffer.concat(pieces).subarray(cid.bytes.length))
     this.#keys += 1 + links.length
-    if (this.#keys > MAX_KEYS) this.#links = null
+    usedKeys += 1 + links.length
+    if (usedKeys > MAX_KEYS) this[Symbol.dispose]()
     else this.#links.set(keyOf(cid), links.map(keyOf))
   }
 }

@@ -32,8 +32,9 @@ export const CONTENT_VISIBILITY = format<ContentVisibility>(
       visibility: z.enum(['private', 'public']),
       reason: optional(z.enum(['pin', 'parent'])),
       public_pin: optional(cid),
+      unchecked_peers: optional(z.array(z.string())),
     },
-    { public_pin: 'publicPin' },
+    { public_pin: 'publicPin', unchecked_peers: 'uncheckedPeers' },
   ),
   'ContentVisibility',
 )

@@ -23,7 +23,7 @@ export async function checkStoreMarker(marker: string, directory: string, logger
   const wasMountPoint = (await readFile(marker, 'utf8')) === markerText(true)
   if ((isEmpty || wasMountPoint) && !(await isMountPoint(directory)))
     throw new NodeError(
-      `the disk of ${directory} seems not to be mounted; mount it, or delete the file ${marker} to use the folder as it is. The peer notices both within a minute`,
+      `the disk of ${directory} seems not to be mounted; mount it, or delete the file ${marker} to use the folder as it is. The peer checks again every minute`,
     )
   if (!hasBlocks)
     logger.warn('The folder of the IPFS node has lost its content, which comes again from the other peers', {

@@ -13,6 +13,7 @@ import { checkIdentity, readConfig } from './repo/config.ts'
 import { dataDirectory, isErrno, unwritable, writeFileAtomic } from './repo/data-directory.ts'
 import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
+import { RestartPauses } from './restart-pauses.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
 import { stopAll } from './stop-all.ts'
 
@@ -109,8 +110,10 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     const stopped = once(stopping.signal, 'abort')
     const keepRunning = async (): Promise<void> => {
       let hasNewDatabase = false
+      const failedWrites = new RestartPauses()
       for (;;) {
         const reason = await Promise.race([parts.peer.ended, stopped])
+        if (reason === 'is-writable') await failedWrites.wait(logger, stopping.signal)
         if (stopping.signal.aborted) return
         if (reason === 'is-writable') {
           logger.info('The disk accepts writes again, so this peer takes part again')

@@ -20,7 +20,7 @@ export interface TransportLimits {
   readonly snapshotStepMs: number
   /** Pending calls to one peer. */
   readonly rpcOutboundCalls: number
-  /** Requests of one peer that are served at the same time. More than one user of that peer's API can cause. */
+  /** Requests of one peer that are served at the same time. One user of that peer's API cannot reach this limit. */
   readonly rpcInboundCalls: number
   /** Bytes of requests or responses that wait for one peer. */
   readonly rpcOutboxBytes: number

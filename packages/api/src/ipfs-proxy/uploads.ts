@@ -107,8 +107,13 @@ async function* added(call: AddCall, context: EndpointContext, onProgress: AddOp
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
     }),
   }
-  const pinRoot = createRootPinner(context.cluster, call)
-  const entries = addedFrom(call, context, options, wrapWithDirectory ? keepUnnamed : nameUnnamed)
+  await using pinRoot = createRootPinner(context.cluster, call)
+  const entries = addedFrom(
+    call,
+    context,
+    { ...options, onProtected: pinRoot.onProtected },
+    wrapWithDirectory ? keepUnnamed : nameUnnamed,
+  )
   const format = cidFormatOf(call)
   for await (const { path, cid, dagBytes, isRoot, emptyBytes } of asOneVersion(entries, name)) {
     if (pin && isRoot && !onlyHash)

@@ -43,7 +43,7 @@ export class Shares {
     this.#add(caller, -1)
   }
 
-  /** What keeps the caller from a slot, such as `8 lists of alice`. @param things - what the slots are for. */
+  /** Describes the slots that block this caller, such as `8 lists of alice`. @param things - what the slots are for. */
   describe(caller: Caller, things: string): string {
     const name = caller.findLast((each) => this.#held.has(each))
     if (name === undefined || this.#used >= this.#max) return `${this.#used} ${things}`

@@ -32,9 +32,9 @@ export const connections = fastifyPlugin<ApiSettings>(async (app, { maxConnectio
       waiting.closed(socket)
     })
     if (open.size <= maxConnections) return
-    const spare = waiting.spare() ?? socket
-    waiting.delete(spare)
-    spare.destroy()
+    const closed = waiting.nextToClose() ?? socket
+    waiting.delete(closed)
+    closed.destroy()
   })
   limitPipelining(app.server)
   closeQueuedResponses(app.server)
@@ -89,7 +89,7 @@ class WaitingConnections {
   }
 
   /** The connection to close at the limit: the longest wait of the address with the most waiting connections. */
-  spare(): Socket | undefined {
+  nextToClose(): Socket | undefined {
     let most = new Set<Socket>()
     for (const { waiting } of this.#clients.values()) if (waiting.size > most.size) most = waiting
     const [longest] = most

@@ -12,6 +12,7 @@ import {
   type AddOptions,
   CAR_TYPE,
   DEFAULT_PIN_OPTIONS,
+  type ImportOptions,
   InvalidRequestError,
   type PeerGarbage,
   type PeerVerification,
@@ -48,8 +49,8 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...pinOptions })
     }
     const add = async function* (): AsyncGenerator<AddedRoot> {
-      const options = { ...addOptions, signal: call.signal }
-      const pinRoot = createRootPinner(cluster, call)
+      await using pinRoot = createRootPinner(cluster, call)
+      const options = { ...addOptions, onProtected: pinRoot.onProtected, signal: call.signal }
       const name = noPin ? undefined : pinOptions.name
       const entries = asOneVersion(addedFrom(call, context, options), name, addOptions.format === 'car')
       for await (const entry of entries) {
@@ -111,7 +112,7 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
 export async function* addedFrom(
   { headers, raw, signal: whole }: Pick<Call, 'headers' | 'raw' | 'signal'>,
   { cluster, limits }: EndpointContext,
-  { onlyHash = false, ...options }: AddOptions & { readonly onlyHash?: boolean },
+  { onlyHash = false, ...options }: ImportOptions & { readonly onlyHash?: boolean },
   entriesOf: (parts: AsyncIterable<Part>) => AsyncIterable<AddEntry> = entriesFromParts,
 ): AsyncGenerator<Uploaded> {
   const reading = new AbortController()

@@ -8,12 +8,14 @@ import { pinnedOrThrow } from '../outcomes.ts'
 
 type PinnedRoot = Pick<AddedRoot, 'allocations' | 'requestId' | 'version' | 'isUnchanged' | 'wasPinned'>
 
-/** Pins one root. */
-interface RootPinner {
+/** Pins one root. Its disposal ends the protection of the upload. */
+interface RootPinner extends AsyncDisposable {
   /** @param emptyBytes - see `VersionWriteOptions`. */
   (root: VersionRequest, emptyBytes?: number): Promise<PinnedRoot>
   /** Applies the retention of the names. Call this after the last root, because the first root alone cannot replace an old version. */
   readonly finish: () => Promise<void>
+  /** Pass this to `Cluster.createImportStream`, if roots may be pinned after the end of the stream. */
+  readonly onProtected: (protection: AsyncDisposable) => void
 }
 
 /** Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace each other. */
@@ -46,5 +48,10 @@ export function createRootPinner(
   const finish = async (): Promise<void> => {
     for (const retain of deferred.splice(0)) await retain()
   }
-  return Object.assign(pinRoot, { finish })
+  let protection: AsyncDisposable | undefined
+  return Object.assign(pinRoot, {
+    finish,
+    onProtected: (given: AsyncDisposable) => void (protection = given),
+    [Symbol.asyncDispose]: async () => await protection?.[Symbol.asyncDispose](),
+  })
 }

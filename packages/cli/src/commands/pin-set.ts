@@ -107,7 +107,7 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
     change.visibility === 'public' && 'is public: every IPFS node that knows the CID can get it',
     change.visibility === 'private' &&
       (isStillPublic
-        ? 'does not publish its content'
+        ? 'is private, but its content is still public'
         : 'is private: only members get it, but other nodes keep what they have fetched'),
   ]
   return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`

@@ -24,6 +24,10 @@ export async function findStillPublic<Pin extends Labelled>(
   const reasons = new Map<Pin, string>()
   for (const pin of pins) {
     const found = await client.visibility(pin.cid, { consistency: 'linearizable', signal: context.signal })
+    if (found.uncheckedPeers !== undefined)
+      context.note(
+        `warning: ${found.uncheckedPeers.join(', ')} could not be asked whether a public folder contains ${pin.label}; repeat this command later`,
+      )
     if (found.visibility === 'public')
       reasons.set(pin, `${pin.label} is still public, because ${await reasonText(context, client, found)}`)
   }

@@ -15,6 +15,7 @@ import {
   type TemporaryPin,
 } from '@pinset/interface'
 import { entriesFromSource, ownedBy } from '@pinset/model'
+import { raceSignal } from 'race-signal'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { compareMembers } from '../monitor/agreement.ts'
@@ -97,18 +98,17 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       return await statuses.one(cid, options)
     },
 
-    async *createImportStream(entries, options) {
-      let temporary: TemporaryPin | undefined
-      let isOutcomeKnown = false
+    async *createImportStream(entries, options = {}) {
+      let own: AsyncDisposable | undefined
+      const { onProtected = (protection) => (own = protection) } = options
       const onTemporaryPin = (pin: TemporaryPin): void => {
-        temporary = pin
         for (const root of pin.roots) tracker.added(root)
+        onProtected({ [Symbol.asyncDispose]: () => tracker.uploads.end(pin) })
       }
       try {
         yield* ipfs.add(entriesFromSource(entries), { ...options, onTemporaryPin })
-        isOutcomeKnown = true
       } finally {
-        if (temporary !== undefined) await tracker.endUpload(temporary, isOutcomeKnown)
+        await own?.[Symbol.asyncDispose]()
       }
     },
     content: ipfs,
@@ -126,8 +126,16 @@ async function logPin(
   given: PinRequest,
   options: PinWriteOptions = {},
 ): Promise<Committed<PinOutcome>> {
+  const { consensus, tracker } = components
   const { requests, verdicts } = await withVisibility(components, [given], options)
-  return await logPinAgain(components.consensus, requests[0] ?? given, options, verdicts?.[0] === 'foreign')
+  const request = requests[0] ?? given
+  if (options.isUpload !== true) return await logPinAgain(consensus, request, options, verdicts?.[0] === 'foreign')
+  // The upload needs the outcome, also if its client has left.
+  const { signal, ...rest } = options
+  signal?.throwIfAborted()
+  const writing = consensus.logPin(request, rest)
+  tracker.uploads.addWrite(request.cid, writing)
+  return await raceSignal(writing, signal)
 }
 
 /**

@@ -40,9 +40,9 @@ export async function logPinAgain(
   options: PinWriteOptions,
   isUnknown: boolean,
 ): Promise<Committed<PinOutcome>> {
-  const { signal, isUpload = false } = options
-  if (isUpload || (hasFactors(request) && !mayReplace(request, options))) return await log.logPin(request, options)
-  // A write has only one condition, and a key remembers a conflict.
+  const { signal } = options
+  if (hasFactors(request) && !mayReplace(request, options)) return await log.logPin(request, options)
+  // A write can have only one condition, and an idempotency key would store a conflict as its result. So read the newest state first.
   if ((options.idempotencyKey ?? options.ifModifiedIndex ?? options.ifNameUnchangedSince) !== undefined)
     return await write(
       log,

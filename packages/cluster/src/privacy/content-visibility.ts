@@ -1,6 +1,6 @@
 /** Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains. */
 import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
-import { bothVersionsOf, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, nameOf, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { askMembers } from '../rpc/ask-members.ts'
@@ -35,9 +35,10 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
       const responses = await askMembers(rpc, members, PUBLIC_PARENT, [cid], options)
       // A member may be behind, so the pinset of this peer decides.
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
-      return parent === undefined
-        ? { visibility: 'private' }
-        : { visibility: 'public', reason: 'parent', publicPin: parent }
+      if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }
+      const checked = responses.flatMap(({ peerId, response }) => (response === null ? [] : peerId))
+      const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.includes(peerId))
+      return { visibility: 'private', ...(unchecked.length > 0 && { uncheckedPeers: unchecked.map(nameOf) }) }
     },
   }
 }

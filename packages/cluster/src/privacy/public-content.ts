@@ -128,7 +128,9 @@ export class PublicContent implements Startable {
 
   /** A recursive public pin that contains this CID, as far as the IPFS node of this peer shows it. */
   async parentOf(cid: CID, options: AbortOptions): Promise<CID | undefined> {
-    return (await this.#pinAbove(cid, undefined, options)).grant?.cid
+    const { grant, isSearching } = await this.#pinAbove(cid, undefined, options)
+    if (grant === undefined && isSearching) throw new Error('this peer still reads its public pins')
+    return grant?.cid
   }
 
   /** @param before - the grant of a running read. Its links may have left the cache of `PublicBlocks`. */

@@ -11,7 +11,6 @@ import {
   type PinStatus,
   type Rpc,
   type Startable,
-  type TemporaryPin,
 } from '@pinset/interface'
 import { isIoError, isOutOfSpace, type KeyValueEnvironment } from '@pinset/storage'
 import type { CID } from 'multiformats/cid'
@@ -63,6 +62,7 @@ interface Subject {
  * pinset. Its queue is on disk. A slow or broken node never delays consensus.
  */
 export class PinTracker implements Startable {
+  readonly uploads: Uploads
   readonly #components: PinTrackerComponents
   readonly #init: Required<PinTrackerInit>
   readonly #jobs: Jobs
@@ -74,7 +74,6 @@ export class PinTracker implements Startable {
   readonly #scrubber: Scrubber
   readonly #sizes: SizeReporter
   readonly #quotas: QuotaGuard
-  readonly #uploads: Uploads
   readonly #stopped = new AbortController()
   readonly #unsubscribe: (() => void)[] = []
   readonly #pause = new Pause()
@@ -95,7 +94,7 @@ export class PinTracker implements Startable {
       isBehind: () => this.#reconciler.isBehind,
       hasDisconnections: () => (components.ipfsConnections?.own.length ?? 0) > 0,
       onCopy: (pin, { bytes }) => this.#sizes.add(pin, bytes),
-      onResult: (key) => this.#uploads.jobEnded(key),
+      onResult: (key) => this.uploads.jobEnded(key),
       onChange: () => this.#pause.end(),
       signal: this.#stopped.signal,
     })
@@ -114,7 +113,7 @@ export class PinTracker implements Startable {
       uploadDelayMs,
       onReconciled: onFree,
     })
-    this.#uploads = new Uploads(parts, { isNew: (record) => this.#isNew(record), outcomeWaitMs: uploadDelayMs, signal })
+    this.uploads = new Uploads(parts, { isNew: (record) => this.#isNew(record), signal })
     this.#verifier = new Verifier(parts, { freshMs, signal })
     this.#scrubber = new Scrubber({ ...parts, verifier: this.#verifier }, { settings: scrub, signal })
   }
@@ -178,7 +177,7 @@ export class PinTracker implements Startable {
       this.#runner.stop(reason),
       this.#handOver.ended(),
       this.#verifier.ended(),
-      this.#uploads.ended(),
+      this.uploads.ended(),
     ])
     // The tracker has seen all changes up to here. The newest entries may have changed no pin.
     this.#jobs.followed(appliedIndex)
@@ -294,11 +293,6 @@ export class PinTracker implements Startable {
   /** This content was just added to the IPFS node. If only other peers are to hold its pin, this peer keeps it until they have it. */
   added(cid: CID): void {
     this.#jobs.added(cid)
-  }
-
-  /** See `Uploads.end`. */
-  async endUpload(pin: TemporaryPin, isOutcomeKnown: boolean): Promise<void> {
-    await this.#uploads.end(pin, isOutcomeKnown)
   }
 
   /** See `AdoptedPins.adopt`. Copies that are not allocated to this peer are handed over. */

@@ -197,7 +197,7 @@ export class Reconciler {
 
   async #findMissed(): Promise<void> {
     const isOwn = ({ pin }: PinRecord): boolean => this.#init.isAllocatedHere(pin)
-    // A crash may have taken the job of content that was added here for other peers.
+    // A crash may have lost the job for content that was uploaded here, but is allocated to other peers.
     const mayBeLostUpload = (record: PinRecord): boolean =>
       !isOwn(record) && record.modifiedIndex <= this.#appliedAtStart
     while (this.#missed !== null) {

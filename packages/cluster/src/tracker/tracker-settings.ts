@@ -14,7 +14,7 @@ export interface PinTrackerInit {
   readonly maxRetryDelayMs?: number
   /** The pause between two comparisons of the whole pinset with the IPFS node. @default 3600000 */
   readonly reconcileIntervalMs?: number
-  /** How long an upload whose outcome is unknown keeps its temporary pin. @default 600000 */
+  /** Time until a temporary pin is removed that no upload of this process uses. @default 600000 */
   readonly uploadDelayMs?: number
   /** How long a new pin may run while others wait. @default 2000 */
   readonly newSliceMs?: number

@@ -4,8 +4,16 @@
  * A temporary pin lasts as long as its request. Then it lasts until each root that the pinset wants has a finished pin job. A pin that the IPFS
  * node has already is not enough, because its removal may be under way.
  */
-import { type Consensus, type Logger, OVER_QUOTA, type PinRecord, type TemporaryPin } from '@pinset/interface'
+import {
+  CommitOutcomeUnknownError,
+  type Consensus,
+  type Logger,
+  OVER_QUOTA,
+  type PinRecord,
+  type TemporaryPin,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { raceSignal } from 'race-signal'
 
 import { cidKey } from '../cid-key.ts'
 import { Pause } from '../pause.ts'
@@ -21,8 +29,6 @@ export interface UploadsComponents {
 export interface UploadsInit {
   /** Whether the tracker has not seen the latest change of this pin. */
   readonly isNew: (record: PinRecord) => boolean
-  /** How long an upload waits for the outcome of its writes. */
-  readonly outcomeWaitMs: number
   readonly signal: AbortSignal
 }
 
@@ -36,6 +42,8 @@ export class Uploads {
   readonly #init: UploadsInit
   /** The uploads that wait for the job of a root, by the key of this root. */
   readonly #waiting = new Map<string, Set<Pause>>()
+  /** The writes of uploads whose outcome is not known yet, by the key of their root. */
+  readonly #writes = new Map<string, Promise<unknown>>()
   readonly #running = new Set<Promise<void>>()
 
   constructor(components: UploadsComponents, init: UploadsInit) {
@@ -44,14 +52,24 @@ export class Uploads {
     init.signal.addEventListener('abort', () => [...this.#waiting.keys()].forEach((key) => this.jobEnded(key)))
   }
 
-  /**
-   * The request of an upload has ended. If the pinset wants none of its roots, resolves when the temporary pin is removed. Never rejects.
-   *
-   * @param isOutcomeKnown - false if a write of the request may still be committed.
-   */
-  async end(pin: TemporaryPin, isOutcomeKnown: boolean): Promise<void> {
+  /** A root of an upload is being pinned. Its temporary pin stays until the outcome is known. */
+  addWrite(root: CID, write: Promise<unknown>): void {
+    const { consensus } = this.#components
+    const { signal } = this.#init
+    const key = cidKey(root)
+    const decided = write.catch(async (err: unknown) => {
+      if (err instanceof CommitOutcomeUnknownError) await consensus.ready({ signal })
+    })
+    const all: Promise<unknown> = Promise.allSettled([this.#writes.get(key), decided]).then(
+      () => this.#writes.get(key) === all && this.#writes.delete(key),
+    )
+    this.#writes.set(key, all)
+  }
+
+  /** The request of an upload has ended. If the pinset wants none of its roots, resolves when the temporary pin is removed. Never rejects. */
+  async end(pin: TemporaryPin): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
-    const running = this.#release(pin, isOutcomeKnown, resolve)
+    const running = this.#release(pin, resolve)
       .catch((err: unknown) => {
         pin.abandon()
         this.#components.logger.debug('A later comparison removes the temporary pin of an upload', { err })
@@ -71,15 +89,14 @@ export class Uploads {
     await Promise.all(this.#running)
   }
 
-  async #release(pin: TemporaryPin, isOutcomeKnown: boolean, onWaiting: () => void): Promise<void> {
-    const { consensus } = this.#components
-    const { outcomeWaitMs, signal } = this.#init
-    if (!isOutcomeKnown) {
+  async #release(pin: TemporaryPin, onWaiting: () => void): Promise<void> {
+    const keys = pin.roots.map(cidKey)
+    const writes = keys.flatMap((key) => this.#writes.get(key) ?? [])
+    if (writes.length > 0) {
       onWaiting()
-      await consensus.ready({ signal: AbortSignal.any([signal, AbortSignal.timeout(outcomeWaitMs)]) })
+      await raceSignal(Promise.all(writes), this.#init.signal)
     }
     const pause = new Pause()
-    const keys = pin.roots.map(cidKey)
     for (const key of keys) this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(pause))
     try {
       for (let roots = await this.#unprotected(pin.roots, true); roots.length > 0;) {

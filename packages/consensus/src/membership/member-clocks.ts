@@ -7,6 +7,7 @@
 import type { PeerId } from '@pinset/interface'
 
 import type { Replica } from '../replica.ts'
+import { votersOf } from './voters.ts'
 
 /** A clock that is further off is wrong. Slow responses alone make a difference of some seconds. */
 const TOLERANCE_MS = 10_000
@@ -41,9 +42,10 @@ export class MemberClocks {
     return Math.min(this.#limits(this.#replica.clock.wallMs()).earliestMs, this.nowMs())
   }
 
-  /** The same, but without a recent jump of the clock. So a wrong clock removes nothing even where there is one voter. */
+  /** The same, but without a recent jump of the clock. Three voters need no such wait, because they outvote a wrong clock. */
   passedMs(): number {
-    return Math.min(this.agreedMs(), this.#steadyMs?.() ?? Infinity)
+    const hasFewVoters = votersOf(this.#replica.peerset.members).length < 3
+    return Math.min(this.agreedMs(), (hasFewVoters ? this.#steadyMs?.() : undefined) ?? Infinity)
   }
 
   /** A later date comes from a wrong clock. Infinity until a majority have sent their time. */

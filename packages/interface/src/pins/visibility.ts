@@ -12,6 +12,8 @@ export interface ContentVisibility {
   readonly reason?: 'pin' | 'parent'
   /** The CID of the public pin. Missing if it belongs to another owner, whose pins the caller cannot see. */
   readonly publicPin?: CID
+  /** For private content: the names of members that gave no response. A public folder that only they have may contain the CID. */
+  readonly uncheckedPeers?: readonly string[]
 }
 
 /** The privacy of content. */

@@ -15,7 +15,14 @@ import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
-import type { AddedEntry, AddOptions, IpfsContent, IpfsGarbage, IpfsIdentity, IpfsStorage } from './ipfs-connector.ts'
+import type {
+  AddedEntry,
+  ImportOptions,
+  IpfsContent,
+  IpfsGarbage,
+  IpfsIdentity,
+  IpfsStorage,
+} from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
@@ -353,7 +360,7 @@ export interface ClusterPins {
    *   await cluster.pin({ ...DEFAULT_PIN_OPTIONS, cid })
    * ```
    */
-  createImportStream(entries: AddSource, options?: AddOptions): AsyncIterable<AddedEntry>
+  createImportStream(entries: AddSource, options?: ImportOptions): AsyncIterable<AddedEntry>
   /** Reads content through the IPFS node of this peer, which fetches missing blocks. */
   readonly content: IpfsContent
   /** Deletes unpinned content on every IPFS node. If a node fails, its error is in the list. May take hours. */

@@ -154,6 +154,12 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
   readonly onProgress?: (path: string, bytes: number) => void
 }
 
+/** The options of `Cluster.createImportStream`. */
+export interface ImportOptions extends AddOptions {
+  /** Gets the protection of the content from garbage collection. Dispose of it after the last pin. By default, it ends with the stream. */
+  readonly onProtected?: (protection: AsyncDisposable) => void
+}
+
 /** Protects the content of one upload from garbage collection. Call one of its two methods. */
 export interface TemporaryPin {
   readonly roots: readonly CID[]

@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { PinMode } from '../pins/pin.ts'
 
-/** Something that a log entry can take a right away from. */
+/** A pin, name, user or domain whose access a log entry may end. */
 export type EntrySubject =
   /** Any request for this CID, or for another CID of the same block. */
   | { readonly kind: 'pin'; readonly cid: CID }

@@ -145,7 +145,7 @@ export class KuboUploads {
 /** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
 async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGenerator<AddedEntry> {
   const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
-  const unlinked = new UnlinkedBlocks()
+  using unlinked = new UnlinkedBlocks()
   async function* sections(): AsyncGenerator<Uint8Array> {
     for await (const { path, content } of entries) {
       if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
