@@ -20,8 +20,8 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-power-cut-ignores-an-unreadable-entry',
     file: `${cluster}/tracker/reconciler.ts`,
-    find: 'return all !== null',
-    replace: 'return true',
+    find: 'if (all === null) return false',
+    replace: 'if (all === null) return true',
     harm: 'A peer deletes the content of entries that it cannot read.',
     test: { file: 'packages/cluster/test/reconciliation.test.ts' },
   },

@@ -159,7 +159,9 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   context.progress.remove()
   const [first] = added
   if (first === undefined) throw new CommandError('nothing was added; name a file or folder that can be read')
-  if (flags.pin) noteVainAllocations(context, flags, first.root)
+  // The response to an upload names all peers, also if the pin has no allocations.
+  const [request] = flags.pin && flags.allocations ? await names.requests({ cid: first.root.cid }) : []
+  if (request !== undefined) noteVainAllocations(context, flags, request)
   if (flags.pin && flags.wait === undefined)
     for (const { root, name } of added) await waitForSecondCopy(context, client, { ...root, name }, flags.waitTimeout)
   if (flags.pin && flags.wait === true) await waitForRoots(context, client, added, flags)

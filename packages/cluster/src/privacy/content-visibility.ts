@@ -36,8 +36,8 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
       // A member may be behind, so the pinset of this peer decides.
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
       if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }
-      const checked = responses.flatMap(({ peerId, response }) => (response === null ? [] : peerId))
-      const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.includes(peerId))
+      const checked = new Set(responses.flatMap(({ peerId, response }) => (response === null ? [] : peerId)))
+      const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.has(peerId))
       return { visibility: 'private', ...(unchecked.length > 0 && { uncheckedPeers: unchecked.map(nameOf) }) }
     },
   }

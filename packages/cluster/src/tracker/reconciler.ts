@@ -256,7 +256,8 @@ export class Reconciler {
   /** Pins the stored content that unapplied entries want. @returns false if an entry cannot be read. */
   async #restoreUnapplied(): Promise<boolean> {
     const all = (await this.#consensus.unapplied()).pins()
-    for (let from = 0; all !== null && from < all.length; from += PAGE_PINS) {
+    if (all === null) return false
+    for (let from = 0; from < all.length; from += PAGE_PINS) {
       const page = all.slice(from, from + PAGE_PINS)
       const records = await this.#records(page.map(({ cid }) => cid))
       const pins = page.flatMap(({ cid, mode: asked }, at) => {
@@ -266,7 +267,7 @@ export class Reconciler {
       })
       await this.#ipfs.restorePins(pins, { signal: this.#stopped.signal })
     }
-    return all !== null
+    return true
   }
 
   async #comparePage(page: readonly PinRecord[], isUrgent: boolean): Promise<number> {
