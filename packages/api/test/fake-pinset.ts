@@ -26,6 +26,7 @@ import {
 import { cidOfRequestId, mergeRequests, ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import { withPresentCopies } from '../../cluster/src/pins/pin-again.ts'
 import { pinMany } from '../../cluster/src/pins/pin-many.ts'
 import { clusterVersions, unpinAfter } from '../../cluster/src/versions/cluster-versions.ts'
 import type { VersionComponents } from '../../cluster/src/versions/request-store.ts'
@@ -52,8 +53,10 @@ export abstract class FakePinset extends FakeContent implements ClusterVersions 
 
   abstract clusterStatus(): ClusterStatus
 
-  async pin(request: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
-    await this.enter('pin', { request, ...options }, options.signal)
+  async pin(asked: PinRequest, options: PinWriteOptions = {}): Promise<Committed<PinOutcome>> {
+    await this.enter('pin', { request: asked, ...options }, options.signal)
+    const present = options.isUpload === true ? undefined : this.records.get(asked.cid.toString())
+    const request = withPresentCopies(asked, { record: present })
     const row = this.#rowOf(request.cid)
     const stopped = this.#stopped(row, options)
     if (stopped !== null) return this.#committed(stopped as PinOutcome)

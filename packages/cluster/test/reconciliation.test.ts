@@ -82,7 +82,9 @@ describe('PinTracker: reconciliation', () => {
     await tracker.start()
     try {
       await expect.poll(() => tracker.isBehind, WAIT).toBe(false)
-      await expect(tracker.reconciled(AbortSignal.timeout(300))).rejects.toThrow('aborted')
+      await expect(tracker.reconciled(AbortSignal.timeout(300))).rejects.toThrow(
+        isUnreadable ? 'cannot read its log' : 'aborted',
+      )
       await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
       consensus.putSilently(pin)
       isKnown = true
