@@ -8,7 +8,7 @@ import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
 import { findRequests, requestIdOf } from '@pinset/model'
 import { hash } from 'node:crypto'
 
-import { pinsOf, statusOf, unfinishedPins } from './request-status.ts'
+import { knownStatus, pinsOf, statusOf, type Unfinished, unfinishedPins } from './request-status.ts'
 
 type Query = QueryOf<(typeof PINNING_SERVICE)['requests']['query']>
 
@@ -49,13 +49,15 @@ export class RequestLister {
     const { owner, query, signal } = asked
     const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = ['pinned'] } = query
     const unfinished = await unfinishedPins(this.#whole, signal)
-    if (unfinished?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
+    // With a silent peer, the status also depends on the allocations, which no index has.
+    const statuses = unfinished?.silent.size === 0 ? unfinished.statuses : null
+    if (statuses?.size === 0 && !status.includes('pinned')) return { count: 0, page: [] }
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
     const known = this.#counts.get(keyOf(before))
-    const indexed = byIndex(view, asked, status, unfinished)
-    const isEnough = unfinished !== null && meta === undefined
-    const requests = isEnough ? indexed : byPin(cluster, view, indexed, { meta, status }, signal)
+    const indexed = byIndex(view, asked, status, statuses)
+    const isEnough = statuses !== null && meta === undefined
+    const requests = isEnough ? indexed : byPin(cluster, view, indexed, { meta, status, unfinished }, signal)
     const page: IndexedRequest[] = []
     let next: IndexedRequest | undefined
     let count = 0
@@ -133,13 +135,23 @@ async function* byPin(
   cluster: Cluster,
   view: PinsetView,
   requests: AsyncIterable<IndexedRequest>,
-  { meta = {}, status }: Pick<Query, 'meta'> & { readonly status: readonly RequestStatus[] },
+  {
+    meta = {},
+    status,
+    unfinished,
+  }: Pick<Query, 'meta'> & { readonly status: readonly RequestStatus[]; readonly unfinished: Unfinished | null },
   signal: AbortSignal,
 ): AsyncGenerator<IndexedRequest> {
   const wanted = Object.entries(meta)
   const fitting = async (some: readonly IndexedRequest[]): Promise<readonly IndexedRequest[]> => {
-    const found = (await findRequests(view, some)).map(({ request }) => request)
-    const requested = found.filter(({ metadata }) => wanted.every(([name, value]) => metadata[name] === value))
+    const found = (await findRequests(view, some)).filter(({ request }) =>
+      wanted.every(([name, value]) => request.metadata[name] === value),
+    )
+    if (unfinished !== null)
+      return found.flatMap(({ request, record }) =>
+        status.includes(knownStatus(unfinished, record.pin)) ? request : [],
+      )
+    const requested = found.map(({ request }) => request)
     const pins = await pinsOf(cluster, requested, signal)
     return requested.filter(({ cid }) => {
       const info = pins.get(cid.toString())

@@ -5,7 +5,7 @@
  * or repaired peer fetches its copy.
  */
 import type { RequestStatus } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, PinInfo, PinStatus } from '@pinset/interface'
+import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
@@ -58,28 +58,34 @@ export async function pinsOf(
   return pins
 }
 
-/**
- * The status of each pin that is not complete on some peer, by CID.
- *
- * @returns null if there are too many such pins, or a pin may be allocated only to peers that do not respond. Then ask for the pins of the requests.
- */
-export async function unfinishedPins(
-  cluster: Cluster,
-  signal: AbortSignal,
-): Promise<ReadonlyMap<string, RequestStatus> | null> {
+/** What the peers have not finished. All other pins are pinned, unless only silent peers hold them. */
+export interface Unfinished {
+  /** The status of each pin that is not complete on some peer, by CID. */
+  readonly statuses: ReadonlyMap<string, RequestStatus>
+  /** Members that do not respond, and that are in the allocations of a pin. */
+  readonly silent: ReadonlySet<PeerId>
+}
+
+/** @returns null if there are too many unfinished pins, or no peer responds. Then ask for the pins of the requests. */
+export async function unfinishedPins(cluster: Cluster, signal: AbortSignal): Promise<Unfinished | null> {
   const responding = new Set<PeerId>()
   let count = 0
   for await (const { id, pins } of cluster.peers({ signal })) {
     if (pins !== null) responding.add(id)
     for (const status of UNFINISHED) count += pins?.byStatus[status] ?? 0
   }
-  const silent = cluster.clusterStatus().members.filter(({ peerId }) => !responding.has(peerId))
-  // Any other peer knows the status of a pin for all peers.
-  if (responding.size === 0 || silent.some(({ allocatedPins }) => allocatedPins !== 0)) return null
-  const found = new Map<string, RequestStatus>()
-  if (count > MAX_UNFINISHED) return null
+  if (responding.size === 0 || count > MAX_UNFINISHED) return null
+  const { members } = cluster.clusterStatus()
+  const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
+  const statuses = new Map<string, RequestStatus>()
   if (count > 0)
     for await (const info of cluster.statusAll({ statuses: UNFINISHED, signal }))
-      found.set(info.cid.toString(), statusOf(info))
-  return found
+      statuses.set(info.cid.toString(), statusOf(info))
+  return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
+}
+
+/** The status of a pin, without a question to any peer. */
+export function knownStatus({ statuses, silent }: Unfinished, { cid, allocations }: Pin): RequestStatus {
+  const isOutOfReach = allocations.length > 0 && allocations.every((peerId) => silent.has(peerId))
+  return (statuses.size > 0 ? statuses.get(cid.toString()) : undefined) ?? (isOutOfReach ? 'queued' : 'pinned')
 }
