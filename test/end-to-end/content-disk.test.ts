@@ -46,6 +46,7 @@ it('a peer does not fill its emptied content folder again until a person accepts
   mkdirSync(folder)
   await peer.start()
   await expectWarning(peer, peer, `the disk of ${folder} seems not to be mounted`)
+  expect((await peer.cli('add', import.meta.filename)).stderr).toContain('seems not to be mounted')
   expect(readdirSync(folder)).toEqual([])
 
   const [, file = ''] = /delete the file (\S+\.json)/u.exec(await peer.must('cluster', 'status')) ?? []

@@ -37,6 +37,12 @@ describe('add and versions', () => {
     expect([...cluster.records.values()].at(-1)?.requests).toMatchObject([{ name: 'site', keep: 5 }, { name: 'copy' }])
   })
 
+  it('says when the version expires, and when it no longer does', async () => {
+    write('draft/a', 'a')
+    expect(await firstNote('draft', '--expire-in', '1h')).toMatch(/^this is version 1 of draft; it expires at .* UTC$/u)
+    expect(await firstNote('draft')).toBe('no file has changed since draft@1; it no longer expires')
+  })
+
   it('refuses another source before it sends anything, except for a file with --name', async () => {
     for (const place of ['work', 'home']) write(`${place}/papers/tax.pdf`, place)
     await add('work/papers')

@@ -124,6 +124,13 @@ describe('movePinsAway', () => {
         )
       },
     )
+
+    it('stays, and the message names each pin of the content, with its owner', async () => {
+      const pin = pinOf('films', { name: 'films', allocations: [leaving.peerId] })
+      consensus.put(pin, { requests: [requestOf(pin), requestOf({ ...pin, name: 'copy' }, 'alice')] })
+      here = 'remote'
+      await expect(move()).rejects.toThrow('these 2 pins: films, copy of alice.')
+    })
   })
 
   describe('a running peer, and a pin that has failed on all peers', () => {

@@ -46,6 +46,8 @@ export interface KuboConnectorInit {
   readonly api: string
   /** `bearer:TOKEN`, `TOKEN` or `basic:NAME:PASSWORD`, as in Kubo's `API.Authorizations`. */
   readonly authSecret?: string | undefined
+  /** Why the process of the node cannot start, if this is known. */
+  readonly startError?: () => string | undefined
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
   readonly logger: Logger
@@ -90,6 +92,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   constructor({
     api,
     authSecret,
+    startError,
     logger,
     clusterId,
     onDamage,
@@ -99,7 +102,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   }: KuboConnectorInit) {
     this.#logger = logger
     this.#maxBytes = maxBytes
-    this.#rpc = new RpcClient(api, authSecret)
+    this.#rpc = new RpcClient(api, authSecret, startError)
     this.access = builtInAccess(this.#rpc, (options = {}) => this.#isBuiltIn(options), ANSWER_MS)
     this.#pins = new KuboPins(this.#rpc, { clusterId, isBuiltIn: () => this.#hasBatches, responseTimeoutMs, stallMs })
     const parts = { rpc: this.#rpc, pins: this.#pins, node: this, logger }

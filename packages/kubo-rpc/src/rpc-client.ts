@@ -52,10 +52,12 @@ export class RpcClient {
   readonly #agent: Agent
   readonly #authorization: { readonly authorization?: string }
   readonly #running = new Set<(reason: unknown) => void>()
+  readonly #startError: () => string | undefined
   #isClosed = false
 
   /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
-  constructor(api: string, authSecret?: string) {
+  constructor(api: string, authSecret?: string, startError: () => string | undefined = () => undefined) {
+    this.#startError = startError
     const url = parseApi(api)
     const isSecure = url?.protocol === 'https:'
     this.api = url?.origin ?? api
@@ -212,6 +214,9 @@ export class RpcClient {
   }
 
   #unreachable(cause: NodeJS.ErrnoException): IpfsError {
+    const startError = this.#startError()
+    if (startError !== undefined)
+      return new IpfsError(`The IPFS node of this peer cannot start: ${startError}`, { cause })
     const why =
       cause.code === 'ECONNRESET' || cause.code === 'EPIPE' ? 'ended the connection' : `does not answer (${cause.code})`
     return new IpfsError(`The IPFS node at ${this.api} ${why}. Is it running? The log of this peer may say more.`, {

@@ -245,6 +245,7 @@ async function startAboveConsensus(
   const ipfs = new KuboConnector({
     api: ipfsApi,
     authSecret: await readIpfsSecret(directory, config),
+    startError: () => node?.startError,
     // The name of each pin needs it, and a status takes longer than the rest of the name.
     clusterId: () => (clusterId ??= consensus.status().clusterId),
     logger,

@@ -228,8 +228,11 @@ describe('a token that can only add', () => {
     expect(await refused.text()).toContain('--scope pin --owner alice')
     await expect(add('ci', 'name=site&keep=1', { 'index.html': 'third' })).rejects.toThrow('can only add')
     await add('ci', 'name=site', { 'index.html': 'second' })
-    expect(await statusOf('ci', pin)).toBe(200)
+    expect(await statusOf('ci', `POST /pins/${second}?name=site`)).toBe(200)
     expect(await versions()).toEqual(before)
+    // An old CID becomes a new version, as with an upload.
+    expect(await statusOf('ci', pin)).toBe(200)
+    expect(await versions()).toEqual(expect.arrayContaining(before))
     for (const cid of [first, second]) expect(await statusOf('alice', `DELETE /pins/${cid}`)).toBe(200)
   })
 })

@@ -54,7 +54,7 @@ function noteUnlinked(context: Context, { droppedBlocks = 0, uncheckedBlocks = 0
   const advice = 'to keep everything, name all roots in the CAR file, or add the file itself without --format car'
   if (droppedBlocks > 0)
     context.note(
-      `warning: ${countText(droppedBlocks, 'block is', 'blocks are')} not kept, because no root links there; ${advice}`,
+      `warning: ${countText(droppedBlocks, 'block is', 'blocks are')} not kept, because the roots of the CAR file do not contain ${droppedBlocks === 1 ? 'it' : 'them'}; ${advice}`,
     )
   if (uncheckedBlocks > 0)
     context.note(

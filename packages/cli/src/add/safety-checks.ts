@@ -42,12 +42,17 @@ export function sourceOf([first = '', ...others]: readonly string[]): string {
   return `${source.slice(0, SHORT_SOURCE_CHARACTERS).toWellFormed()}…${hash}`
 }
 
-/** Checks all pins of a command, before anything is sent. @throws {CommandError} with the option that allows the upload. */
+/**
+ * Checks all pins of a command, before anything is sent.
+ *
+ * @returns the newest versions of their names.
+ * @throws {CommandError} with the option that allows the upload.
+ */
 export async function checkPlannedPins(
   names: PinNames,
   planned: readonly PlannedPin[],
   flags: SafetyFlags,
-): Promise<void> {
+): Promise<readonly ListedRequest[]> {
   for (const [name, [first, second]] of Map.groupBy(planned, (pin) => pin.name))
     if (name !== '' && second !== undefined && flags.newSource !== true)
       throw refusal(`${first?.paths[0]} and ${second.paths[0]} would both be versions of ${name}`, [
@@ -57,13 +62,16 @@ export async function checkPlannedPins(
       ])
   if (flags.ifNewest !== undefined && planned.length > 1)
     throw new CommandError('--if-newest takes only one file or folder, because each name has another newest version')
+  const versions: ListedRequest[] = []
   for (const pin of planned) {
     if (pin.name === '') continue
     const [newest] = await names.requests({ name: pin.name, owner: await names.owner(), limit: 1 })
     if (newest === undefined) continue
     if (!mayHaveNewSource(pin.paths, flags)) checkSource(pin, newest)
     if (flags.allowEmpty !== true) await checkNotEmpty(pin, newest)
+    versions.push(newest)
   }
+  return versions
 }
 
 /** A file with `--name` may come from anywhere, as in `pinset add db-2026-05-01.sql --name db`. */

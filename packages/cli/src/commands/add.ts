@@ -31,7 +31,7 @@ import {
 } from '../options/arguments.ts'
 import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
-import { addedText, commandText, requestText, versionText, visibleJson } from '../output/format.ts'
+import { addedText, commandText, dateText, requestText, versionText, visibleJson } from '../output/format.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
 import { pinnedOn } from '../output/status-list.ts'
 import { checkPrivate } from '../output/still-public.ts'
@@ -146,13 +146,14 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
-  for await (const uploaded of uploads(context, client, names, paths, flags)) {
+  const before: ListedRequest[] = []
+  for await (const uploaded of uploads(context, client, names, paths, flags, before)) {
     for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
     for (const root of uploaded.roots) {
       await printAdded(context, [root], flags)
       const name = uploaded.nameOf(root)
       added.push({ root, name })
-      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, names, root, flags)
+      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, names, root, flags, before)
     }
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
@@ -192,6 +193,8 @@ async function* uploads(
   names: PinNames,
   paths: readonly string[],
   flags: AddFlags,
+  /** Gets the newest version of each name, as it was before the upload. */
+  before: ListedRequest[],
 ): AsyncGenerator<Uploaded & { readonly nameOf: (root: AddedRoot) => string }> {
   const pinOptions = {
     ...(await pinOptionsOf(flags, client, { signal: context.signal })),
@@ -218,7 +221,7 @@ async function* uploads(
     const { uploadCarFiles } = await import('../add/car-files.ts')
     // With --name, several files are the parts of one DAG.
     const pins = flags.name === undefined ? planned : planned.slice(0, 1)
-    if (flags.pin) await checkPlannedPins(names, pins, flags)
+    if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
     const carOptions = (path: string): ClientAddOptions => ({
       ...optionsOf([path]),
       wrapWithDirectory: flags.wrapWithDirectory,
@@ -242,7 +245,7 @@ async function* uploads(
     const found = uploader.uploads[at] ?? []
     return { ...pin, found, buildEmpty: () => uploader.buildEmpty(found) }
   })
-  if (flags.pin) await checkPlannedPins(names, pins, flags)
+  if (flags.pin) before.push(...(await checkPlannedPins(names, pins, flags)))
   for (const { name, paths: group, found } of pins) {
     const upload = (): Promise<Uploaded> => uploader.upload(found, (counts) => optionsOf(group, counts))
     yield { ...(await explainingConflict(names, name, flags, upload)), nameOf: () => name }
@@ -250,18 +253,27 @@ async function* uploads(
 }
 
 /** Says which version the upload has made, and whether it is public. A new version inherits that, which is easy to forget. */
-async function noteVersion(context: Context, names: PinNames, root: AddedRoot, flags: AddFlags): Promise<void> {
+async function noteVersion(
+  context: Context,
+  names: PinNames,
+  root: AddedRoot,
+  flags: AddFlags,
+  before: readonly ListedRequest[],
+): Promise<void> {
   const all = await names.requests({ cid: root.cid })
   const request = all.find(({ id }) => id === root.requestId)
   if (request === undefined) return
   const isPublic = (each: ListedRequest): boolean => visibilityOf(each) === 'public'
   const { name, version, isPartial, owner } = request
   const sharing = all.find(isPublic)
+  const { expireAtMs } = request
+  const hasOtherExpiry = before.some((each) => each.id === request.id && each.expireAtMs !== expireAtMs)
   const parts = [
     name !== '' &&
       (root.isUnchanged === true
-        ? `nothing has changed since ${versionText(request)}`
+        ? `${hasOtherExpiry ? 'no file' : 'nothing'} has changed since ${versionText(request)}`
         : `this is version ${version} of ${name}`),
+    expireAtMs === null ? hasOtherExpiry && 'it no longer expires' : `it expires at ${dateText(expireAtMs)} UTC`,
     isPartial && 'it is partial, so it replaces no other version',
     isPublic(request) && 'the content is public: every IPFS node that knows the CID can get it',
     !isPublic(request) &&

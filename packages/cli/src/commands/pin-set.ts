@@ -61,7 +61,8 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     noteVainAllocations(context, flags, request)
     noteNewExpiry(context, before, request)
     const others = (await names.requests({ cid: request.cid })).filter(({ id }) => !before.some((own) => own.id === id))
-    noteStronger(context, flags, request, others)
+    // The error below names the pin that keeps the content public.
+    noteStronger(context, { ...flags, private: false }, request, others)
   }
   await noteDomains(context, client, changed)
   const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
@@ -107,7 +108,7 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
     change.visibility === 'public' && 'is public: every IPFS node that knows the CID can get it',
     change.visibility === 'private' &&
       (isStillPublic
-        ? 'is private, but its content is still public'
+        ? 'asks to be private'
         : 'is private: only members get it, but other nodes keep what they have fetched'),
   ]
   return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`

@@ -108,11 +108,14 @@ async function checkCopies(
     const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
     for (const record of (await consensus.find(cids, { signal })).records) {
       if (record === undefined) continue
-      const { cid, name: pinName, bytes } = record.pin
+      const { cid, bytes } = record.pin
       // A pin has a size if it was uploaded, or if a peer has had all of it.
       if (bytes === undefined && (neverFound.has(cidKey(cid)) || isMadeAfter(record, lastSeen))) continue
-      count += 1
-      if (names.length < MAX_NAMES) names.push(pinName || cid.toString())
+      const labels = new Set(
+        record.requests.map(({ name: pinName, owner }) => `${pinName || cid.toString()}${owner && ` of ${owner}`}`),
+      )
+      count += labels.size
+      names.push(...[...labels].slice(0, MAX_NAMES - names.length))
     }
   }
   if (count === 0) return

@@ -16,6 +16,7 @@ export class Session {
   readonly client: PinsetClient
   readonly #credentials = signal(saved())
   readonly #isLocked = signal(false)
+  readonly #refusal = signal('')
   readonly #mayPin = signal(true)
   readonly #mayRemove = signal(true)
   readonly #mayRead = signal(true)
@@ -34,6 +35,11 @@ export class Session {
   /** True if the peer has refused a request because it needs other credentials. */
   get isLocked(): ReadonlySignal<boolean> {
     return this.#isLocked
+  }
+
+  /** The message with which the peer has refused the credentials. Empty: there is none. */
+  get refusal(): ReadonlySignal<string> {
+    return this.#refusal
   }
 
   /** Whether this person may add pins. */
@@ -126,6 +132,13 @@ export class Session {
       // A pin is also removed when the person closes the page at once.
       keepalive: init.method === 'DELETE',
     })
+    if (response.status === 401) {
+      const body = (await response
+        .clone()
+        .json()
+        .catch(() => null)) as { readonly message?: string } | null
+      this.#refusal.value = body?.message ?? ''
+    }
     this.responded(response.status)
     return response
   }

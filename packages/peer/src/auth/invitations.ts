@@ -43,7 +43,11 @@ export class ClusterInvitations implements Invitations {
     checkExpiry('the invitation', expireAtMs, createdMs)
     const { clusterId, relation } = this.#consensus.status()
     if (clusterId === null || relation !== 'member')
-      throw new InvalidRequestError('this peer is not a member of a cluster yet; run `pinset invite` on a peer that is')
+      throw new InvalidRequestError(
+        relation === 'removed'
+          ? 'this peer was removed from its cluster; run `pinset invite` on a member'
+          : 'this peer is not a member of a cluster yet; run `pinset invite` on a peer that is',
+      )
     const ticket = new Uint8Array(randomBytes(TICKET_BYTES))
     const ticketHash = new Uint8Array(hash('sha256', ticket, 'buffer'))
     const invitation = { name, createdMs, expireAtMs, mayBeAway, ticketHash, used: null }

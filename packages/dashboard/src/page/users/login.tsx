@@ -32,6 +32,7 @@ export function Login(): JSX.Element {
             {refused.name === '' ? 'This token is wrong' : 'This name or password is wrong'}, or it is no longer valid.
           </p>
         )}
+        {refused !== null && session.refusal.value !== '' && <p class="soft">The peer says: {session.refusal.value}</p>}
         {hasPassword && (
           <label>
             Name
