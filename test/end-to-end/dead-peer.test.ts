@@ -32,9 +32,11 @@ describe('pinset peers rm of a dead peer (N=3)', () => {
     await until('the peer is missed', async () => (await leader.cluster()).quorum.reachable === 2)
     await leader.must('pin', 'add', cidOf('later'), '--no-status')
     await leader.must('pin', 'add', cidOf('later, twice'), '--no-status', '--replication', '2')
+    const imported = JSON.stringify({ cid: cidOf('imported'), timestamp: '2020-01-01T00:00:00Z' })
+    await (await leader.fetch('/pins', { method: 'POST', body: imported })).text()
     await leader.must('peers', 'rm', dead.name)
     expect((await leader.cluster()).members).toHaveLength(2)
-    expect((await leader.pins()).size).toBe(5)
+    expect((await leader.pins()).size).toBe(6)
   })
 
   it('names only the pins that the former leader may have, also after all others have restarted', async () => {
@@ -50,6 +52,9 @@ describe('pinset peers rm of a dead peer (N=3)', () => {
     const [one] = others
     await one.must('pin', 'add', cidOf('after'), '--no-status')
     await one.must('pin', 'set', 'older', '--metadata', 'changed=later')
+    // Afterwards, all requests for this CID are newer than the death.
+    await one.must('pin', 'add', cidOf('nobody else searched'), '--name', 'renamed', '--no-status')
+    await one.must('rm', 'older', '--no-status')
     for (const { directory } of others)
       await until('the silence is noted', async () => readFileSync(join(directory, 'last-seen.json')).includes(peerId))
     await Promise.all(others.map((peer) => peer.stop()))
@@ -57,9 +62,9 @@ describe('pinset peers rm of a dead peer (N=3)', () => {
     await cluster.leader(others)
 
     const { code, stderr } = await one.cli('peers', 'rm', dead.name)
-    expect(stderr).toMatch(/only copy of these 2 pins: (diary, older|older, diary)\./u)
+    expect(stderr).toMatch(/only copy of these 2 pins: (diary, renamed|renamed, diary)\./u)
     expect(code).toBe(2)
-    for (const name of ['diary', 'older']) await one.must('rm', name, '--no-status')
+    for (const name of ['diary', 'renamed']) await one.must('rm', name, '--no-status')
     await one.must('peers', 'rm', dead.name)
   })
 })

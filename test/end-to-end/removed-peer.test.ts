@@ -1,5 +1,7 @@
 /** A removed peer does not learn which users were removed later. So it accepts only its local token. */
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
@@ -13,7 +15,8 @@ it('a removed peer accepts only its local token, also after a restart, until it 
   const { cid } = JSON.parse(await first.must('add', join(cluster.directory, 'diary'), '--wait', '--json')) as {
     cid: string
   }
-  const { api, ipfsProxy, pinningService, addresses } = removed.runFile
+  await first.must('publish', 'diary', '--domain', 'diary.localhost')
+  const { api, gateway = '', ipfsProxy, pinningService, addresses } = removed.runFile
   const link = (await pinset(['link', cid, '--api', api], { env: { PINSET_TOKEN: token } })).stdout.trim()
   const headers = { authorization: `Bearer ${token}` }
   const statuses = async (): Promise<readonly number[]> => {
@@ -25,12 +28,14 @@ it('a removed peer accepts only its local token, also after a restart, until it 
       fetch(link),
       removed.fetch(`/ipfs/${cid}`),
     ])
-    return responses.map(({ status }) => status)
+    const [site] = (await once(get(gateway, { headers: { host: 'diary.localhost' } }), 'response')) as [IncomingMessage]
+    return [...responses.map(({ status }) => status), site.resume().statusCode ?? 0]
   }
   const [served, refused] = [
-    [200, 200, 200, 200, 200, 200],
-    [401, 401, 401, 401, 403, 200],
+    [200, 200, 200, 200, 200, 200, 200],
+    [401, 401, 401, 401, 403, 200, 503],
   ]
+  await cluster.agree()
   expect(await statuses()).toEqual(served)
 
   // The peer is off during its removal, so its log never has it.

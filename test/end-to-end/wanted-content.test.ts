@@ -157,6 +157,9 @@ describe('a user with a quota', () => {
     const token = await addUser(peer, 'eve', '--scope', 'add', '--max-bytes', '5MB')
     for (let count = 0; count < 8; count++) await upload(peer, [randomBytes(4e6)], 'no-pin=true', token)
 
+    // Small chunks need many more bytes than the file has.
+    await expect(upload(peer, [randomBytes(300_000)], 'no-pin=true&chunker=size-3', token)).rejects.toThrow(/quota/u)
+
     const leave = new AbortController()
     const endless = async (): Promise<string> => {
       const head = '--b\r\nContent-Disposition: form-data; name="file"; filename="file"\r\n\r\n'

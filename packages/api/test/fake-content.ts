@@ -67,7 +67,7 @@ export class FakeContent {
         continue
       }
       const chunks: Uint8Array[] = []
-      for await (const chunk of entry.content) chunks.push(Uint8Array.from(chunk))
+      for await (const chunk of options.meter?.(entry.content) ?? entry.content) chunks.push(Uint8Array.from(chunk))
       const content = Buffer.concat(chunks)
       bytes += content.length
       const cid = CID.createV1(raw.code, await sha256.digest(content))

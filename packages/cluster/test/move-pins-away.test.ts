@@ -6,7 +6,7 @@ import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISH
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { toResponse, cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
 
 const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]
 

@@ -319,9 +319,9 @@ export class PinsetConsensus implements Consensus {
     return { passedMs: this.#clocks.passedMs(), latestMs: this.#clocks.latestMs() }
   }
 
-  /** The index of the last entry in the log, and the committed time of the applied entries. */
-  logPosition(): { readonly index: number; readonly timeMs: number } {
-    return { index: this.#replica.status().lastId.index, timeMs: this.#replica.meta.committedTimeMs }
+  /** The index of the last entry in the log. */
+  lastIndex(): number {
+    return this.#replica.status().lastId.index
   }
 
   /** The state of the Raft core as text, for debugging. */

@@ -285,7 +285,7 @@ async function startAboveConsensus(
   owned.push(() => backups.stop())
   const privacy = { consensus, rpc: transport, access: ipfs.access, watch, logger }
   const privateContent = new PrivateContent(privacy, peerId)
-  const publicContent = new PublicContent({ ...privacy, content: ipfs })
+  const publicContent = new PublicContent({ ...privacy, content: ipfs, removal })
   const gateway: Peer['gateway'] = {}
   const cluster = createCluster(
     {

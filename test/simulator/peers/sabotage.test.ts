@@ -29,7 +29,9 @@ function but<Store extends object>(storage: Store, parts: Partial<Store>): Store
   return new Proxy(storage, {
     get: (target, name) => {
       const found: unknown = Reflect.get(name in parts ? parts : target, name)
-      return typeof found === 'function' ? found.bind(name in parts ? parts : target) : found
+      // Node.js 24 does not accept a bound function as the method for `await using`.
+      const owner = name in parts ? parts : target
+      return typeof found === 'function' ? (...args: unknown[]): unknown => Reflect.apply(found, owner, args) : found
     },
   })
 }

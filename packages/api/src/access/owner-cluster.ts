@@ -3,8 +3,7 @@
  *
  * Each method is listed by hand. So a new method of `Cluster` does not compile until somebody has decided what an owner may do with it.
  */
-import type { AddEntry, Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
-import { entriesFromSource } from '@pinset/model'
+import type { Cluster, ClusterPeers, ClusterPins, ClusterVersions, Domains, User } from '@pinset/interface'
 
 import { ForbiddenError } from '../failure.ts'
 import { createQuotaMeter } from '../upload/quota.ts'
@@ -96,11 +95,7 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     content: ownContent(owned, mayChange),
     async *createImportStream(source, options = {}) {
       using meter = await createQuotaMeter(cluster, owner, options)
-      const entries = async function* (): AsyncGenerator<AddEntry> {
-        for await (const entry of entriesFromSource(source))
-          yield entry.content === undefined ? entry : { ...entry, content: meter.count(entry.content) }
-      }
-      yield* cluster.createImportStream(entries(), options)
+      yield* cluster.createImportStream(source, { ...options, meter: (chunks) => meter.count(chunks) })
     },
     setReplication: needsAdmin,
     setDefaultVisibility: needsAdmin,

@@ -23,6 +23,7 @@ import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { asOneVersion } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
+import { readAhead } from '../upload/read-ahead.ts'
 import type { UPLOAD_COMMANDS } from './commands.ts'
 import { API_PATH, cidFormatOf, searchOf } from './options.ts'
 import { toResponse, askNode } from './pass-on.ts'
@@ -71,7 +72,7 @@ export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> 
         }
         if (stats === true) yield { Stats }
       }
-      return { ...STREAM, items: roots() }
+      return { ...STREAM, items: readAhead(roots()) }
     },
   }
 }
@@ -161,6 +162,9 @@ async function put(
       const cid = parseAnyCid(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
       await pinStored(cid).catch(async (error: unknown) => {
         if (!(error instanceof IncompleteDagError)) throw error
+        const [isStored] = await context.cluster.content.has([cid], { blocks: true, signal })
+        if (isStored !== true)
+          throw new IpfsError('A garbage collection has deleted the block before it was pinned. Send it again.')
         await fetchDag(ipfs, cid, signal)
         await pinStored(cid)
       })

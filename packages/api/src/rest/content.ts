@@ -28,6 +28,7 @@ import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { asOneVersion, type Uploaded } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
+import { readAhead } from '../upload/read-ahead.ts'
 import { checkCanPinFiles } from './readiness.ts'
 import { chosenOptions } from './requests.ts'
 
@@ -64,9 +65,10 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
       await pinRoot.finish()
     }
     const headers = { 'x-chunked-output': '1' }
+    const items = addOptions.format === 'car' ? readAhead(add()) : add()
     return query['stream-channels'] === false
-      ? { kind: 'array', headers, items: add() }
-      : { kind: 'lines', headers, items: add(), heartbeat: true }
+      ? { kind: 'array', headers, items }
+      : { kind: 'lines', headers, items, heartbeat: true }
   },
 
   has({ query, body, signal }, { cluster }) {

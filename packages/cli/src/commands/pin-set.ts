@@ -109,7 +109,7 @@ function changeText(request: ListedRequest, change: RequestChange, isStillPublic
     change.visibility === 'private' &&
       (isStillPublic
         ? 'asks to be private'
-        : 'is private: only members get it, but other nodes keep what they have fetched'),
+        : 'is private: only members get it, but other nodes keep what they have fetched, and parts with a public pin of their own stay public'),
   ]
   return `${Object.keys(change).join() === 'keep' ? request.name : versionText(request)} ${parts.filter(Boolean).join(', and ')}`
 }

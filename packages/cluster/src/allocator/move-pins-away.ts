@@ -18,7 +18,7 @@ import { cidKey } from '../cid-key.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
-import { INFO, LEAVE, type LogPosition, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
+import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
@@ -126,10 +126,8 @@ async function checkCopies(
   )
 }
 
-/** The index alone is not enough, because it also grows when an old pin gets other options or peers. */
-function isMadeAfter({ modifiedIndex, requests }: PinRecord, position: LogPosition | null): boolean {
-  if (position === null) return false
-  return modifiedIndex > position.index && requests.every(({ createdMs }) => createdMs > position.timeMs)
+function isMadeAfter({ modifiedIndex, createdIndex = modifiedIndex }: PinRecord, index: number | null): boolean {
+  return index !== null && createdIndex > index
 }
 
 /** Pins that no other peer has, in pages. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */

@@ -8,17 +8,17 @@ import type { KeyValueEnvironment } from '@pinset/storage'
 import * as z from 'zod'
 
 import { askMembers } from '../rpc/ask-members.ts'
-import { LAST_SEEN, type LogPosition } from '../rpc/methods.ts'
+import { LAST_SEEN } from '../rpc/methods.ts'
 
 const FILE = 'last-seen.json'
 const SAMPLE_PAUSE_MS = 50
 /** After this time without a message, the file gets an entry for a member. */
 const SILENT_MS = 2_000
 
-const storedPositions = z.record(z.string(), z.object({ index: z.int().min(0), timeMs: z.int().min(0) }))
+const storedPositions = z.record(z.string(), z.int().min(0))
 
 export interface LastSeenComponents {
-  readonly consensus: Pick<Consensus, 'peers'> & { logPosition(): LogPosition }
+  readonly consensus: Pick<Consensus, 'peers'> & { lastIndex(): number }
   readonly dialer: Pick<Dialer, 'sinceHeardMs'>
   readonly rpc: Pick<Rpc, 'handle'>
   readonly environment: Pick<KeyValueEnvironment, 'readFile' | 'writeFile'>
@@ -27,7 +27,7 @@ export interface LastSeenComponents {
 
 export class LastSeen implements Startable {
   readonly #components: LastSeenComponents
-  #positions: ReadonlyMap<string, LogPosition> = new Map()
+  #positions: ReadonlyMap<string, number> = new Map()
   #sampledMs = performance.now()
   #savedText = '{}'
   #saving: Promise<void> | null = null
@@ -50,7 +50,7 @@ export class LastSeen implements Startable {
     const timer = setInterval(() => this.#sample(), SAMPLE_PAUSE_MS).unref()
     const endHandler = rpc.handle(LAST_SEEN, async ({ peerId }) => {
       this.#sample()
-      return this.#positions.get(peerId) ?? this.#components.consensus.logPosition()
+      return this.#positions.get(peerId) ?? this.#components.consensus.lastIndex()
     })
     this.#end = () => {
       clearInterval(timer)
@@ -67,9 +67,9 @@ export class LastSeen implements Startable {
   #sample(): void {
     const { consensus, dialer } = this.#components
     const nowMs = performance.now()
-    const present = consensus.logPosition()
-    const positions = new Map<string, LogPosition>()
-    const silent: [string, LogPosition][] = []
+    const present = consensus.lastIndex()
+    const positions = new Map<string, number>()
+    const silent: [string, number][] = []
     for (const { peerId } of consensus.peers().membership.members) {
       const sinceMs = dialer.sinceHeardMs(peerId) ?? Infinity
       const position = sinceMs <= nowMs - this.#sampledMs ? present : (this.#positions.get(peerId) ?? present)
@@ -81,7 +81,7 @@ export class LastSeen implements Startable {
     this.#saving ??= this.#save(silent).finally(() => (this.#saving = null))
   }
 
-  async #save(positions: readonly (readonly [string, LogPosition])[]): Promise<void> {
+  async #save(positions: readonly (readonly [string, number])[]): Promise<void> {
     const text = JSON.stringify(Object.fromEntries(positions))
     if (text === this.#savedText) return
     this.#savedText = text
@@ -102,16 +102,12 @@ export async function askLastSeen(
   { consensus, rpc }: { readonly consensus: Pick<Consensus, 'peers'>; readonly rpc: Pick<Rpc, 'call'> },
   peerId: PeerId,
   options: AbortOptions,
-): Promise<LogPosition | null> {
+): Promise<number | null> {
   const { members } = consensus.peers().membership
   const others = members.filter((member) => member.peerId !== peerId)
   const responses = await askMembers(rpc, others, LAST_SEEN, { peerId }, options)
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const responding = others.filter((member, at) => voters.includes(member) && responses[at]?.response !== null)
   if (responding.length <= voters.length / 2) return null
-  const positions = responses.flatMap(({ response }) => response ?? [])
-  return {
-    index: Math.max(...positions.map(({ index }) => index)),
-    timeMs: Math.max(...positions.map(({ timeMs }) => timeMs)),
-  }
+  return Math.max(...responses.flatMap(({ response }) => response ?? []))
 }

@@ -1,7 +1,8 @@
 /** Finds out whether the content of a CID is public. Only the members that hold a public folder know what it contains. */
 import type { ClusterVisibility, Consensus, PeerId, Rpc } from '@pinset/interface'
 import { bothVersionsOf, nameOf, visibilityOf } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
+import * as raw from 'multiformats/codecs/raw'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { PUBLIC_PARENT } from './methods.ts'
@@ -28,7 +29,7 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
         const { records } = await consensus.find(cids, options)
         return records.find((record) => record !== undefined && visibilityOf(record.pin) === 'public')?.pin.cid
       }
-      const same = await firstPublic(bothVersionsOf(cid))
+      const same = await firstPublic([...bothVersionsOf(cid), CID.createV1(raw.code, cid.multihash)])
       if (same !== undefined) return { visibility: 'public', reason: 'pin', publicPin: same }
       const reachable = consensus.status().members.flatMap((each) => (each.reachable ? each.peerId : []))
       const members = consensus.peers().membership.members.filter(({ peerId }) => [self, ...reachable].includes(peerId))

@@ -30,6 +30,8 @@ export interface PublicContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'state' | 'status'>
   readonly access: Pick<IpfsAccess, 'isSupported' | 'publicPins'>
   readonly content: Pick<IpfsContent, 'open'>
+  /** Remembers a removal across restarts, although the log of this peer may lack it. */
+  readonly removal?: { readonly isRemoved: boolean }
 }
 
 /** The public pin that allows a read. */
@@ -139,7 +141,7 @@ export class PublicContent implements Startable {
     { signal, isSite }: AbortOptions & { readonly isSite?: boolean },
     before?: Grant,
   ): Promise<Grant> {
-    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent)
+    if (!(this.#hasCaughtUp || isSite === true) || this.#isAbsent || this.#components.removal?.isRemoved === true)
       throw new NoLeaderError('this peer is not up to date; use another peer')
     const cache = this.#cache
     const key = cidKey(cid)

@@ -323,14 +323,11 @@ export const UNFINISHED = call(
   createCodec('unfinished', pb.CidList, field.single('cids', field.list(cid, MAX_UNFINISHED))),
 )
 
-const logPosition = createCodec('peer.last-seen', pb.LastSeenResponse, z.object({ index: count, timeMs: count }))
-export type LogPosition = ValueOf<typeof logPosition>
-
-/** The last index and the committed time of the member's log when it last heard from this peer. */
+/** The last index of the member's log when it last heard from this peer. */
 export const LAST_SEEN = call(
   'peer.last-seen',
   createCodec('peer.last-seen', pb.LastSeenRequest, z.object({ peerId })),
-  logPosition,
+  createCodec('peer.last-seen', pb.LastSeenResponse, field.single('index', count)),
 )
 
 const leaveRequest = createCodec('allocation.leave', pb.LeaveRequest, z.object({ peerId }))

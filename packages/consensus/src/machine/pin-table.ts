@@ -54,7 +54,7 @@ export class PinTable {
     if (given.mode === 'direct' && replaced?.mode === 'recursive') return refused(REFUSALS.recursiveToDirect)
     const request = requestToStore(given, replaced?.createdMs ?? creationTime(given, row, writing), row, replaced)
     const before = row && recordOfRow(row)
-    const next = { ...withRequest(row, request, replaced, given), modifiedIndex: writing.index }
+    const next = { ...withRequest(row, request, replaced, given), ...indexesAfter(row, writing) }
     if (row !== undefined && !writing.isUpload && isSame(replaced, request) && isSamePlace(row, next))
       return pinned(before as PinRecord, request, false)
     const after = recordOfRow(next)
@@ -73,7 +73,7 @@ export class PinTable {
     const removed = selectedBy(removal, row)
     if (row === undefined || removed.length === 0) return { kind: 'not-pinned' }
     const rest = withoutRequests(row, removed)
-    const next = rest && { ...rest, modifiedIndex: writing.index }
+    const next = rest && { ...rest, ...indexesAfter(row, writing) }
     if (!this.#stays(removal, next)) return { kind: 'conflict', modifiedIndex: row.modifiedIndex }
     const change = { before: recordOfRow(row), after: next && recordOfRow(next) }
     this.#write(loaded, next && encodePinRow(next), change, [...new Set(removed.map(({ owner }) => owner))], writing)
@@ -86,7 +86,7 @@ export class PinTable {
     if (row === undefined) return
     const updated = withUpdate(row, update, members)
     const isMoved = row.allocations.join() !== updated.allocations.join()
-    const next = isMoved ? { ...updated, modifiedIndex: writing.index } : { ...row, bytes: updated.bytes }
+    const next = isMoved ? { ...updated, ...indexesAfter(row, writing) } : { ...row, bytes: updated.bytes }
     const change = { before: recordOfRow(row), after: recordOfRow(next) }
     this.#write(loaded, encodePinRow(next), change, [], isMoved ? writing : null)
   }
@@ -157,4 +157,9 @@ function isTooLarge({ requests }: PinRecord, { owner }: StoredRequest, value: Ui
 export function pinned(record: PinRecord, request: StoredRequest, changed: boolean): PinOutcome & { kind: 'pinned' } {
   const { pin, modifiedIndex } = ownedBy(record, request.owner) as PinRecord
   return { kind: 'pinned', pin, request, modifiedIndex, changed }
+}
+
+function indexesAfter(row: PinRow | undefined, { index }: Writing): Pick<PinRow, 'modifiedIndex' | 'createdIndex'> {
+  const createdIndex = row?.createdIndex ?? row?.modifiedIndex ?? index
+  return createdIndex === index ? { modifiedIndex: index } : { modifiedIndex: index, createdIndex }
 }

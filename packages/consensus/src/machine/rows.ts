@@ -36,23 +36,26 @@ export interface PinRow {
   readonly allocations: readonly PeerId[]
   readonly bytes?: number | undefined
   readonly modifiedIndex: number
+  /** See `PinRecord.createdIndex`. */
+  readonly createdIndex?: number | undefined
 }
 
 const requests = field.list(rowRequest, MAX_ROW_BYTES).refine(({ length }) => length > 0, 'none')
 const pinRow = createCodec(
   'pin row',
   pb.PinRow,
-  z.object({ cid, requests, allocations, bytes: size, modifiedIndex: field.int({ min: 1 }) }),
+  z.object({ cid, requests, allocations, bytes: size, modifiedIndex: field.int({ min: 1 }), createdIndex: index }),
 )
 
 export function encodePinRow(row: PinRow): Uint8Array {
-  return pinRow.encode({ ...row, cid: (row.requests[0] as StoredRequest).cid })
+  return pinRow.encode({ ...row, createdIndex: row.createdIndex ?? 0, cid: (row.requests[0] as StoredRequest).cid })
 }
 
 /** @throws {CorruptError} */
 export function decodePinRow(value: Uint8Array): PinRow {
-  const { cid, requests, allocations, bytes, modifiedIndex } = pinRow.decode(value)
-  return { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
+  const { cid, requests, allocations, bytes, modifiedIndex, createdIndex } = pinRow.decode(value)
+  const row = { requests: requests.map((request) => ({ ...request, cid })), allocations, bytes, modifiedIndex }
+  return createdIndex === 0 ? row : { ...row, createdIndex }
 }
 
 /** The key of the row of a pin: the bytes of its CID. So CIDv0 and CIDv1 of the same content are different pins. */
@@ -61,7 +64,9 @@ export function pinRowKey(cid: CID): RowKey {
 }
 
 export function recordOfRow(row: PinRow): PinRecord {
-  return { pin: mergeRequests(row.requests, row), requests: row.requests, modifiedIndex: row.modifiedIndex }
+  const { requests: all, modifiedIndex, createdIndex } = row
+  const record = { pin: mergeRequests(all, row), requests: all, modifiedIndex }
+  return createdIndex === undefined ? record : { ...record, createdIndex }
 }
 
 /** @throws {CorruptError} */

@@ -62,6 +62,8 @@ export interface PinRecord {
   readonly requests: readonly StoredRequest[]
   /** The log index of the entry that last wrote this pin. `ifModifiedIndex` is compared with it. */
   readonly modifiedIndex: number
+  /** The log index of the entry that made this pin, if it is not `modifiedIndex`. Views of one owner may leave it out. */
+  readonly createdIndex?: number | undefined
 }
 
 /** The options for recording one pin request. */

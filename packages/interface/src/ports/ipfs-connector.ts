@@ -148,6 +148,8 @@ export interface AddOptions extends UnixfsOptions, AbortOptions {
   readonly wrapWithDirectory?: boolean | undefined
   /** False: leave out directories without entries, except roots. @default true */
   readonly emptyDirectories?: boolean | undefined
+  /** Gets the stream of all blocks on its way to the IPFS node, and passes it on. It may throw to end the upload. */
+  readonly meter?: (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>
   /** Called once, when the IPFS node has stored all blocks. */
   readonly onImported?: (stats: ImportStats) => void
   /** Called during the upload, with the number of bytes that have been read of this file. */

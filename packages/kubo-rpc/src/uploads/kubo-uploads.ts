@@ -63,7 +63,8 @@ export class KuboUploads {
     let own: TemporaryPin | undefined
     const { onTemporaryPin = (pin) => (own = pin) } = options
     const store: Store = async (blocks) => {
-      const imported = await this.#import(blocks, onTemporaryPin, signal)
+      const sections = options.meter?.(blocks.sections) ?? blocks.sections
+      const imported = await this.#import({ ...blocks, sections }, onTemporaryPin, signal)
       options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
       return imported
     }
