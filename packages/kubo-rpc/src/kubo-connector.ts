@@ -185,7 +185,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       await this.unpin(cid, options)
       await this.#copies.pin(cid, { ...options, mode: 'direct' })
     }
-    await this.#uploads.protectBlock(cid, change, options)
+    const [isStored] = await this.has([cid], { ...options, blocks: true })
+    await (isStored === true ? this.#uploads.protectBlock(cid, change, options) : change())
   }
 
   /** The built-in node keeps its limit by itself. */

@@ -95,18 +95,23 @@ export async function importToKubo(rpc: RpcClient, upload: Import): Promise<Impo
   const stats = await statsOf(rpc, lines)
   const wrapper = wrappers.at(-1)?.cid
   if (wrapper !== undefined) {
-    if (!isComplete) await checkComplete(rpc, wrapper, signal)
+    const arg = wrapper.toString()
+    if (!isComplete) await callOffline(rpc, 'dag/stat', { arg, progress: false }, signal)
     // The pin of `dag/import` has no name, so nobody would remove it.
-    const query = { arg: wrapper.toString(), name: pinName }
-    await rpc.value('pin/add', { query, idleTimeoutMs: READ_DAG_MS, signal })
+    await callOffline(rpc, 'pin/add', { arg, name: pinName }, signal)
   }
   return { ...without(wrappers, stats), wrapper }
 }
 
-async function checkComplete(rpc: RpcClient, root: CID, signal: AbortSignal): Promise<void> {
+/** Without `offline`, Kubo would wait for a missing block. @throws {IncompleteDagError} */
+async function callOffline(
+  rpc: RpcClient,
+  command: string,
+  query: Readonly<Record<string, string | boolean>>,
+  signal: AbortSignal,
+): Promise<void> {
   try {
-    const query = { arg: root.toString(), offline: true, progress: false }
-    await rpc.value('dag/stat', { query, idleTimeoutMs: READ_DAG_MS, signal })
+    await rpc.value(command, { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal })
   } catch (err) {
     const [, missing] = (err instanceof IpfsError && /could not find (\w+)/.exec(err.message)) || []
     throw missing === undefined ? err : incomplete(missing)

@@ -10,7 +10,6 @@ import {
   type AddedEntry,
   type AddEntry,
   type AddOptions,
-  IncompleteDagError,
   InvalidRequestError,
   type IpfsAddOptions,
   type TemporaryPin,
@@ -76,21 +75,15 @@ export class KuboUploads {
     }
   }
 
-  /** Runs `work` while a temporary pin protects the first block of a CID, but not its links. */
+  /** Runs `work` while a temporary pin protects the first block of a CID, but not its links. Another pin must keep this block until then. */
   async protectBlock(
     cid: CID,
     work: () => Promise<void>,
     { signal = new AbortController().signal }: AbortOptions,
   ): Promise<void> {
     let pin: TemporaryPin | undefined
-    const blocks = {
-      sections: Readable.from([]),
-      roots: () => [CID.createV1(raw.code, cid.multihash)],
-      isComplete: false,
-    }
-    await this.#import(blocks, (each) => (pin = each), signal).catch((err: unknown) => {
-      if (!(err instanceof IncompleteDagError)) throw err // otherwise there is no block to protect
-    })
+    const roots = (): CID[] => [CID.createV1(raw.code, cid.multihash)]
+    await this.#import({ sections: Readable.from([]), roots, isComplete: true }, (each) => (pin = each), signal)
     try {
       await work()
     } catch (err) {
