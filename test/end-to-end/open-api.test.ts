@@ -34,7 +34,7 @@ it('the JSON of a real cluster is as its OpenAPI document says', async () => {
   await until('both peers have the file', async () =>
     Object.values(await peer.statuses(cid)).every((status) => status === 'pinned'),
   )
-  for (const name of ['getPin', 'status', 'recover', 'list'] as const) await ask(name, cid)
+  for (const name of ['getPin', 'status', 'recover', 'list', 'visibility'] as const) await ask(name, cid)
   await ask('pinMany', '', `${cidOf('b')}\nnonsense\n`)
   await ask('pinMany', '?dry-run=true', `${cidOf('c')}\n`)
   await ask('invite', '', JSON.stringify({ expire_at: new Date(Date.now() + 3_600_000) }))

@@ -63,7 +63,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
     find: 'onProtected: pinRoot.onProtected, ',
     replace: '',
     harm: 'An upload with a name loses its protection before its root is pinned.',
-    test: { file: wanted, name: 'built-in node keeps an upload with a name' },
+    test: { file: wanted, name: 'keeps an upload with a name' },
   },
   {
     id: 'content-upload-looks-abandoned',
