@@ -49,7 +49,7 @@ if (baseline === undefined || ![undefined, 'pins', 'content'].includes(values.on
   )
   process.exit(1)
 }
-const rounds = count('--rounds', values.rounds ?? (values.quick ? '1' : '2'), 100)
+const rounds = count('--rounds', values.rounds ?? '1', 100)
 const repeats = values.quick ? 1 : 3
 const scale = count('--scale', values.scale, 1000) / (values.quick ? 10 : 1)
 const scaled = (size: number): number => Math.ceil(size * scale)

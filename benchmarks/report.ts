@@ -3,6 +3,7 @@
  *
  *     npm run bench -- report                    all parts; run nothing else meanwhile
  *     npm run bench -- report content gateway    only these parts; the others keep their figures
+ *     npm run bench -- report writes --runs 5    another number of runs
  *     npm run bench -- report --quick            tiny sizes, to try the benchmarks; the page then shows a warning
  *
  * `npm run fix` updates the page without measuring. Needs Linux, Kubo and etcd. IPFS Cluster is measured if `ipfs-cluster-service` is on the PATH.
@@ -27,7 +28,7 @@ const ROOT = join(import.meta.dirname, '..')
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { quick: { type: 'boolean', default: false } },
+  options: { runs: { type: 'string' }, quick: { type: 'boolean', default: false } },
 })
 const names = PART_NAMES.filter((name) => positionals.length === 0 || positionals.includes(name))
 if (names.length < positionals.length) {
@@ -62,7 +63,12 @@ async function runBenchmark(name: string): Promise<readonly Comparison[] | undef
   const results = join(directory, 'results')
   const child = spawn(
     process.execPath,
-    [join(import.meta.dirname, `${name}.ts`), ...(OPTIONS[name] ?? []), ...(values.quick ? ['--quick'] : [])],
+    [
+      join(import.meta.dirname, `${name}.ts`),
+      ...(OPTIONS[name] ?? []),
+      ...(values.quick ? ['--quick'] : []),
+      ...(values.runs === undefined ? [] : ['--runs', values.runs]),
+    ],
     {
       env: { ...process.env, TMPDIR: directory, [RESULTS_VARIABLE]: results },
       stdio: ['ignore', 'inherit', 'inherit'],

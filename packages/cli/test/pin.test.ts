@@ -104,7 +104,7 @@ describe('commands/pin.ts', () => {
     expect(cluster.records.get(text)?.pin.userAllocations).toEqual([PEERS[2], PEERS[0]])
 
     for (const command of [
-      ['pin', 'add', text],
+      ['pin', 'add', (await cidOf('for all peers')).toString()],
       ['add', import.meta.filename],
     ]) {
       const everywhere = await pinset([...command, '--allocations', 'p2'])
