@@ -144,8 +144,8 @@ describe.each(Object.entries(UPLOADS))('%s', (api, upload) => {
 describe('the peer', () => {
   it('refuses a version from another source, unless the upload says so', async () => {
     const add = (text: string, query: string) => post(`/add?name=photos&${query}`, { body: form(text) })
-    await add('work', 'source=nas:/work/photos')
-    await expect(add('home', 'source=nas:/home/photos')).rejects.toThrow('comes from nas:/work/photos')
+    await add('work', 'source=nas:/jobs/photos')
+    await expect(add('home', 'source=nas:/home/photos')).rejects.toThrow('comes from nas:/jobs/photos')
     await add('home', 'source=nas:/home/photos&new-source=true')
     expect(await versions('photos')).toHaveLength(2)
   })

@@ -1,4 +1,4 @@
-/** Decides for whom a request counts in the limits. Names of users have no colon, so they differ from the names of groups. */
+/** Decides which caller a request counts against in the limits. Names of users have no colon, so they differ from the names of groups. */
 import { normalizeIP } from '@fastify/rate-limit'
 import { LOCAL_USER, type User } from '@pinset/interface'
 import type { IncomingMessage } from 'node:http'

@@ -13,7 +13,7 @@ declare module 'fastify' {
     route: RouteDefinition | undefined
     /** Aborted when the client disconnects, the deadline passes, the user is removed or the API stops. */
     abortController: AbortController
-    /** For whom the request counts in the limits. Each server sets it in a hook `onRequest`. */
+    /** The caller that this request counts against in the limits. Each server sets it in a hook `onRequest`. */
     caller: Caller
   }
   interface FastifyReply {
