@@ -230,18 +230,22 @@ describe('machine: every log', () => {
       fc.property(logPlan, fc.integer({ min: 1, max: 4 }), (plans, size) => {
         const { machine, history } = applyIn(logOf(plans), [size])
         const pins = new Map<string, PinRecord>()
-        // A new size is no event.
-        const withoutSize = (record: PinRecord): PinRecord => ({ ...record, pin: { ...record.pin, bytes: undefined } })
+        // A new size is no event, and events do not say when a CID entered the pinset.
+        const asEvent = ({ pin, requests, modifiedIndex }: PinRecord): PinRecord => ({
+          pin: { ...pin, bytes: undefined },
+          requests,
+          modifiedIndex,
+        })
         for (const change of history) {
           if (change.kind === 'pin')
             pins.set(
               change.pin.cid.toString(),
-              withoutSize({ pin: change.pin, requests: change.requests ?? [], modifiedIndex: change.revision }),
+              asEvent({ pin: change.pin, requests: change.requests ?? [], modifiedIndex: change.revision }),
             )
           else if (pins.delete(change.cid.toString())) unpinned += 1
         }
         const rows = machine.store.ordered().filter(({ table }) => table === 'pin')
-        const stored = rows.map(({ value }) => withoutSize(decodePinRecord(value)))
+        const stored = rows.map(({ value }) => asEvent(decodePinRecord(value)))
         expect(pins).toEqual(new Map(stored.map((record) => [record.pin.cid.toString(), record])))
         const revisions = history.map(({ revision }) => revision)
         expect(revisions).toEqual(revisions.toSorted((a, b) => a - b))
