@@ -1,0 +1,83 @@
+/** The one type of background work: rounds with pauses between them. */
+import type { Logger } from '@pinset/interface'
+
+/**
+ * One round of a worker. Only one round runs at a time.
+ *
+ * @returns the pause before the next round in milliseconds. Infinity: until `wake`.
+ */
+export type Round = (signal: AbortSignal) => Promise<number>
+
+export interface WorkerInit {
+  /** Completes "Cannot …" in the log, such as "record the sizes of pins". */
+  readonly task: string
+  readonly logger: Logger
+  /** The pause after a round that has thrown. `wake` ends it early. @default 1000 */
+  readonly retryMs?: number
+  /** The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this rest. @default 1 */
+  readonly share?: () => number
+}
+
+/** A round that has waited for the network or a disk has not used the thread. So the rest for its share has a limit. */
+const MAX_REST_MS = 500
+/** The longest delay of a timer. */
+const MAX_PAUSE_MS = 2 ** 31 - 1
+
+/** Runs rounds from `start` until `stop`. Its timers do not keep the process alive. */
+export class Worker {
+  readonly #init: WorkerInit
+  readonly #round: Round
+  readonly #stopped = new AbortController()
+  #running: Promise<void> | null = null
+  #isDue = false
+  #sleeping: { readonly end: () => void; readonly canWake: boolean } | null = null
+
+  constructor(init: WorkerInit, round: Round) {
+    this.#init = init
+    this.#round = round
+  }
+
+  /** Begins the first round now. */
+  async start(): Promise<void> {
+    this.#running ??= this.#run()
+  }
+
+  /** Aborts the signal of the round, and resolves when the round has ended. */
+  async stop(): Promise<void> {
+    this.#stopped.abort(new Error('the peer is stopping'))
+    this.#sleeping?.end()
+    await this.#running
+  }
+
+  /** Ends the pause. If a round is running, another one follows it. */
+  wake(): void {
+    this.#isDue = true
+    if (this.#sleeping?.canWake === true) this.#sleeping.end()
+  }
+
+  async #run(): Promise<void> {
+    const { task, logger, retryMs = 1_000, share } = this.#init
+    const { signal } = this.#stopped
+    while (!signal.aborted) {
+      this.#isDue = false
+      const startMs = performance.now()
+      const pauseMs = await this.#round(signal).catch((err: unknown) => {
+        if (!signal.aborted) logger.debug(`Cannot ${task}; trying again`, { err })
+        return retryMs
+      })
+      const restMs = Math.min((performance.now() - startMs) * (1 / (share?.() ?? 1) - 1), MAX_REST_MS)
+      await this.#sleep(restMs, { canWake: false })
+      if (!this.#isDue) await this.#sleep(pauseMs - restMs, { canWake: true })
+    }
+  }
+
+  async #sleep(delayMs: number, { canWake }: { readonly canWake: boolean }): Promise<void> {
+    if (delayMs <= 0 || this.#stopped.signal.aborted) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, Math.min(delayMs, MAX_PAUSE_MS)).unref()
+    this.#sleeping = { end: resolve, canWake }
+    await promise
+    this.#sleeping = null
+    clearTimeout(timer)
+  }
+}
