@@ -16,7 +16,7 @@ const LONG = [
   'packages/api/test/mutated-requests.test.ts',
   'packages/consensus/test/machine/machine-properties.test.ts',
   'packages/ipfs-node/test/{chaos,dag-oracles}.test.ts',
-  'packages/kubo-rpc/test/generated-trees.test.ts',
+  'packages/ipfs-connector/test/generated-trees.test.ts',
   'packages/raft/test/fuzz.test.ts',
   'packages/storage/test/log/log-model.test.ts',
   'packages/unixfs/test/diff-trees.test.ts',
@@ -26,7 +26,7 @@ const LONG = [
   'packages/api/test/{browser,car,gateway-like-kubo}.test.ts',
   'packages/cli/test/{add-again,completion}.test.ts',
   'packages/ipfs-node/test/{dag-transfer,gateways,process,providers,requests}.test.ts',
-  'packages/kubo-rpc/test/conformance/kubo.test.ts',
+  'packages/ipfs-connector/test/conformance/kubo.test.ts',
   'packages/peer/test/{block-cache,owners,start-peer}.test.ts',
   'packages/transport/test/{libp2p-transport,relay}.test.ts',
   'packages/unixfs/test/streams.test.ts',
@@ -42,7 +42,7 @@ const FIRST = [
   'test/scenarios/peer/peer.test.ts',
   'packages/consensus/test/{lost-database,recovery}.test.ts',
   'packages/cluster/test/move-pins-away.test.ts',
-  'packages/kubo-rpc/test/conformance/*.test.ts',
+  'packages/ipfs-connector/test/conformance/*.test.ts',
 ]
 
 class LongestFirst extends BaseSequencer {

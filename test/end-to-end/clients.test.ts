@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import type { Block } from '../../packages/dag/src/index.ts'
-import { carOf } from '../../packages/kubo-rpc/test/samples.ts'
+import { carOf } from '../../packages/ipfs-connector/test/samples.ts'
 import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
 import { bytesOf, cidOf, TestCluster, until } from './harness.ts'
 

@@ -2,9 +2,9 @@
 import type { Mutant } from './mutant.ts'
 
 const node = 'packages/ipfs-node/src'
-const connector = 'packages/kubo-rpc/src'
-const builtIn = 'packages/kubo-rpc/test/conformance/built-in.test.ts'
-const kubo = 'packages/kubo-rpc/test/conformance/kubo.test.ts'
+const connector = 'packages/ipfs-connector/src'
+const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
+const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [

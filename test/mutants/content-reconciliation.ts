@@ -3,9 +3,9 @@ import type { Mutant } from './mutant.ts'
 
 const cluster = 'packages/cluster/src'
 const node = 'packages/ipfs-node/src'
-const connector = 'packages/kubo-rpc/src'
-const builtIn = 'packages/kubo-rpc/test/conformance/built-in.test.ts'
-const kubo = 'packages/kubo-rpc/test/conformance/kubo.test.ts'
+const connector = 'packages/ipfs-connector/src'
+const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
+const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
 const tracker = { file: 'packages/cluster/test/pin-tracker.test.ts' }
 const reconciliation = { file: 'packages/cluster/test/reconciliation.test.ts' }
 

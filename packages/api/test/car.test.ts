@@ -6,8 +6,8 @@ import { identity } from 'multiformats/hashes/identity'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { KuboConnector } from '../../kubo-rpc/src/index.ts'
-import { bytesOf, carOf, collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
+import { KuboConnector } from '../../ipfs-connector/src/index.ts'
+import { bytesOf, carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { carResponse } from '../src/gateway/car.ts'
 
 const CAR = 'application/vnd.ipld.car'

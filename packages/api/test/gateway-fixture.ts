@@ -1,9 +1,9 @@
 /** An API with a real IPFS node and a fake cluster. */
 import { type IpfsConnector, silentLogger } from '@pinset/interface'
 
+import { KuboConnector } from '../../ipfs-connector/src/index.ts'
+import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
-import { KuboConnector } from '../../kubo-rpc/src/index.ts'
-import { collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
 import type { ApiInit } from '../src/index.ts'
 import type { ApiFixture } from './api-fixture.ts'
 import { startApi } from './api-fixture.ts'

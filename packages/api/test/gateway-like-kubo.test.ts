@@ -8,9 +8,9 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { KuboConnector } from '../../ipfs-connector/src/index.ts'
+import { bytesOf, collect, file, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
-import { KuboConnector } from '../../kubo-rpc/src/index.ts'
-import { bytesOf, collect, file, streamOf } from '../../kubo-rpc/test/samples.ts'
 import { createGateway } from '../src/index.ts'
 
 const FILES: Readonly<Record<string, string | Uint8Array>> = {

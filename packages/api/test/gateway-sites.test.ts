@@ -6,7 +6,7 @@ import { CID } from 'multiformats/cid'
 import { sha256 } from 'multiformats/hashes/sha2'
 import { afterAll, beforeEach, describe, expect, it } from 'vitest'
 
-import { bytesOf, collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { createGateway } from '../src/index.ts'
 import { type RawResponse, send } from './api-fixture.ts'
 

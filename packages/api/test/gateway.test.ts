@@ -1,7 +1,7 @@
 import { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { bytesOf } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { json, lines, send } from './api-fixture.ts'
 import type { RawResponse } from './api-fixture.ts'
 import { FakeContent } from './fake-content.ts'

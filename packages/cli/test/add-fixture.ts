@@ -4,9 +4,9 @@ import { entriesFromSource } from '@pinset/model'
 import { afterAll, beforeEach } from 'vitest'
 
 import { type ApiFixture, startSharedApi } from '../../api/test/api-fixture.ts'
+import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { IpfsNodeProcess } from '../../ipfs-node/src/index.ts'
 import { TestNodes, until } from '../../ipfs-node/test/test-nodes.ts'
-import { KuboConnector } from '../../kubo-rpc/src/index.ts'
 
 export async function startApiWithNode(): Promise<ApiFixture & { readonly ipfs: IpfsConnector }> {
   const nodes = new TestNodes()

@@ -13,7 +13,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { type GatewayFixture, startGateway } from '../../api/test/gateway-fixture.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { unpack, type UnpackOptions, UnreadableError } from '../src/files/unpack.ts'
 import { against, type Ran, runCommand } from './cli-fixture.ts'
 

@@ -7,7 +7,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { startApi } from '../../api/test/api-fixture.ts'
 import { cidOf, PEERS } from '../../api/test/fake-cluster.ts'
 import { startGateway } from '../../api/test/gateway-fixture.ts'
-import { carOf } from '../../kubo-rpc/test/samples.ts'
+import { carOf } from '../../ipfs-connector/test/samples.ts'
 import { createClient } from '../src/index.ts'
 import { all, startSharedClient } from './client-fixture.ts'
 

@@ -1,4 +1,4 @@
-import { describePins } from '../../kubo-rpc/test/conformance/pins.ts'
+import { describePins } from '../../ipfs-connector/test/conformance/pins.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { cidOf } from './fakes/samples.ts'
 

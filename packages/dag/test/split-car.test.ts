@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { carOf, streamOf } from '../../kubo-rpc/test/samples.ts'
+import { carOf, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { cidOf, splitCar } from '../src/index.ts'
 
 const blocks = [0, 5, 200]

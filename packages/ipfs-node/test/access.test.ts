@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { must } from '../../kubo-rpc/test/samples.ts'
+import { must } from '../../ipfs-connector/test/samples.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()

@@ -11,7 +11,7 @@ import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { bytesOf } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
 
 const kinds = hasKubo ? ['embedded node', 'Kubo'] : ['embedded node']

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 

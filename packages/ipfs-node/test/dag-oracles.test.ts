@@ -14,7 +14,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
-import { bytesOf, collect as toArray, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, collect as toArray, must } from '../../ipfs-connector/test/samples.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
 const IDENTITY = 0x00

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { type FormFile, type TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()

@@ -5,7 +5,7 @@ import { create as createDigest } from 'multiformats/hashes/digest'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { carOf } from '../../kubo-rpc/test/samples.ts'
+import { carOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packedBlocks } from '../../../test/pack-files.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore, type BlockStoreInit } from '../src/blockstore/block-store.ts'
 import { collectGarbage } from '../src/blockstore/collect-garbage.ts'

@@ -7,7 +7,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasTools } from '../../../test/tools.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes, until } from './test-nodes.ts'
 import { createCertificate, listen, NOBODY, startServer } from './test-servers.ts'
 

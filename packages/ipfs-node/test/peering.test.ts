@@ -3,7 +3,7 @@ import { silentLogger } from '@pinset/interface'
 import { createNode } from '@pinset/libp2p'
 import { expect, it, onTestFinished } from 'vitest'
 
-import { must } from '../../kubo-rpc/test/samples.ts'
+import { must } from '../../ipfs-connector/test/samples.ts'
 import { Peering } from '../src/routing/peering.ts'
 import { until } from './test-nodes.ts'
 

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packFiles } from '../../../test/pack-files.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { IpfsNodeProcess } from '../src/index.ts'
 import { TestNode, TestNodes, until } from './test-nodes.ts'
 

@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, type TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { hasTools } from '../../../test/tools.ts'
-import { bytesOf } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { addressOf, addTo, PROVIDER_KINDS, startProvider } from './kubo-providers.ts'
 import { TestNodes } from './test-nodes.ts'
 import { createCertificate, startRoutingServer } from './test-servers.ts'

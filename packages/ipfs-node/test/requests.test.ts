@@ -5,7 +5,7 @@ import { createNode } from '@pinset/libp2p'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { bytesOf } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { stallingProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { bitswapMessage } from '../src/bitswap/messages.ts'
 import { PROTOCOL } from '../src/bitswap/remote-peer.ts'

@@ -2,7 +2,7 @@
 import type { RequestListener, ServerResponse } from 'node:http'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 import { NOBODY, startServer } from './test-servers.ts'

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
-import { must } from '../../kubo-rpc/test/samples.ts'
+import { must } from '../../ipfs-connector/test/samples.ts'
 import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore } from '../src/blockstore/block-store.ts'
 import { collectGarbage } from '../src/blockstore/collect-garbage.ts'

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { must } from '../../kubo-rpc/test/samples.ts'
+import { must } from '../../ipfs-connector/test/samples.ts'
 import { serve } from '../src/serve.ts'
 import type { RunningNode } from '../src/serve.ts'
 import type { NodeSettings } from '../src/settings.ts'

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 
-import { collect } from '../../kubo-rpc/test/samples.ts'
+import { collect } from '../../ipfs-connector/test/samples.ts'
 import { Options } from '../src/rpc/command.ts'
 import { uploadedParts } from '../src/rpc/uploaded-parts.ts'
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
-import { bytesOf, must } from '../../kubo-rpc/test/samples.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { ReadOnlyStore } from '../src/blockstore/read-only-store.ts'
 import { TestNode, TestNodes } from './test-nodes.ts'
 

@@ -1,10 +1,10 @@
 import { type ConsensusEvents, silentLogger } from '@pinset/interface'
-import { KuboConnector } from '@pinset/kubo-rpc'
+import { KuboConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 import { SyncEmitter } from '../../consensus/src/emitter.ts'
-import { collect, file, must, streamOf } from '../../kubo-rpc/test/samples.ts'
+import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { forgetBlocksAtRemovals } from '../src/block-cache.ts'
 import { startOwnersPeer, type UserName } from './owners-fixture.ts'
 

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { hasTools } from '../../../test/tools.ts'
-import { collect } from '../../kubo-rpc/test/samples.ts'
+import { collect } from '../../ipfs-connector/test/samples.ts'
 import { type Built, createBuilder, diffTrees, type Tree } from '../src/index.ts'
 
 /** A text is a file, or a link if it begins with `@`. */

@@ -2,7 +2,7 @@ import { type AddEntry, pathFromBytes, pathToBytes } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { collect, file, streamOf } from '../../kubo-rpc/test/samples.ts'
+import { collect, file, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type BuiltEntry, buildTree } from '../src/index.ts'
 
 const build = (entries: readonly AddEntry[]): Promise<BuiltEntry[]> =>

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { must } from '../../../packages/kubo-rpc/test/samples.ts'
+import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 import { bytesOf, TestCluster, type TestPeer, until } from '../harness.ts'
 import { damage, killDuring, nodeDirectory, SETTINGS } from './content-faults.ts'

@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { must } from '../../../packages/kubo-rpc/test/samples.ts'
+import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import type { Random } from '../../simulator/random.ts'
 import { ipfsNodeOf, type TestPeer, until } from '../harness.ts'
 import { afterChanges, FailingSync, PowerCluster } from './power-faults.ts'

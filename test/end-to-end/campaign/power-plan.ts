@@ -1,5 +1,5 @@
 /** The rounds of a power-cut campaign. The same seed gives the same plan. */
-import { must } from '../../../packages/kubo-rpc/test/samples.ts'
+import { must } from '../../../packages/ipfs-connector/test/samples.ts'
 import { Random } from '../../simulator/random.ts'
 import type { Operation } from './power-load.ts'
 

@@ -1,6 +1,6 @@
 /** Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses it. */
 import { DURATION, FLAG, type QueryOf, type RouteDefinition, TEXT } from '@pinset/endpoints'
-import { bodyArguments, createCidFormat, effectiveOptions, type FormatCid } from '@pinset/kubo-rpc'
+import { bodyArguments, createCidFormat, effectiveOptions, type FormatCid } from '@pinset/ipfs-connector'
 
 import type { Call, Endpoint, EndpointContext } from '../endpoint.ts'
 import { parseQuery } from '../server/query.ts'

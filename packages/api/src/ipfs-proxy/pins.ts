@@ -7,7 +7,7 @@ import {
   type PinRecord,
   RefusedError,
 } from '@pinset/interface'
-import type { FormatCid } from '@pinset/kubo-rpc'
+import type { FormatCid } from '@pinset/ipfs-connector'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

@@ -11,7 +11,7 @@ import {
   type IpfsResponse,
   type IpfsRpc,
 } from '@pinset/interface'
-import { parseAnyCid } from '@pinset/kubo-rpc'
+import { parseAnyCid } from '@pinset/ipfs-connector'
 import { versionsIn } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { createInterface } from 'node:readline'

@@ -1,4 +1,4 @@
-import { ResponseStream } from '@pinset/kubo-rpc'
+import { ResponseStream } from '@pinset/ipfs-connector'
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'

@@ -17,7 +17,7 @@ import {
   type PeerGarbage,
   type PeerVerification,
 } from '@pinset/interface'
-import { boundaryOf, multipartParts, type Part } from '@pinset/kubo-rpc'
+import { boundaryOf, multipartParts, type Part } from '@pinset/ipfs-connector'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import type { Call, EndpointContext, Handlers } from '../endpoint.ts'

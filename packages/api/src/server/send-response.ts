@@ -11,7 +11,7 @@
  * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its response begins.
  */
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
-import { ResponseStream } from '@pinset/kubo-rpc'
+import { ResponseStream } from '@pinset/ipfs-connector'
 import type { FastifyReply } from 'fastify'
 
 import type { ApiResponse } from '../endpoint.ts'

@@ -1,5 +1,5 @@
 /** The type of a command of the RPC API, and the parser for its options. */
-import { createCidFormat, effectiveOptions, type FormatCid } from '@pinset/kubo-rpc'
+import { createCidFormat, effectiveOptions, type FormatCid } from '@pinset/ipfs-connector'
 import { parseDuration } from '@pinset/model'
 import type { Readable } from 'node:stream'
 

@@ -3,7 +3,7 @@
  *
  * An error before the first output has status 500 and a JSON body. A later error is in the trailer `X-Stream-Error`.
  */
-import { bodyArguments, ResponseStream } from '@pinset/kubo-rpc'
+import { bodyArguments, ResponseStream } from '@pinset/ipfs-connector'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import { setMaxListeners } from 'node:events'
 import { createServer, type Server } from 'node:http'

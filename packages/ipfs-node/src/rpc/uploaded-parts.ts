@@ -1,5 +1,5 @@
 /** Reads files from the body of a request one by one. */
-import { boundaryOf, multipartParts, type Part, parsePartHead, type PartHead } from '@pinset/kubo-rpc'
+import { boundaryOf, multipartParts, type Part, parsePartHead, type PartHead } from '@pinset/ipfs-connector'
 
 import type { Call } from './command.ts'
 

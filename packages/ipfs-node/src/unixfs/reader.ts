@@ -1,5 +1,5 @@
 /** Reads paths, files and directories for the calls `cat`, `get`, `ls` and `resolve`. */
-import { parseAnyCid } from '@pinset/kubo-rpc'
+import { parseAnyCid } from '@pinset/ipfs-connector'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 

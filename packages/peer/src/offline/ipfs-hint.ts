@@ -1,7 +1,7 @@
 /** Advice about the IPFS nodes on this machine, for a person who creates a peer. */
 import type { Config } from '@pinset/config'
 import { messageOf, silentLogger } from '@pinset/interface'
-import { KuboConnector } from '@pinset/kubo-rpc'
+import { KuboConnector } from '@pinset/ipfs-connector'
 import { hidePassword } from '@pinset/model'
 
 import type { DataDirectory } from '../repo/data-directory.ts'

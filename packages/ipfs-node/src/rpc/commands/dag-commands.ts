@@ -1,6 +1,6 @@
 /** The commands that read DAGs of any codec: `dag/get`, `dag/export`, `dag/resolve`, `dag/stat`, `refs` and `resolve`. */
 import { blockLinks, CidSet, codecOf, DAG_PB, DagWalk, exportDag, type GetBlock, multihashKey } from '@pinset/dag'
-import { createCidFormat } from '@pinset/kubo-rpc'
+import { createCidFormat } from '@pinset/ipfs-connector'
 import { ExpansionLimit } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 

@@ -1,7 +1,7 @@
 /** Commands that store many blocks: `add`, `dag/import`, and `pinset/import`, which Kubo does not have. */
 import { type Block, blockLinks, checkHash, isBlockOf, readCar, storedLinks } from '@pinset/dag'
 import { type AddEntry, type AddOptions, CAR_TYPE, HASH_NAMES } from '@pinset/interface'
-import { entryOfPart } from '@pinset/kubo-rpc'
+import { entryOfPart } from '@pinset/ipfs-connector'
 import { buildTree } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
