@@ -138,7 +138,7 @@ describe('PinStatusReader', () => {
   })
 
   it('all() does not ask a failed member again, and reports the reason for every pin', async () => {
-    for (let position = 0; position < MAX_CIDS_PER_REQUEST + 1; position += 1)
+    for (let position = 0; position < 4 * MAX_CIDS_PER_REQUEST + 1; position += 1)
       consensus.putSilently(pinOf(`${position}`))
     let asked = 0
     rpc.respond(b.peerId, STATUS, () => {
@@ -147,7 +147,8 @@ describe('PinStatusReader', () => {
     })
     const infos = await all()
 
-    expect(asked).toBe(1)
+    // The four requests for the first page are sent together.
+    expect(asked).toBe(4)
     expect(rpc.calls).not.toContain(`${b.peerId} ${UNFINISHED.name}`)
     expect(infos.every(({ peers }) => peers[1]?.error === 'b did not answer in time')).toBe(true)
     expect(new Set(infos.flatMap(({ peers }) => [peers[0]?.status, peers[2]?.status]))).toEqual(new Set(['pinned']))

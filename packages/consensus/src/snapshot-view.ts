@@ -11,9 +11,9 @@ import {
   type StateSnapshot,
   StoppedError,
 } from '@pinset/interface'
+import { bytesKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { bytesKey } from './codec/fields.ts'
 import { decodeUsage, ownerRowKey } from './machine/owner-table.ts'
 import { cidOfDueKey, dueRangeOf, requestOfKey, requestRangeOf } from './machine/pin-index.ts'
 import { decodePinRecord, pinRowKey } from './machine/rows.ts'

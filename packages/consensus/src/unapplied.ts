@@ -1,15 +1,15 @@
+import { DataLossError, type EntrySubject, type PinMode, type UnappliedEntries } from '@pinset/interface'
 /**
  * Finds the entries of the log that the state lacks after a start.
  *
  * The state and the commit index are not synced. So after a power cut, this peer may have confirmed such entries already, and only a leader can
  * commit them again.
  */
-import { DataLossError, type EntrySubject, type PinMode, type UnappliedEntries } from '@pinset/interface'
+import { bytesKey } from '@pinset/model'
 import type { EntryId } from '@pinset/raft'
 import type { CID } from 'multiformats/cid'
 
 import { cidsOf, decodeEntries } from './codec/entry-codec.ts'
-import { bytesKey } from './codec/fields.ts'
 import type { PinsetRequest } from './codec/pin-codec.ts'
 import type { Replica } from './replica.ts'
 

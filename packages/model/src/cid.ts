@@ -6,6 +6,8 @@ const DAG_PB = 0x70
 const SHA2_256 = 0x12
 /** Small, because one CID that is kept also keeps the whole buffer in memory. */
 const SHARED_BYTES = 1024
+/** The arguments of a call must fit on the stack. */
+const MAX_ARGUMENTS = 4096
 
 let shared = new Uint8Array(SHARED_BYTES)
 let sharedEnd = 0
@@ -23,6 +25,19 @@ export function parseCid(text: string): CID {
 /** The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text. */
 export function cidText(cid: CID): string {
   return cid.version === 1 ? base32.encode(cid.bytes) : cid.toString()
+}
+
+/** A key for maps and sets. It is made much faster than `cid.toString()`, and sorts like the pinset. */
+export function cidKey({ bytes }: CID): string {
+  return bytesKey(bytes)
+}
+
+/** A key for maps and sets: one character per byte. */
+export function bytesKey(bytes: Uint8Array): string {
+  if (bytes.length <= MAX_ARGUMENTS) return Reflect.apply(String.fromCharCode, null, bytes)
+  let key = ''
+  for (let at = 0; at < bytes.length; at += MAX_ARGUMENTS) key += bytesKey(bytes.subarray(at, at + MAX_ARGUMENTS))
+  return key
 }
 
 /** The CID, followed by its other version if it has one. */

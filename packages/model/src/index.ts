@@ -6,7 +6,7 @@
 export * from './absence.ts'
 export * from './add-source.ts'
 export * from './amounts.ts'
-export { bothVersionsOf, cidFromBytes, cidText, otherVersionOf, parseCid } from './cid.ts'
+export { bothVersionsOf, bytesKey, cidFromBytes, cidKey, cidText, otherVersionOf, parseCid } from './cid.ts'
 export * from './duration.ts'
 export * from './lines.ts'
 export * from './links.ts'

@@ -3,7 +3,7 @@
  *
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
-import { type AllocationRequest, type Clock, delay } from '@pinset/consensus'
+import { type AllocationRequest, type Clock, delay, pinsetPages } from '@pinset/consensus'
 import {
   CommitOutcomeUnknownError,
   type Consensus,
@@ -19,10 +19,8 @@ import {
   RefusedError,
   type Rpc,
 } from '@pinset/interface'
-import { countText } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { cidKey, countText } from '@pinset/model'
 
-import { cidKey } from '../cid-key.ts'
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate } from './allocate.ts'
 import { PeerReports } from './peer-reports.ts'
@@ -309,19 +307,15 @@ export class Allocator {
    * @param moveOf - returns null if the pin stays.
    */
   async #movePins(peerId: PeerId | null, moveOf: (pin: Pin) => Move | null, signal: AbortSignal): Promise<MoveResult> {
-    const { clock, logger } = this.#components
+    const { clock, consensus, logger } = this.#components
     this.#recent = NO_CANDIDATES // An older list may still contain the lost peer.
     let problem = ''
     let failures = 0
     let moved = 0
-    let after: CID | undefined
-    for (;;) {
-      const page = await this.#pinsOf(peerId, after, signal)
-      const last = page.at(-1)
-      if (last === undefined) break
-      after = last.pin.cid
+    const select = peerId === null ? undefined : ({ by: 'allocation', peerId } as const)
+    for await (const { records } of pinsetPages(consensus, { select, pagePins: PAGE_PINS, signal })) {
       const sinceMs = clock.nowMs()
-      const moves = page.flatMap((record) => {
+      const moves = records.flatMap((record) => {
         const move = moveOf(record.pin)
         return move === null ? [] : this.#move(record, move, signal)
       })
@@ -341,19 +335,6 @@ export class Allocator {
     if (problem !== '')
       logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
     return { failures, problem }
-  }
-
-  async #pinsOf(peerId: PeerId | null, after: CID | undefined, signal: AbortSignal): Promise<readonly PinRecord[]> {
-    await using view = await this.#components.consensus.state({ signal })
-    const records: PinRecord[] = []
-    const range = {
-      ...(peerId === null ? {} : { select: { by: 'allocation', peerId } as const }),
-      ...(after === undefined ? {} : { after }),
-      limit: PAGE_PINS,
-      signal,
-    }
-    for await (const record of view.pins(range)) records.push(record)
-    return records
   }
 
   #lacksCopies({ allocations, replicationFactorMin }: Pin, stuck: readonly PeerId[] = []): boolean {

@@ -11,10 +11,9 @@ import {
   type RemovalProgress,
   type Rpc,
 } from '@pinset/interface'
-import { hasCopy, nameOf } from '@pinset/model'
+import { cidKey, hasCopy, nameOf } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { cidKey } from '../cid-key.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'

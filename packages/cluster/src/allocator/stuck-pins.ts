@@ -6,10 +6,9 @@
  */
 import type { Clock } from '@pinset/consensus'
 import { type Consensus, DOES_NOT_FIT, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
-import { hasCopy } from '@pinset/model'
+import { cidKey, hasCopy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { MAX_CIDS_PER_REQUEST, MAX_UNFINISHED, STATUS, UNFINISHED } from '../rpc/methods.ts'
 

@@ -12,9 +12,8 @@ import {
   type PeerId,
   type Rpc,
 } from '@pinset/interface'
-import { listRequests, visibilityOf } from '@pinset/model'
+import { cidKey, listRequests, visibilityOf } from '@pinset/model'
 
-import { cidKey } from '../cid-key.ts'
 import { COMPLETE, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 

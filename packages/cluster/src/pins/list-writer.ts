@@ -16,9 +16,8 @@ import {
   type RefusedOutcome,
   type StoredRequest,
 } from '@pinset/interface'
-import { requestIdOf } from '@pinset/model'
+import { cidKey, requestIdOf } from '@pinset/model'
 
-import { cidKey } from '../cid-key.ts'
 import type { Adoption } from './adoption.ts'
 import { compareListed } from './compare-listed.ts'
 import { Group, roundsOf } from './pin-groups.ts'

@@ -1,8 +1,7 @@
 /** Divides a list of requests into groups. A group becomes one operation, or several if it changes more than one request of a CID. */
 import { InvalidRequestError, type ListedPin, PIN_MANY_LIMITS, type PinRequest } from '@pinset/interface'
-import { haveSameOptions } from '@pinset/model'
+import { cidKey, haveSameOptions } from '@pinset/model'
 
-import { cidKey } from '../cid-key.ts'
 import { validatePinRequest } from './validate-pin.ts'
 
 const DATE_BYTES = 8

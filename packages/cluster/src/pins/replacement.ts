@@ -1,4 +1,3 @@
-/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
 import {
   InvalidRequestError,
   type ListedPin,
@@ -6,8 +5,8 @@ import {
   type PinRequest,
   type StoredRequest,
 } from '@pinset/interface'
-
-import { cidKey } from '../cid-key.ts'
+/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
+import { cidKey } from '@pinset/model'
 
 /** Each request of the list needs about 150 bytes of memory. */
 const MAX_LISTED = 5_000_000

@@ -4,6 +4,7 @@
  *
  * In doubt, a CID is private. There is doubt if a silent member may have the only copy of a private pin.
  */
+import { pinsetPages } from '@pinset/consensus'
 import {
   type AbortOptions,
   type Consensus,
@@ -14,15 +15,13 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { absenceText, bothVersionsOf, isAllocatedTo, visibilityOf } from '@pinset/model'
+import { absenceText, bothVersionsOf, cidKey, isAllocatedTo, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
-import { cidKey } from '../cid-key.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
 import { MAX_PROVENANCES, PROVENANCE } from './methods.ts'
-import { pinPages } from './pin-pages.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = 'private' | 'public' | 'foreign'
@@ -202,7 +201,10 @@ export class PrivateContent implements Startable {
     if (this.#scan !== null) return
     const found = new Map<string, Pick<Pin, 'allocations'>>()
     const scan = async (): Promise<void> => {
-      for await (const pins of pinPages(this.#components.consensus, this.#stopped.signal)) addAllocations(found, pins)
+      for await (const { records } of pinsetPages(this.#components.consensus, { signal: this.#stopped.signal })) {
+        const pins = records.map(({ pin }) => pin)
+        addAllocations(found, pins)
+      }
       if (this.#scan?.found !== found) return
       this.#allocations = found
       this.#isScanned = true

@@ -18,12 +18,11 @@ import {
   type Pin,
   type Startable,
 } from '@pinset/interface'
-import { bothVersionsOf, visibilityOf } from '@pinset/model'
+import { bothVersionsOf, cidKey, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
 import { type Background, inBackground } from '../background.ts'
-import { cidKey } from '../cid-key.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 
 export interface PublicContentComponents {

@@ -6,16 +6,15 @@
  *
  * A public pin that the node learns late is only private for longer. So new public pins wait while many more arrive, and do not slow down an import.
  */
+import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin } from '@pinset/interface'
-import { visibilityOf } from '@pinset/model'
+import { cidKey, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { type Background, inBackground } from '../background.ts'
-import { cidKey } from '../cid-key.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { Pause } from '../pause.ts'
-import { pinPages } from './pin-pages.ts'
 import type { PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
@@ -94,7 +93,7 @@ class RootSender {
   /** New public pins. They are newer than the urgent changes of the same CIDs. */
   readonly #published = new Map<string, IpfsRoot>()
   /** The pages of the pinset that the node still needs. */
-  #pages: AsyncIterator<readonly Pin[], void> | 'all' | 'none' = 'none'
+  #pages: AsyncIterator<PinsetPage, void> | 'all' | 'none' = 'none'
   /** The instance of the node that has forgotten the public pins of its past. */
   #instance: string | undefined
   /** Public pins that have arrived since the last batch began. */
@@ -171,12 +170,17 @@ class RootSender {
     this.#nextBatchMs = performance.now() + (arrivals === 0 ? 0 : Math.min(PAUSE_MS.most, PAUSE_MS.least + arrivals))
     if (arrivals > MAX_ARRIVALS) return
     // The listing begins while no urgent change waits. An older change would overwrite a page.
-    if (this.#pages === 'all') this.#pages = pinPages(consensus, signal)
+    if (this.#pages === 'all') this.#pages = pinsetPages(consensus, { signal })
     const pages = this.#pages
     if (this.#published.size > 0) await access.setRoots(takeBatch(this.#published), 'changes', { signal })
     if (pages !== 'none') {
-      const { value: pins } = await pages.next()
-      if (pins !== undefined) await access.setRoots(pins.map(rootOf), 'next', { signal })
+      const { value: page } = await pages.next()
+      if (page !== undefined)
+        await access.setRoots(
+          page.records.map(({ pin }) => rootOf(pin)),
+          'next',
+          { signal },
+        )
       else if (this.#pages === pages) this.#pages = 'none'
     }
   }

@@ -1,9 +1,9 @@
 /** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
+import { pinsetPages } from '@pinset/consensus'
 import type { Consensus, PeerId, Pin, PinRecord, PinStatus, Rpc } from '@pinset/interface'
-import { hasCopy, isAllocatedTo } from '@pinset/model'
+import { cidKey, hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
 import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../status/unfinished-pins.ts'
 import { verifyCopies } from './verify-copies.ts'
@@ -42,25 +42,17 @@ export class RemovalCheck {
    */
   async advance(signal: AbortSignal | undefined): Promise<number> {
     const untilMs = performance.now() + SLICE_MS
-    const unfinished = (first: CID | undefined): UnfinishedPins =>
-      new UnfinishedPins((after) =>
-        this.#components.rpc
-          .call(this.#peerId, UNFINISHED, { statuses: ARRIVING, after: after ?? first ?? null }, { signal })
-          .catch(() => []),
-      )
-    let isResumed = this.#after !== undefined
-    for (let lacking = unfinished(this.#after); ;) {
-      const page = await this.#page(signal)
-      const last = page.at(-1)?.pin.cid
-      if (last === undefined) {
-        this.#coveredRevision = this.#roundRevision
-        this.#after = undefined
-        if (!isResumed) return 0
-        isResumed = false
-        lacking = unfinished(undefined)
-        continue
-      }
-      const pins = page.flatMap(({ pin, modifiedIndex }) =>
+    const first = this.#after
+    const lacking = new UnfinishedPins((after) =>
+      this.#components.rpc
+        .call(this.#peerId, UNFINISHED, { statuses: ARRIVING, after: after ?? first ?? null }, { signal })
+        .catch(() => []),
+    )
+    const range = { after: first, pagePins: MAX_CIDS_PER_REQUEST, signal }
+    for await (const { revision, records } of pinsetPages(this.#components.consensus, range)) {
+      if (this.#after === undefined) this.#roundRevision = revision
+      const last = (records.at(-1) as PinRecord).pin.cid
+      const pins = records.flatMap(({ pin, modifiedIndex }) =>
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
       const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
@@ -76,16 +68,9 @@ export class RemovalCheck {
       this.#after = last
       if (performance.now() > untilMs) return Math.max(1, held.length)
     }
-  }
-
-  async #page(signal: AbortSignal | undefined): Promise<readonly PinRecord[]> {
-    await using view = await this.#components.consensus.state({ signal })
-    const after = this.#after
-    if (after === undefined) this.#roundRevision = view.revision
-    const page: PinRecord[] = []
-    for await (const record of view.pins({ limit: MAX_CIDS_PER_REQUEST, signal, ...(after && { after }) }))
-      page.push(record)
-    return page
+    this.#coveredRevision = this.#roundRevision
+    this.#after = undefined
+    return first === undefined ? 0 : await this.advance(signal)
   }
 
   /**

@@ -7,6 +7,7 @@
  * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
  *   is left out instead, unless the pin is allocated to it.
  */
+import { pinsetPages } from '@pinset/consensus'
 import type {
   Consensus,
   GlobalPinInfo,
@@ -20,10 +21,9 @@ import type {
   StatusFilter,
   PinStatusOptions,
 } from '@pinset/interface'
-import { isAllocatedTo } from '@pinset/model'
+import { cidKey, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import {
   responseToPinInfo,
@@ -37,7 +37,7 @@ import {
 } from '../rpc/methods.ts'
 import { UnfinishedPins } from './unfinished-pins.ts'
 
-/** Limit of CIDs in one page. The first page is smaller, so that the first responses come soon. */
+/** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
 const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
 
 const UNPINNING: readonly PinStatus[] = ['unpin_queued', 'unpinning', 'unpin_error']
@@ -144,12 +144,11 @@ class Listing {
       // A member without an IPFS node, or that still searches for missed changes, cannot tell which pins are complete.
       .filter(([, info]) => info.revision > 0 && info.ipfs !== null && isMostlyComplete(info))
       .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
-    let after: CID | undefined
-    for (let limit = MAX_CIDS_PER_REQUEST; ; limit = MAX_PAGE) {
-      const subjects = await this.#page(after, limit)
-      after = subjects.at(-1)?.cid
-      if (after === undefined) return
-      const last = after
+    const { minRevision, consistency, signal } = this.#filter
+    const range = { minRevision, consistency, signal, pagePins: MAX_PAGE }
+    for await (const { revision, records } of pinsetPages(this.#consensus, range)) {
+      const subjects = records.map((record) => ({ cid: record.pin.cid, revision, record }))
+      const last = (subjects.at(-1) as Subject).cid
       const members = await Promise.all(
         lists.map(async ({ peerId, info, pins }) => {
           const unfinished = new Set((await pins.upTo(last)).map(cidKey))
@@ -157,16 +156,7 @@ class Listing {
         }),
       )
       yield { subjects, members: new Map(members) }
-      if (subjects.length < limit) return
     }
-  }
-
-  async #page(after: CID | undefined, limit: number): Promise<Subject[]> {
-    await using view = await this.#consensus.state(this.#filter)
-    const page: Subject[] = []
-    const range = { limit, signal: this.#filter.signal, ...(after === undefined ? {} : { after }) }
-    for await (const record of view.pins(range)) page.push({ cid: record.pin.cid, revision: view.revision, record })
-    return page
   }
 
   async *#lookUp(cids: readonly CID[], pageSize = MAX_CIDS_PER_REQUEST): AsyncGenerator<Page> {

@@ -12,6 +12,7 @@ import {
   type UnpinOutcome,
 } from '@pinset/interface'
 import {
+  cidKey,
   type FoundRequest,
   listRequests,
   newestRequest,
@@ -22,7 +23,6 @@ import {
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
 import { addVersion, applyRetention, rollback } from './add-version.ts'
 import { findRequest, noRequest, rewriteRequest, setSuccessor, type VersionComponents } from './request-store.ts'
 import { cancelRemovals, prune } from './retention.ts'

@@ -1,4 +1,3 @@
-/** Requests to the leader and its responses. */
 import {
   InvalidRequestError,
   NoLeaderError,
@@ -10,12 +9,14 @@ import {
   RefusedError,
   type PinWriteOptions,
 } from '@pinset/interface'
+/** Requests to the leader and its responses. */
+import { bytesKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
 import type { MembershipChange } from '../membership/membership-change.ts'
 import { cidsOf, type Envelope } from './entry-codec.ts'
-import { bytesKey, parseIdempotencyKey, type RequestId } from './fields.ts'
+import { parseIdempotencyKey, type RequestId } from './fields.ts'
 import { encodePinsetRequest, type PinsetRequest, toLoggedRequest } from './pin-codec.ts'
 
 /** A pin or unpin before the leader has added allocations and time. */

@@ -1,8 +1,9 @@
-/** The rows of the state in memory, while a list of entries is applied. */
 import type { Row, RowKey } from '@pinset/interface'
+/** The rows of the state in memory, while a list of entries is applied. */
+import { bytesKey } from '@pinset/model'
 import { invariant } from '@pinset/raft'
 
-import { bytesEqual, bytesKey } from '../codec/fields.ts'
+import { bytesEqual } from '../codec/fields.ts'
 import { StateDigest } from './digests.ts'
 
 /** A short text that identifies a row. Most rows are pins, and no CID begins with a letter. */

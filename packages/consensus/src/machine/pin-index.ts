@@ -15,10 +15,9 @@ import {
   type StateMeta,
   type StateStore,
 } from '@pinset/interface'
-import { cidFromBytes } from '@pinset/model'
+import { bytesKey, cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { bytesKey } from '../codec/fields.ts'
 import { decodePinRecord } from './rows.ts'
 
 /** Increase this number when the keys change. */

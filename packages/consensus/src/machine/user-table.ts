@@ -1,4 +1,3 @@
-/** The users of the HTTP API: how an operation changes their rows, and their copy in memory. */
 import {
   type Row,
   type RowKey,
@@ -10,8 +9,9 @@ import {
   type UserDirectory,
   type UserOutcome,
 } from '@pinset/interface'
+/** The users of the HTTP API: how an operation changes their rows, and their copy in memory. */
+import { bytesKey } from '@pinset/model'
 
-import { bytesKey } from '../codec/fields.ts'
 import { userRow } from '../codec/user-codec.ts'
 import type { ChangingRows } from './changing-rows.ts'
 import { ownerRowKey, type OwnerTable } from './owner-table.ts'

@@ -1,10 +1,11 @@
+import { type Member, OverloadedError, type PinRecord, RefusedError } from '@pinset/interface'
 /**
  * Takes requests on the leader, completes them, and puts all waiting requests into one log entry.
  *
  * It proposes an entry when no write is under way, or when the entry is full. An entry contains at most one operation for each CID. The index of the
  * entry is the revision of the pin, so a conditional write must find only one state of the pin at each revision.
  */
-import { type Member, OverloadedError, type PinRecord, RefusedError } from '@pinset/interface'
+import { bytesKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import {
@@ -15,7 +16,6 @@ import {
   type Operation,
   rememberOperations,
 } from '../codec/entry-codec.ts'
-import { bytesKey } from '../codec/fields.ts'
 import { IDEMPOTENCY_LIMITS } from '../codec/limits.ts'
 import { errorToResponse, type LeaderResponse, type ProposedOperation } from '../codec/rpc-messages.ts'
 import { readRows } from '../driver/applier.ts'

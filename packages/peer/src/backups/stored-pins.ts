@@ -1,7 +1,8 @@
-/** Reads the pinset of a peer that does not run. */
 import { decodePinRecord, readWholeLog } from '@pinset/consensus'
 import { exportedRequests } from '@pinset/endpoints'
 import type { AbortOptions, ExportedRequest, Row } from '@pinset/interface'
+/** Reads the pinset of a peer that does not run. */
+import { bytesKey } from '@pinset/model'
 import { LevelEnvironment, lockDirectory, openStorage } from '@pinset/storage'
 
 /**
@@ -18,14 +19,14 @@ export async function* storedPins({
     const storage = await openStorage(new LevelEnvironment(directory), { mayReplace: false })
     try {
       const { puts, deletes } = await readWholeLog(storage)
-      const changed = new Set([...puts, ...deletes].filter(isPin).map(({ key }) => textOf(key)))
+      const changed = new Set([...puts, ...deletes].filter(isPin).map(({ key }) => bytesKey(key)))
       const later = puts.filter(isPin).sort((a, b) => Buffer.compare(a.key, b.key))
       await using snapshot = await storage.state.snapshot()
       for await (const rows of snapshot.rows({ table: 'pin', signal })) {
         for (const row of rows) {
           while (later[0] !== undefined && Buffer.compare(later[0].key, row.key) < 0)
             yield* requestsOf(later.shift() as Row)
-          if (!changed.has(textOf(row.key))) yield* requestsOf(row)
+          if (!changed.has(bytesKey(row.key))) yield* requestsOf(row)
         }
       }
       for (const row of later) yield* requestsOf(row)
@@ -38,5 +39,4 @@ export async function* storedPins({
 }
 
 const isPin = ({ table }: Pick<Row, 'table'>): boolean => table === 'pin'
-const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1')
 const requestsOf = ({ value }: Row): readonly ExportedRequest[] => exportedRequests(decodePinRecord(value))
