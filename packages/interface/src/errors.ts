@@ -127,6 +127,12 @@ export class NoSpaceError extends PinsetError {
   readonly code = 'ERR_NO_SPACE'
 }
 
+/** No block of a pin has come for a long time. The message says what was tried, but gives no advice. */
+export class NotArrivedError extends PinsetError {
+  override readonly name = 'NotArrivedError'
+  readonly code = 'ERR_NOT_ARRIVED'
+}
+
 /** An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage collection. Nothing was pinned. */
 export class IncompleteDagError extends PinsetError {
   override readonly name = 'IncompleteDagError'
@@ -175,6 +181,7 @@ const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => Pi
     ERR_DATA_LOSS: (message: string) => new DataLossError(message),
     ERR_LOCKED: (message: string) => new LockedError(message),
     ERR_NO_SPACE: (message: string) => new NoSpaceError(message),
+    ERR_NOT_ARRIVED: (message: string) => new NotArrivedError(message),
     ERR_INCOMPLETE_DAG: (message: string) => new IncompleteDagError(message),
     ERR_NOT_IMPLEMENTED: (message: string) => new NotImplementedError(message),
     ERR_IPFS: (message: string) => new IpfsError(message),

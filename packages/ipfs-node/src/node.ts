@@ -24,6 +24,7 @@ import { DagTransfer } from './dag-transfer/dag-transfer.ts'
 import { NodeError } from './errors.ts'
 import { GarbageCollector } from './pins/garbage-collector.ts'
 import { Pins } from './pins/pins.ts'
+import { Origins } from './routing/origins.ts'
 import { parsePeerAddress, Peering } from './routing/peering.ts'
 import { Reprovider } from './routing/reprovider.ts'
 import { Routing } from './routing/routing.ts'
@@ -43,6 +44,7 @@ export interface IpfsNode {
   readonly pins: Pins
   readonly garbage: GarbageCollector
   readonly peering: Peering
+  readonly origins: Origins
   close(): Promise<void>
 }
 
@@ -136,8 +138,9 @@ export async function openNode(
     await dagTransfer.start()
     await Promise.resolve(libp2p.start()).catch(explainListenError)
     for (const { id, address } of bootstrap) peering.add(id, [address])
+    const origins = new Origins({ libp2p, bitswap })
     const pins: Pins = new Pins(
-      { store, bitswap, dagTransfer, gateways },
+      { store, bitswap, dagTransfer, gateways, origins },
       { onPin: (cid) => reprovider?.announce(cid), onUnpin: () => garbage.pinRemoved() },
     )
     const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
@@ -162,6 +165,7 @@ export async function openNode(
       pins,
       garbage,
       peering,
+      origins,
       close,
     }
   } catch (err) {

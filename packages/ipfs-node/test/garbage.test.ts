@@ -1,6 +1,6 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import { cidOf } from '@pinset/dag'
-import { silentLogger } from '@pinset/interface'
+import { NoSpaceError, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
 import { join } from 'node:path'
@@ -156,7 +156,8 @@ async function play(
           await act(kind, cid)
         } catch (err) {
           // The CID was not pinned, or already pinned recursively, or the disk is full, or the call was aborted.
-          if (!(err instanceof NodeError) && (err as Error).name !== 'TimeoutError') throw err
+          if (!(err instanceof NodeError || err instanceof NoSpaceError) && (err as Error).name !== 'TimeoutError')
+            throw err
         }
       }),
     )

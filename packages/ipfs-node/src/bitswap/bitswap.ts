@@ -74,7 +74,7 @@ export class Bitswap {
       maxOutboundStreams: MAX_STREAMS,
     })
     for (const event of CONNECTION_EVENTS) libp2p.addEventListener(event, this.#onConnectionChange)
-    this.#topology = await libp2p.register(PROTOCOL, { onConnect: (id) => this.#connected(id) })
+    this.#topology = await libp2p.register(PROTOCOL, { onConnect: (id) => this.addPeer(id) })
   }
 
   async stop(reason: Error): Promise<void> {
@@ -110,6 +110,11 @@ export class Bitswap {
     return bytes
   }
 
+  /** See `Wants.askHas`. */
+  askHas(source: string, roots: readonly CID[], signal: AbortSignal): Promise<CID[]> {
+    return this.#wants.askHas(source, roots, signal)
+  }
+
   /** Gives a new block to everybody who waits for it, here and on other nodes. */
   offer(cid: CID, bytes: Uint8Array): void {
     this.#wants.stored(cid, bytes)
@@ -139,10 +144,11 @@ export class Bitswap {
 
   /** Does not wait for the protocol `identify`. libp2p tries it only once, and gives a busy node only five seconds. */
   #addIfMember(id: PeerId): void {
-    if (this.#components.access.isMember(id.toString())) this.#connected(id)
+    if (this.#components.access.isMember(id.toString())) this.addPeer(id)
   }
 
-  #connected(id: PeerId): void {
+  /** Starts to exchange blocks with a connected node. */
+  addPeer(id: PeerId): void {
     const name = id.toString()
     if (this.#peers.has(name)) return
     const peer = new RemotePeer(this.#components, id)
@@ -162,7 +168,7 @@ export class Bitswap {
 
   async #receive(stream: Stream, connection: Connection): Promise<void> {
     const name = connection.remotePeer.toString()
-    this.#connected(connection.remotePeer) // the protocol `identify` may take longer than the first request
+    this.addPeer(connection.remotePeer) // the protocol `identify` may take longer than the first request
     try {
       for await (const frame of lengthPrefixed.decode(stream, { maxDataLength: MAX_MESSAGE_BYTES }))
         this.#handle(name, bitswapMessage.decode(frame.subarray()))

@@ -58,6 +58,9 @@ interface Want {
   search: AbortController | undefined
 }
 
+/** Gets every answer of every peer. */
+type Listener = (peer: string, key: string, has: boolean) => void
+
 /** Finds other nodes that have a block, and connects to them. Never called for private content. @returns the result as a sentence for people. */
 export type Search = (cid: CID, signal: AbortSignal) => Promise<string>
 
@@ -87,6 +90,7 @@ export class Wants {
   readonly #wants = new Map<string, Want>()
   /** Requests for which every peer that has the block is busy. */
   readonly #waiting = new Set<Want>()
+  readonly #listeners = new Set<Listener>()
   readonly #search: Search
   readonly #onDead: (peer: string) => void
   readonly #stopped = new AbortController()
@@ -134,8 +138,36 @@ export class Wants {
     }
   }
 
+  /**
+   * Asks one peer in one message which roots of pins it has. An outsider hears only of public pins.
+   *
+   * @returns the roots that the peer has confirmed before the signal was aborted.
+   */
+  async askHas(name: string, roots: readonly CID[], signal: AbortSignal): Promise<CID[]> {
+    const peer = this.#peers.get(name)
+    if (peer === undefined || signal.aborted) return []
+    const allowed = roots.filter((cid) => this.#access.isMember(name) || this.#access.mayAskOutsiders(cid, cid))
+    const asked = new Map(allowed.map((cid) => [blockKey(cid), cid]))
+    const answers = new Map<string, boolean>()
+    const answered = Promise.withResolvers<void>()
+    const listener: Listener = (sender, key, has) => {
+      if (sender === name && asked.has(key) && answers.set(key, has).size === asked.size) answered.resolve()
+    }
+    this.#listeners.add(listener)
+    for (const [key, cid] of asked) {
+      // A question would replace the running request for this block.
+      if (this.#wants.get(key)?.asked?.peer === name) listener(name, key, true)
+      else peer.want(cid, WANT_HAVE)
+    }
+    if (asked.size > 0) await raceSignal(answered.promise, signal).catch(() => {})
+    this.#listeners.delete(listener)
+    for (const [key, cid] of asked) if (answers.get(key) !== true && !this.#wants.has(key)) peer.cancel(cid)
+    return allowed.filter((cid) => answers.get(blockKey(cid)))
+  }
+
   /** @param bytes - already checked against the multihash in `key`. */
   receiveBlock(peer: string, key: string, bytes: Uint8Array): void {
+    for (const listener of this.#listeners) listener(peer, key, true)
     const want = this.#wants.get(key)
     if (want === undefined || !this.#mayAsk(peer, want)) return
     want.session.havers.add(peer)
@@ -145,12 +177,12 @@ export class Wants {
     this.#resolve(key, want, bytes, peer)
   }
 
-  /** The block has come in another way, such as an upload. */
+  /** The block has come in another way, such as an upload. The caller may reuse its buffer. */
   stored(cid: CID, bytes: Uint8Array): void {
     if (this.#wants.size === 0) return
     const key = blockKey(cid)
     const want = this.#wants.get(key)
-    if (want !== undefined) this.#resolve(key, want, bytes)
+    if (want !== undefined) this.#resolve(key, want, Buffer.from(bytes))
   }
 
   #resolve(key: string, want: Want, bytes: Uint8Array, sender?: string): void {
@@ -163,7 +195,9 @@ export class Wants {
   }
 
   receivePresence(peer: string, cid: CID, has: boolean): void {
-    const want = this.#wants.get(blockKey(cid))
+    const key = blockKey(cid)
+    for (const listener of this.#listeners) listener(peer, key, has)
+    const want = this.#wants.get(key)
     // A reaction would tell an outsider that this node wants the block.
     if (want === undefined || !this.#mayAsk(peer, want)) return
     if (has) {

@@ -4,7 +4,7 @@
  * The index may lose its last commits in a crash, and a pack may lose the bytes after `syncedBytes`. `reconcile`
  * repairs both cases. It also handles a deleted pack and a deleted index.
  */
-import { type Block, IDENTITY, isBlockOf, multihashKey, storedLinks } from '@pinset/dag'
+import { type Block, IDENTITY, isBlockOf, MAX_INLINE_BYTES, multihashKey, storedLinks } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { stat } from 'node:fs/promises'
@@ -44,9 +44,9 @@ export class BlockDisk {
     await this.#oneAtATime(() => this.#closePack()).catch(() => {}) // the next start scans this pack
   }
 
-  /** Does not check the hash. */
-  read(location: Location): Promise<Uint8Array> {
-    return this.#files.read(location)
+  /** Does not check the hash. See `PackFiles.read`. */
+  read(location: Location, into?: Uint8Array): Promise<Uint8Array> {
+    return this.#files.read(location, into)
   }
 
   /** Reconciles if packs have come or gone. Otherwise it does not wait for running writes. */
@@ -109,6 +109,15 @@ export class BlockDisk {
       })
       onIndexed(ids)
       if ((this.#files.current?.bytes ?? 0) >= MAX_PACK_BYTES) await this.#closePack()
+    })
+  }
+
+  /** Stores the blocks of those CIDs that contain their blocks. They need only rows in the index. */
+  addInline(cids: readonly CID[]): void {
+    const inline = cids.filter(({ multihash }) => multihash.code === IDENTITY && multihash.size <= MAX_INLINE_BYTES)
+    if (inline.length === 0) return
+    this.#db.transaction(() => {
+      for (const cid of inline) this.index.add(cid, INLINE, linksOf({ cid, bytes: cid.multihash.digest }))
     })
   }
 

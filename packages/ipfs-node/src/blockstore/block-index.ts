@@ -75,9 +75,10 @@ export class BlockIndex {
     return this.#db.get('SELECT * FROM blocks WHERE multihash = ? AND +pack IS NOT NULL', multihash)
   }
 
-  /** As `locate`, and faster. */
+  /** Where the bytes are. Undefined if the block is missing or damaged. */
   location(multihash: Uint8Array): Location | undefined {
-    return this.#db.get('SELECT pack, start, length FROM blocks WHERE multihash = ? AND +pack IS NOT NULL', multihash)
+    const sql = 'SELECT pack, start, length FROM blocks WHERE multihash = ? AND +pack IS NOT NULL AND NOT isDamaged'
+    return this.#db.get(sql, multihash)
   }
 
   /** In bytes. Undefined if the block is missing or damaged. */

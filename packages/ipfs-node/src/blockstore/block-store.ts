@@ -7,7 +7,7 @@
  * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
 import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
+import { type Logger, NoSpaceError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { mkdirSync } from 'node:fs'
@@ -40,7 +40,7 @@ export interface BlockStoreInit {
   readonly maxBytes?: number | undefined
   /** Space on the disk that blocks must not use. @default 64 MiB */
   readonly reservedBytes?: number
-  /** Called for every stored block. */
+  /** Called for every stored block. Its buffer may be reused after the call. */
   readonly onPut?: (block: Block) => void
   /** Called when the store has to be closed and opened again. */
   readonly onBroken?: ((err: unknown) => void) | undefined
@@ -57,8 +57,10 @@ export interface BlockStoreInit {
 export interface Transfer {
   /**
    * Stores a block whose hash was checked. Resolves when there is memory for the next block.
+   * The store uses `bytes` until `flush` has settled. Then the caller may reuse the buffer.
    *
-   * @throws {NodeError} when the block is too large, or an earlier block did not fit.
+   * @throws {NodeError} when the block is too large.
+   * @throws {NoSpaceError} when an earlier block did not fit.
    */
   put(cid: CID, bytes: Uint8Array): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
@@ -68,7 +70,7 @@ export interface Transfer {
 }
 
 interface TransferState {
-  /** Garbage collection keeps these blocks and everything below them: ids of rows, or the multihash of the root. */
+  /** Garbage collection keeps these blocks and everything below them: ids of rows, or the multihashes of the roots. */
   readonly held: Set<number | string>
   readonly hasRoot: boolean
   bytes: number
@@ -137,7 +139,7 @@ export class BlockStore {
     const { multihash } = cid
     if (multihash.code === IDENTITY) return multihash.digest
     const waiting = this.#waiting.get(multihashKey(multihash))
-    if (waiting !== undefined) return waiting
+    if (waiting !== undefined) return Buffer.from(waiting)
     for (let row = this.index.locate(multihash.bytes); row !== undefined;) {
       const bytes = await this.#read(cid, row)
       const isDamaged = bytes === undefined
@@ -148,6 +150,18 @@ export class BlockStore {
       if (!isDamaged || (row?.pack === read.pack && row.start === read.start)) return bytes
     }
     return undefined
+  }
+
+  /**
+   * As `get`, for a reader that checks the hash itself. If the hash is wrong, it calls `get`, which records the damage.
+   *
+   * @param into - a buffer to read into, if the block fits. The result is then a part of it.
+   */
+  async readUnchecked(cid: CID, into?: Uint8Array): Promise<Uint8Array | undefined> {
+    const location = this.index.location(cid.multihash.bytes)
+    if (location === undefined || cid.multihash.code === IDENTITY) return await this.get(cid)
+    const bytes = await this.disk.read(location, into).catch(() => undefined)
+    return bytes?.byteLength === location.length ? bytes : await this.get(cid)
   }
 
   /** In bytes. Undefined if the block is missing or known to be damaged. */
@@ -163,11 +177,11 @@ export class BlockStore {
   /**
    * The caller must end the transfer.
    *
-   * @param root - keep the DAG of this CID. Otherwise, keep each block of `put`.
+   * @param roots - keep the DAGs of these CIDs. Otherwise, keep each block of `put`.
    */
-  begin(root?: CID): Transfer {
-    const held = new Set(root === undefined ? [] : [multihashKey(root.multihash)])
-    const transfer: TransferState = { held, hasRoot: root !== undefined, bytes: 0, written: Promise.resolve() }
+  begin(...roots: readonly CID[]): Transfer {
+    const held = new Set(roots.map(({ multihash }) => multihashKey(multihash)))
+    const transfer: TransferState = { held, hasRoot: roots.length > 0, bytes: 0, written: Promise.resolve() }
     this.#transfers.add(transfer)
     return {
       put: (cid, bytes) => this.#put(transfer, cid, bytes),
@@ -307,13 +321,13 @@ export class BlockStore {
     return true
   }
 
-  async #noSpace(): Promise<NodeError> {
+  async #noSpace(): Promise<NoSpaceError> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
     if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes)
-      return new NodeError(
+      return new NoSpaceError(
         `no space left below the storage limit of ${bytesText(maxBytes)}; remove pins or raise the limit`,
       )
-    return new NodeError('no space left on the disk of the IPFS node; remove pins or free some disk space')
+    return new NoSpaceError('no space left on the disk of the IPFS node; remove pins or free some disk space')
   }
 
   async #diskBytes(): Promise<number> {

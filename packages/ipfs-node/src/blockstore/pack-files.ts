@@ -22,7 +22,9 @@ export interface ScannedBlock extends Block {
   readonly location: Location
 }
 
-interface Read extends Location, PromiseWithResolvers<Uint8Array> {}
+interface Read extends Location, PromiseWithResolvers<Uint8Array> {
+  readonly buffer: Uint8Array
+}
 
 interface OpenPack {
   readonly id: number
@@ -37,8 +39,10 @@ const HEADER = carHeader([CID.parse('bafkqaaa')])
 /** A read from a dying disk may never return. Node's thread pool has more threads than this. */
 const MAX_READS = 40
 const MAX_RANGE_BYTES = 2 << 20
-/** Reading this many unwanted bytes is cheaper than a second read. */
-const MAX_GAP_BYTES = 16 << 10
+/** One system call fills at most 1,024 buffers, and a read needs two. */
+const MAX_RANGE_READS = 512
+/** Receives the bytes between two blocks, which nobody uses. Reading this many is cheaper than a second read. */
+const GAP = Buffer.allocUnsafeSlow(16 << 10)
 /** Limits the work of a scan: it ends when it has hashed this many bytes of damaged blocks. */
 const MAX_WASTED_BYTES = 256 << 20
 
@@ -68,9 +72,14 @@ export class PackFiles {
     return (await stat(this.#path(pack))).size
   }
 
-  /** Reads a block. Reads in the same turn of the event loop are joined. A truncated pack gives fewer bytes. */
-  read({ pack, start, length }: Location): Promise<Uint8Array> {
-    const read = { pack, start, length, ...Promise.withResolvers<Uint8Array>() }
+  /**
+   * Reads a block. Reads in the same turn of the event loop are joined. A truncated pack gives fewer bytes.
+   *
+   * @param into - a buffer to read into, if the block fits.
+   */
+  read({ pack, start, length }: Location, into?: Uint8Array): Promise<Uint8Array> {
+    const buffer = into !== undefined && into.length >= length ? into.subarray(0, length) : Buffer.allocUnsafe(length)
+    const read = { pack, start, length, buffer, ...Promise.withResolvers<Uint8Array>() }
     if (this.#reads.push(read) === 1) process.nextTick(() => this.#startReads())
     return read.promise
   }
@@ -143,10 +152,7 @@ export class PackFiles {
     this.#reads = []
     let range: Read[] = []
     for (const read of reads) {
-      const [first = read] = range
-      const last = range.at(-1) ?? read
-      const isNear = read.pack === last.pack && read.start - endOf(last) <= MAX_GAP_BYTES
-      if (!isNear || (first !== read && endOf(read) - first.start > MAX_RANGE_BYTES)) {
+      if (range.length > 0 && !continuesRange(range, read)) {
         void this.#readRange(range)
         range = []
       }
@@ -156,15 +162,17 @@ export class PackFiles {
   }
 
   async #readRange(reads: readonly Read[]): Promise<void> {
-    const [first, last] = [reads[0] as Read, reads.at(-1) as Read]
+    const first = reads[0] as Read
+    const buffers = reads.flatMap(({ start, buffer }, at) =>
+      at === 0 ? [buffer] : [GAP.subarray(0, start - endOf(reads[at - 1] as Read)), buffer],
+    )
     try {
-      const bytes = await this.#limitReads(async () => {
+      const { bytesRead } = await this.#limitReads(async () => {
         await using file = await open(this.#path(first.pack))
-        const buffer = Buffer.allocUnsafe(endOf(last) - first.start)
-        const { bytesRead } = await file.read(buffer, 0, buffer.byteLength, first.start)
-        return buffer.subarray(0, bytesRead)
+        return await file.readv(buffers, first.start)
       })
-      for (const read of reads) read.resolve(bytes.subarray(read.start - first.start, endOf(read) - first.start))
+      for (const { start, buffer, resolve } of reads)
+        resolve(buffer.subarray(0, Math.max(0, first.start + bytesRead - start)))
     } catch (err) {
       // One bad sector must not hide the other blocks.
       if (reads.length === 1) first.reject(err)
@@ -179,6 +187,13 @@ export class PackFiles {
 
 export function endOf({ start, length }: Location): number {
   return start + length
+}
+
+function continuesRange(range: readonly Read[], read: Read): boolean {
+  const [first, last] = [range[0] as Read, range.at(-1) as Read]
+  const gapBytes = read.start - endOf(last)
+  const isNear = read.pack === last.pack && gapBytes >= 0 && gapBytes <= GAP.length
+  return isNear && range.length < MAX_RANGE_READS && endOf(read) - first.start <= MAX_RANGE_BYTES
 }
 
 /** The size of a pack that has only these blocks. */

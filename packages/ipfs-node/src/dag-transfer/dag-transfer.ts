@@ -55,6 +55,8 @@ export interface PullOptions {
   readonly signal: AbortSignal
   /** Called with the size of each new block. */
   readonly onBlock: (bytes: number) => void
+  /** Fetch only the roots themselves. */
+  readonly isDirect?: boolean
 }
 
 type Outcome = 'ended' | 'interrupted'
@@ -111,37 +113,46 @@ export class DagTransfer {
   }
 
   /**
-   * Fetches the missing blocks of a DAG that connected members have. After an abort, the blocks that are on their way are
+   * Fetches the missing blocks of DAGs that connected members have. After an abort, the blocks that are on their way are
    * still stored, so that the next attempt does not fetch them again.
    *
-   * @param sources - nodes that have the root. They are asked first. If there are only non-members, nobody is asked.
-   * @returns `interrupted` if a member was disconnected during its transfer.
+   * @param sources - nodes that have the roots. They are asked first. If there are only non-members, nobody is asked.
+   * @returns `interrupted` if blocks have come, and a member was disconnected during its transfer.
    */
-  async pull(root: CID, sources: ReadonlySet<string>, options: PullOptions): Promise<Outcome> {
-    const { libp2p, store, isMember } = this.#components
+  async pull(roots: readonly CID[], sources: ReadonlySet<string>, options: PullOptions): Promise<Outcome> {
+    const { libp2p, isMember } = this.#components
     if (sources.size > 0 && ![...sources].some(isMember)) return 'ended'
     const members = new Set([...sources, ...libp2p.getPeers().map(String)].filter(isMember))
-    let outcome: Outcome = 'ended'
+    let [hasWorked, isInterrupted] = [false, false]
+    const onBlock = (bytes: number): void => {
+      hasWorked = true
+      options.onBlock(bytes)
+    }
     for (const member of members)
-      for (let attempt = 0; attempt < MAX_ATTEMPTS && !store.isComplete(root); attempt += 1) {
-        if ((await this.#pullFrom(member, root, options)) === 'ended') break
-        if (this.#newestConnection(member) === undefined) outcome = 'interrupted'
+      for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt += 1) {
+        const outcome = await this.#pullFrom(member, roots, { ...options, onBlock })
+        if (outcome === 'complete') return 'ended'
+        if (outcome === 'ended') break
+        isInterrupted ||= this.#newestConnection(member) === undefined
       }
-    return outcome
+    return hasWorked && isInterrupted ? 'interrupted' : 'ended'
   }
 
   /** `interrupted`: the connection has changed. */
-  async #pullFrom(member: string, root: CID, options: PullOptions): Promise<Outcome> {
+  async #pullFrom(member: string, roots: readonly CID[], options: PullOptions): Promise<Outcome | 'complete'> {
     const source = this.#client(member, 0)
     if (source === undefined) return 'ended'
     const ended = new AbortController()
     const signal = AbortSignal.any([options.signal, ended.signal])
     setMaxListeners(0, signal)
     try {
-      for (let limit = MIN_CIDS; ;) {
-        const fetched = await raceSignal(this.#round(root, limit, source, { ...options, signal }), signal)
+      for (let fetched = roots.length; ;) {
+        const limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
+        const absent = this.#absent(roots, limit / 2, options)
+        if (absent.length === 0) return 'complete'
+        const round = this.#round(absent, options.isDirect === true ? 0 : limit, source, { ...options, signal })
+        fetched = await raceSignal(round, signal)
         if (fetched === 0) return 'ended'
-        limit = Math.min(MAX_CIDS, Math.max(MIN_CIDS, fetched * GROWTH))
       }
     } catch (err) {
       options.signal.throwIfAborted()
@@ -154,15 +165,23 @@ export class DagTransfer {
     }
   }
 
-  /** @returns the number of requested blocks, or 0 if no missing block of the DAG has come. */
-  async #round(root: CID, limit: number, source: DagClient, options: PullOptions): Promise<number> {
+  /** Up to `limit` blocks of these DAGs that the store lacks. */
+  #absent(roots: readonly CID[], limit: number, { isDirect }: PullOptions): CID[] {
     const { store } = this.#components
-    const absent = store.index.missing(root, limit / 2).filter((cid) => store.size(cid) === undefined)
-    if (absent.length === 0) return 0
+    const missing: CID[] = []
+    for (const root of roots)
+      if (missing.length < limit)
+        missing.push(...(isDirect === true ? [root] : store.index.missing(root, limit - missing.length)))
+    return missing.filter((cid) => store.size(cid) === undefined)
+  }
+
+  /** @returns the number of requested blocks, or 0 if no absent block has come. */
+  async #round(absent: readonly CID[], limit: number, source: DagClient, options: PullOptions): Promise<number> {
+    const { store } = this.#components
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
     const wanted = this.#notStored(await source.request(request, MANIFEST.decode))
     // If everything is new, a long manifest saves the pause between two rounds.
-    if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(root, MAX_CIDS, source, options)
+    if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
     const fetches: Promise<void>[] = []
     const failure = Promise.withResolvers<void>()
     const start = async (): Promise<void> => {

@@ -42,8 +42,8 @@ export class Gateways {
     this.#components = components
   }
 
-  /** Starts to use a gateway. @throws {Error} if it cannot be reached, has no valid certificate, or has recently sent a wrong block. */
-  async connect(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
+  /** Starts to use a gateway. @returns its URL. @throws {Error} if it cannot be reached, has no valid certificate, or has recently sent a wrong block. */
+  async connect(endpoint: Endpoint, signal: AbortSignal): Promise<string> {
     const { wants, sources } = this.#components
     const url = `https://${endpoint.name}:${endpoint.port}`
     this.#checkBan(url)
@@ -63,13 +63,15 @@ export class Gateways {
     const known = this.#gateways.get(url)
     if (known !== undefined) {
       known.usedAtMs = performance.now()
-      return gateway.close()
+      gateway.close()
+      return url
     }
     this.#gateways.set(url, gateway)
     sources.set(url, gateway)
     wants.connected(url)
     const [[oldest] = ['']] = [...this.#gateways].sort(([, a], [, b]) => a.usedAtMs - b.usedAtMs)
     if (this.#gateways.size > MAX_GATEWAYS) this.#remove(oldest)
+    return url
   }
 
   /**

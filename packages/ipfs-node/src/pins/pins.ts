@@ -5,33 +5,49 @@
  * blocks. Pinning it again fetches the lost blocks.
  */
 import { blockLinks, CidSet, RAW, storedLinks } from '@pinset/dag'
+import { IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
+import { setMaxListeners } from 'node:events'
+import { raceSignal } from 'race-signal'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
-import { NodeError } from '../errors.ts'
+import { NodeError, toError } from '../errors.ts'
 import type { Gateways } from '../gateways/gateways.ts'
+import type { Origins } from '../routing/origins.ts'
 import { type Pin, PinTable } from './pin-table.ts'
 import { walkDag } from './walk-dag.ts'
 
 /** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
 const MAX_NAME_BYTES = 255
+const STALL_MS = 120_000
+const ASK_ORIGINS_MS = 2_000
 const FOUND = new Error('a member has the block')
+const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
-/** The blocks that a pin has fetched or found, and their bytes. */
+/** A pin that may exist already. Then it keeps its name, and stays recursive unless `mayWeaken` is set. */
+export interface PinToAdd extends Pin {
+  readonly mayWeaken?: boolean | undefined
+  /** Addresses of nodes that are likely to have the content. */
+  readonly origins?: readonly string[] | undefined
+}
+
+/** The blocks that a call has fetched or found, and their bytes. */
 export interface PinProgress {
   blocks: number
   bytes: number
   session?: Session
 }
 
-export interface PinOptions extends Omit<Pin, 'cid'> {
+export interface FetchOptions {
   readonly signal: AbortSignal
-  /** Updated while the pin is fetched. */
-  readonly progress?: PinProgress
+  /** The ids of members that have just said that they have the first blocks. They are asked first. */
+  readonly sources?: readonly string[] | undefined
+  /** Updated while blocks are fetched. */
+  readonly progress?: PinProgress | undefined
 }
 
 /** All blocks of a pin. */
@@ -42,18 +58,24 @@ export interface Copy {
   readonly checkedMs: number
 }
 
+export type Added = Copy | NoSpaceError | NotArrivedError | IpfsError
+
 export interface PinsComponents {
   readonly store: BlockStore
-  readonly bitswap: Pick<Bitswap, 'get'>
+  readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas'>>
   readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'sparesUplinkOf'>
   readonly gateways?: Pick<Gateways, 'pull'>
+  readonly origins?: Pick<Origins, 'connect'>
 }
 
-interface Fetch {
+/** What the pins of one call share. */
+interface Call extends FetchOptions {
+  readonly onBlock: (bytes: number) => void
+}
+
+interface Fetch extends Call {
   readonly transfer: Transfer
   readonly session: Session
-  readonly signal: AbortSignal
-  readonly progress: PinProgress
 }
 
 export class Pins {
@@ -77,58 +99,87 @@ export class Pins {
   }
 
   /** Fetches missing and damaged blocks, then pins. An existing pin gets the new name. */
-  async add(cid: CID, options: PinOptions): Promise<void> {
-    const { isRecursive, name, signal, progress = { blocks: 0, bytes: 0 } } = options
-    const pin = { cid, isRecursive, name }
-    const { store } = this.#components
-    checkName(name)
-    const transfer = store.begin(cid)
-    try {
-      progress.session = new Session(cid)
-      // A read or a failed sync may find new damage in the meantime.
-      do {
-        if (this.copy(pin) === undefined)
-          await this.#fetch(pin, { transfer, session: progress.session, signal, progress })
-        await store.sync()
-        signal.throwIfAborted()
-      } while (this.copy(pin) === undefined)
+  async add(cid: CID, options: Omit<Pin, 'cid'> & FetchOptions): Promise<void> {
+    const { isRecursive, name, progress } = options
+    const call = { ...options, onBlock: (bytes: number) => count(progress, bytes) }
+    await this.#add({ cid, isRecursive, name }, new Session(cid), call, () => {
       if (!isRecursive && this.table.get(cid)?.isRecursive === true)
         throw new NodeError(`pin: ${cid.toString()} already pinned recursively`)
-      this.table.put(pin)
-      this.#onPin(cid)
-    } catch (err) {
-      // After a pin that does not fit, the caller measures the free space.
-      if (!signal.aborted) await store.settled()
-      throw err
+      this.table.put({ cid, isRecursive, name })
+    })
+  }
+
+  /**
+   * Fetches missing and damaged blocks, then pins. Give one pin of any size, or many small ones. The small pins that
+   * `sources` have share their requests, their write and their sync. Each other pin looks for its blocks by itself.
+   *
+   * @param options.stallMs - the open pins fail when no block has come for this time. @default two minutes
+   * @returns a result for each pin. @throws only the reason of the signal.
+   */
+  async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Added[]> {
+    const { sources = [], progress, stallMs = STALL_MS } = options
+    const stalled = new AbortController()
+    const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
+    const signal = AbortSignal.any([options.signal, stalled.signal])
+    setMaxListeners(0, signal)
+    const onBlock = (bytes: number): void => {
+      count(progress, bytes)
+      if (!signal.aborted) timer.refresh()
+    }
+    const call = { signal, sources, progress, onBlock }
+    try {
+      // After a failure, each pin tries again and gets its own error.
+      const copies = pins.length > 1 && sources.length > 0 ? await this.#addTogether(pins, call).catch(() => []) : []
+      const results = await Promise.all(pins.map(async (pin, at) => copies[at] ?? (await this.#addAlone(pin, call))))
+      options.signal.throwIfAborted()
+      return results
     } finally {
-      transfer.end()
+      clearTimeout(timer)
     }
   }
 
   /**
-   * Pins the CIDs whose blocks are all stored, in one transaction. Existing pins keep their names, and stay recursive.
+   * Pins the CIDs whose blocks are all stored, in one transaction. An identity CID contains its first block.
    * With `wasComplete`, the first block is enough: this restores the pin of a damaged copy.
    *
    * @returns for each pin its copy, or undefined if blocks are missing.
    */
-  async addPresent(pins: readonly (Pin & { readonly wasComplete?: boolean })[]): Promise<(Copy | undefined)[]> {
+  async addPresent(
+    pins: readonly (PinToAdd & { readonly wasComplete?: boolean | undefined })[],
+    signal?: AbortSignal,
+  ): Promise<(Copy | undefined)[]> {
     const { store } = this.#components
     for (const { name } of pins) checkName(name)
+    store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
     const werePresent = pins.map((pin) => this.copy(pin) !== undefined)
     if (werePresent.includes(true)) await store.sync()
+    signal?.throwIfAborted()
     const copies = pins.map((pin, at) => (werePresent[at] === true ? this.copy(pin) : undefined))
     const present = pins.filter(
       ({ cid, wasComplete }, at) => copies[at] !== undefined || (wasComplete === true && store.size(cid) !== undefined),
     )
-    store.db.transaction(() => {
-      for (const pin of present) {
-        const known = this.table.get(pin.cid)
-        if (known?.isRecursive !== true) this.table.put({ ...pin, name: known?.name ?? pin.name })
-      }
-    })
+    store.db.transaction(() => present.forEach((pin) => this.#record(pin)))
     for (const { cid } of present) this.#onPin(cid)
     return copies
+  }
+
+  /** Whether one of its origins has the first block of each pin. Stores nothing, and takes at most two seconds. */
+  async askOrigins(pins: readonly Pick<PinToAdd, 'cid' | 'origins'>[], signal: AbortSignal): Promise<boolean[]> {
+    const { bitswap, origins } = this.#components
+    const asked = pins.flatMap(({ cid, origins: addresses = [] }) => addresses.map((address) => ({ cid, address })))
+    const until = AbortSignal.any([signal, AbortSignal.timeout(ASK_ORIGINS_MS)])
+    setMaxListeners(0, until)
+    const found = new CidSet()
+    await Promise.allSettled(
+      [...Map.groupBy(asked, ({ address }) => address)].map(async ([address, group]) => {
+        const origin = await raceSignal(origins?.connect(address) ?? Promise.resolve(address), until)
+        const roots = group.map(({ cid }) => cid)
+        for (const cid of (await bitswap.askHas?.(origin, roots, until)) ?? []) found.add(cid)
+      }),
+    )
+    signal.throwIfAborted()
+    return pins.map(({ cid }) => found.has(cid))
   }
 
   /** Pins a new version of a recursive pin, with its name. The old pin stays. */
@@ -163,6 +214,69 @@ export class Pins {
     }
   }
 
+  #record(pin: PinToAdd): void {
+    const known = this.table.get(pin.cid)
+    if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put({ ...pin, name: known?.name ?? pin.name })
+  }
+
+  async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(Copy | undefined)[]> {
+    const { store, dagTransfer } = this.#components
+    const transfer = store.begin(...pins.map(({ cid }) => cid))
+    try {
+      for (const [isRecursive, group] of Map.groupBy(pins, (pin) => pin.isRecursive)) {
+        const roots = group.map(({ cid }) => cid)
+        await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
+      }
+      return await this.addPresent(pins, call.signal)
+    } finally {
+      transfer.end()
+    }
+  }
+
+  async #addAlone(pin: PinToAdd, call: Call): Promise<Added> {
+    const session = new Session(pin.cid)
+    const unreachable: string[] = []
+    for (const address of pin.origins ?? [])
+      this.#components.origins?.connect(address).catch((err: unknown) => unreachable.push(toError(err).message))
+    try {
+      return await this.#add(pin, session, call, () => this.#record(pin))
+    } catch (cause) {
+      const { message } = toError(cause)
+      if (cause instanceof NoSpaceError) return cause
+      if (!(call.signal.reason instanceof NotArrivedError)) return new IpfsError(message, { cause })
+      const nothingCame = `No block of ${pin.cid.toString()} ${call.signal.reason.message}`
+      return new NotArrivedError(`${[nothingCame, session.searched || NOT_FOUND, ...unreachable].join('. ')}.`)
+    }
+  }
+
+  /** @param record - writes the pin. */
+  async #add(pin: Pin, session: Session, call: Call, record: () => void): Promise<Copy> {
+    const { store } = this.#components
+    const { signal, progress } = call
+    checkName(pin.name)
+    const transfer = store.begin(pin.cid)
+    try {
+      if (progress !== undefined) progress.session = session
+      let copy: Copy | undefined
+      // A read or a failed sync may find new damage in the meantime.
+      do {
+        if (this.copy(pin) === undefined) await this.#fetch(pin, { ...call, transfer, session })
+        await store.sync()
+        signal.throwIfAborted()
+        copy = this.copy(pin)
+      } while (copy === undefined)
+      record()
+      this.#onPin(pin.cid)
+      return copy
+    } catch (err) {
+      // After a pin that does not fit, the caller measures the free space.
+      if (!signal.aborted) await store.settled()
+      throw err
+    } finally {
+      transfer.end()
+    }
+  }
+
   async #fetch({ cid: root, isRecursive }: Pin, fetch: Fetch): Promise<void> {
     const { store } = this.#components
     const visit = async (cid: CID): Promise<readonly CID[]> =>
@@ -176,21 +290,23 @@ export class Pins {
       store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
   }
 
-  /** Bitswap finds a node with the root. If only non-members have the root, the members are not asked. Then a gateway with the root sends the rest. */
+  /**
+   * Fetches from the given sources. Without them, Bitswap finds a node with the root. If only non-members have the root,
+   * the members are not asked. Then a gateway with the root sends the rest.
+   */
   async #pull(root: CID, fetch: Fetch): Promise<void> {
     const { store, dagTransfer, gateways } = this.#components
-    const { transfer, session, signal, progress } = fetch
-    const onBlock = (bytes: number): void => count(progress, bytes)
-    for (let next: CID | undefined = root; next !== undefined;) {
+    const { transfer, session, sources = [] } = fetch
+    // A transfer that has worked continues when its source is back.
+    const pull = async (from: ReadonlySet<string>): Promise<CID | undefined> =>
+      (await dagTransfer?.pull([root], from, fetch)) === 'interrupted' ? store.index.missing(root, 1)[0] : undefined
+    let next: CID | undefined = (sources.length > 0 ? await pull(new Set(sources)) : undefined) ?? root
+    while (next !== undefined && !store.isComplete(root)) {
       await this.#findSource(next, fetch)
       await transfer.flush()
-      if (store.isComplete(root)) break
-      const { blocks } = progress
-      const outcome = await dagTransfer?.pull(root, session.havers, { transfer, signal, onBlock })
-      // A transfer that has worked continues when its source is back.
-      next = outcome === 'interrupted' && progress.blocks > blocks ? store.index.missing(root, 1)[0] : undefined
+      next = await pull(session.havers)
     }
-    await gateways?.pull(root, session.havers, { transfer, signal, onBlock })
+    await gateways?.pull(root, session.havers, fetch)
   }
 
   /** Gets a block with Bitswap, unless the DAG transfer can bring it. So a single block also leaves its source once. */
@@ -218,12 +334,13 @@ export class Pins {
     const put: Transfer['put'] = (...block) => (stored ??= fetch.transfer.put(...block))
     const bytes = await this.#components.bitswap.get(cid, { ...fetch, transfer: { ...fetch.transfer, put } })
     await put(cid, bytes)
-    count(fetch.progress, bytes.byteLength)
+    fetch.onBlock(bytes.byteLength)
     return bytes
   }
 }
 
-function count(progress: PinProgress, bytes: number): void {
+function count(progress: PinProgress | undefined, bytes: number): void {
+  if (progress === undefined) return
   progress.blocks += 1
   progress.bytes += bytes
 }

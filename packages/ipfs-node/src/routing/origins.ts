@@ -1,0 +1,58 @@
+/** Connects to the nodes and gateways that a user has named. A dial is shared by all its callers, and goes on when they stop waiting. */
+import type { Libp2p } from '@libp2p/interface'
+import { multiaddrToEndpoint } from '@pinset/libp2p'
+import pLimit from 'p-limit'
+
+import type { Bitswap } from '../bitswap/bitswap.ts'
+import { NodeError, toError } from '../errors.ts'
+import { parsePeerAddress } from './peering.ts'
+
+/** libp2p runs 100 dials at a time. The rest is for members. */
+const MAX_RUNNING_DIALS = 64
+const MAX_DIALS = 1024
+const DIAL_TIMEOUT_MS = 15_000
+
+export interface OriginsComponents {
+  readonly libp2p: Libp2p
+  readonly bitswap: Pick<Bitswap, 'addPeer' | 'gateways'>
+}
+
+export class Origins {
+  readonly #components: OriginsComponents
+  readonly #limit = pLimit(MAX_RUNNING_DIALS)
+  readonly #dials = new Map<string, Promise<string>>()
+
+  constructor(components: OriginsComponents) {
+    this.#components = components
+  }
+
+  /**
+   * @param address - a multiaddr that ends with the id of a node.
+   * @returns the name by which Bitswap knows the node or the gateway.
+   * @throws {NodeError} when the address is wrong or cannot be reached.
+   */
+  async connect(address: string): Promise<string> {
+    let dial = this.#dials.get(address)
+    if (dial === undefined) {
+      if (this.#dials.size >= MAX_DIALS) throw new NodeError(`${MAX_DIALS} origins are being dialled; try again later`)
+      dial = this.#limit(() => this.#dial(address)).finally(() => this.#dials.delete(address))
+      this.#dials.set(address, dial)
+    }
+    return await dial
+  }
+
+  async #dial(text: string): Promise<string> {
+    const { libp2p, bitswap } = this.#components
+    const { id, address } = parsePeerAddress(text)
+    const signal = AbortSignal.timeout(DIAL_TIMEOUT_MS)
+    try {
+      const endpoint = multiaddrToEndpoint(address)
+      if (endpoint?.kind === 'https') return await bitswap.gateways.connect(endpoint, signal)
+      await libp2p.dial(address, { signal })
+      bitswap.addPeer(id)
+      return id.toString()
+    } catch (cause) {
+      throw new NodeError(`connect ${id.toString()} failure: ${toError(cause).message}`, { cause })
+    }
+  }
+}

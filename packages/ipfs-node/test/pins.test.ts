@@ -1,0 +1,105 @@
+import type { Block } from '@pinset/dag'
+import { NoSpaceError, NotArrivedError } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { identity } from 'multiformats/hashes/identity'
+import { describe, expect, it } from 'vitest'
+
+import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
+import { joinNodes, nodeAddress, nodeId, openTestNode, parentBlock, putBlocks, rawBlock, toPin } from './open-nodes.ts'
+
+const inline = ({ cid, bytes }: Block): Block => ({ cid: CID.createV1(cid.code, identity.digest(bytes)), bytes })
+const COPY = { bytes: expect.any(Number) as unknown, checkedMs: expect.any(Number) as unknown }
+const [one, two] = [rawBlock('one'), rawBlock('two')]
+
+describe('Pins.addPresent', () => {
+  it('pins an identity CID without a fetch, if its links are stored and it is not too long', async () => {
+    const node = await openTestNode()
+    await putBlocks(node, [one])
+    const blocks = [two, parentBlock([one, inline(two)]), parentBlock([two]), rawBlock('x'.repeat(129))]
+    const pins = blocks.map(inline).map(toPin)
+    expect(await node.pins.addPresent(pins)).toEqual([COPY, COPY, undefined, undefined])
+    expect(pins.map(({ cid }) => node.pins.table.get(cid) !== undefined)).toEqual([true, true, false, false])
+  })
+
+  it('makes a recursive pin direct only if it may', async () => {
+    const { pins } = await openTestNode()
+    const pin = { ...toPin(inline(one)), name: 'first' }
+    await pins.addPresent([pin, { ...pin, isRecursive: false, name: 'second' }])
+    expect(pins.table.get(pin.cid)).toEqual(pin)
+    await pins.addPresent([{ ...pin, isRecursive: false, name: 'third', mayWeaken: true }])
+    expect(pins.table.get(pin.cid)).toEqual({ ...pin, isRecursive: false })
+  })
+})
+
+describe('Pins.addMany', () => {
+  it('fetches many small pins from a source with one sync, and without Bitswap', async ({ signal }) => {
+    const [node, source] = await Promise.all([openTestNode(), openTestNode()])
+    await joinNodes([node, source])
+    const leaves = Array.from({ length: 200 }, (_, n) => rawBlock(`leaf ${n}`))
+    const [whole, direct] = [parentBlock([one]), parentBlock([two])]
+    await putBlocks(source, [...leaves, one, two, whole, direct])
+    let syncs = 0
+    const sync = node.store.sync.bind(node.store)
+    node.store.sync = () => ((syncs += 1), sync())
+    await source.libp2p.unhandle('/ipfs/bitswap/1.2.0')
+
+    const pins = [...[...leaves, whole].map(toPin), { ...toPin(direct), isRecursive: false }]
+    const progress = { blocks: 0, bytes: 0 }
+    expect(await node.pins.addMany(pins, { signal, sources: [nodeId(source)], progress })).toEqual(pins.map(() => COPY))
+    expect([...node.pins.table.list()]).toHaveLength(pins.length)
+    expect({ syncs, blocks: progress.blocks }).toEqual({ syncs: 1, blocks: pins.length + 1 })
+    expect(node.store.size(two.cid)).toBeUndefined()
+  })
+
+  it('says why a pin has not arrived', async ({ signal }) => {
+    const node = await openTestNode()
+    const [result] = await node.pins.addMany([{ ...toPin(one), origins: ['nonsense'] }], { signal, stallMs: 10 })
+    expect(result).toBeInstanceOf(NotArrivedError)
+    expect(String(result)).toMatch(/No block of bafk\w+ came for 0.01 s\. Maybe no .*"nonsense"/u)
+  })
+
+  it('pins the small pins beside one that does not fit', async ({ signal }) => {
+    const [node, source] = await Promise.all([openTestNode({ maxBytes: 100_000 }), openTestNode()])
+    await joinNodes([node, source])
+    const blocks = [one, rawBlock(bytesOf(200_000, 1)), two]
+    await putBlocks(source, blocks)
+    const results = await node.pins.addMany(blocks.map(toPin), { signal, sources: [nodeId(source)] })
+    expect(results).toEqual([COPY, expect.any(NoSpaceError), COPY])
+  })
+
+  it('fetches from an origin', async ({ signal }) => {
+    const [node, origin] = await Promise.all([openTestNode({ isPrivate: false }), openTestNode({ isPrivate: false })])
+    await putBlocks(origin, [one])
+    expect(await node.pins.addMany([{ ...toPin(one), origins: [nodeAddress(origin)] }], { signal })).toEqual([COPY])
+  })
+})
+
+describe('Pins.askOrigins', () => {
+  it('asks an outsider only about public pins, and stores nothing', async ({ signal }) => {
+    const [node, origin] = await Promise.all([openTestNode(), openTestNode({ isPrivate: false })])
+    const [large, secret] = [rawBlock(bytesOf(5_000, 1)), rawBlock('secret')]
+    await putBlocks(origin, [one, large, secret])
+    const open = [one, large, two].map(({ cid }) => ({ cid, state: 'public' as const, isRecursive: true }))
+    node.access.changeRoots(open, true)
+    const pins = [one, large, two, secret].map(({ cid }) => ({ cid, origins: ['nonsense', nodeAddress(origin)] }))
+    await expect.poll(() => node.pins.askOrigins(pins, signal), { timeout: 20_000 }).toEqual([true, true, false, false])
+    expect(packedBlocks(node.directory)).toEqual([])
+  })
+})
+
+describe('BlockStore.readUnchecked', () => {
+  it('reads into the given buffer, and leaves it to `get` to record damage', async () => {
+    const node = await openTestNode()
+    await putBlocks(node, [one, two])
+    const into = Buffer.alloc(100)
+    const read = await Promise.all(
+      [one, two, two].map(({ cid }, at) => node.store.readUnchecked(cid, into.subarray(3 * at))),
+    )
+    expect([read.join(), into.toString('utf8', 0, 9)]).toEqual(['one,two,two', 'onetwotwo'])
+    rot(must(packedBlocks(node.directory)[0]))
+    expect(await node.store.readUnchecked(one.cid)).toHaveLength(3)
+    expect(await node.store.get(one.cid)).toBeUndefined()
+    expect(await node.store.readUnchecked(one.cid)).toBeUndefined()
+  })
+})
