@@ -8,13 +8,12 @@
  */
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
+import { callProxy, TestCluster, type TestPeer } from '../test/end-to-end/harness.ts'
 
 const PEERS = 5
 const FILE_BYTES = 1024
@@ -149,15 +148,10 @@ async function countCopies(cids: readonly string[]): Promise<string> {
 }
 
 function hasBlock(peer: TestPeer, cid: string): Promise<boolean> {
-  const socketPath = join(peer.directory, 'ipfs', 'api')
-  return new Promise((resolve, reject) => {
-    request({ socketPath, method: 'POST', path: `/api/v0/block/stat?arg=${cid}&offline=true` }, (response) => {
-      response.resume()
-      resolve(response.statusCode === 200)
-    })
-      .on('error', reject)
-      .end()
-  })
+  return callProxy(peer, `block/stat?arg=${cid}&offline=true`).then(
+    () => true,
+    () => false,
+  )
 }
 
 function say(text: string): void {

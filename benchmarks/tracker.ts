@@ -7,15 +7,12 @@
  * Needs Linux.
  */
 import { CID } from 'multiformats/cid'
-import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { type IncomingMessage, request } from 'node:http'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { parseArgs } from 'node:util'
 
 import { carHeader, carSection } from '../packages/dag/src/index.ts'
-import { cidOf, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
+import { cidOf, login, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
 import { cpuSecondsOf } from './support/usage.ts'
 
 const { values } = parseArgs({
@@ -60,14 +57,11 @@ async function store(peer: TestPeer, blocks: number): Promise<string[]> {
   const texts = Array.from({ length: blocks }, (_, number) => `block ${number}`)
   const cids = texts.map((each) => CID.parse(cidOf(each)))
   const sections = texts.flatMap((each) => carSection({ cid: CID.parse(cidOf(each)), bytes: Buffer.from(each) }))
-  const form = new FormData()
-  form.append('file', new Blob([Buffer.concat([carHeader(cids.slice(0, 1)), ...sections])]))
-  const body = new Response(form)
-  const headers = { 'content-type': body.headers.get('content-type') ?? '' }
-  const socketPath = join(peer.directory, 'ipfs', 'api')
-  const call = request({ socketPath, path: '/api/v0/dag/import?pin-roots=false', method: 'POST', headers })
-  const [response] = (await once(call.end(Buffer.from(await body.arrayBuffer())), 'response')) as [IncomingMessage]
-  const result = await text(response)
-  if (response.statusCode !== 200) throw new Error(result)
+  const body = new FormData()
+  body.append('file', new Blob([Buffer.concat([carHeader([]), ...sections])]))
+  const call = `${peer.runFile.ipfsProxy}/api/v0/dag/import?pin-roots=false`
+  const response = await fetch(call, { method: 'POST', body, headers: login(peer) })
+  const result = await response.text()
+  if (!response.ok) throw new Error(result)
   return cids.map(String)
 }

@@ -392,6 +392,18 @@ export async function callIpfsNode(
   return response
 }
 
+export function login({ directory }: TestPeer): Record<string, string> {
+  return { authorization: `Bearer ${readFileSync(join(directory, 'local.token'), 'utf8').trim()}` }
+}
+
+/** A call of the IPFS proxy, from the machine of the peer. @param call - such as `cat?arg=CID`. */
+export async function callProxy(peer: TestPeer, call: string): Promise<string> {
+  const response = await fetch(`${peer.runFile.ipfsProxy}/api/v0/${call}`, { method: 'POST', headers: login(peer) })
+  const body = await response.text()
+  if (!response.ok) throw new Error(`${call}: ${body}`)
+  return body
+}
+
 /** The process of the IPFS node: the only child of the peer's process. NaN if the node is restarting. */
 export function ipfsNodeOf(peer: TestPeer): number {
   return childrenOf(peer.runFile.pid)[0] ?? Number.NaN

@@ -7,8 +7,11 @@ import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import {
-  NODE_COMMANDS,
+  IDENTITY_COMMANDS,
+  KUBO_COMMANDS,
   PIN_COMMANDS,
+  PUT_COMMANDS,
+  READ_COMMANDS,
   REPO_COMMANDS,
   UPLOAD_COMMANDS,
 } from '../../packages/api/src/ipfs-proxy/commands.ts'
@@ -32,8 +35,7 @@ const PROVIDE = 'fast-provide-dag fast-provide-root fast-provide-wait'
 /** The options that the proxy refuses, besides `encoding`. With a Kubo behind it, those with a star work. */
 const REFUSED: Readonly<Record<string, string>> = {
   add: `${PROVIDE} fscache inline mode mtime mtime-nsecs nocopy to-files`,
-  'block/put': 'allow-big-block mhlen*',
-  'dag/export': 'local-only*',
+  'block/put': 'allow-big-block',
   'dag/import': `allow-big-block ${PROVIDE}`,
   'dag/put': 'allow-big-block',
   id: 'peerid-base*',
@@ -278,8 +280,8 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
       expect(await post(urls[node], call), call).toMatchObject({ isOk: true })
   })
 
-  it('with the built-in node, limits how often `refs` repeats the links of a block', async () => {
-    const url = urls['the built-in node']
+  it.each(NODES)('with %s, limits how often `refs` repeats the links of a block', async (node) => {
+    const url = urls[node]
     let link: unknown = { '/': cids['ONE'] }
     for (let level = 0; level < 3; level += 1) {
       const { text: stored } = await post(url, 'dag/put', JSON.stringify(Array.from({ length: 30 }, () => link)))
@@ -291,8 +293,15 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
   })
 
   it('has a sample for each command that does not need an administrator', () => {
-    const own = Object.values({ ...PIN_COMMANDS, ...UPLOAD_COMMANDS, ...REPO_COMMANDS })
-    const routes = [...own, ...NODE_COMMANDS.filter(({ scope }) => scope !== 'admin')]
+    const own = Object.values({
+      ...PIN_COMMANDS,
+      ...UPLOAD_COMMANDS,
+      ...PUT_COMMANDS,
+      ...REPO_COMMANDS,
+      ...IDENTITY_COMMANDS,
+      ...READ_COMMANDS,
+    })
+    const routes = [...own, ...KUBO_COMMANDS.filter(({ scope }) => scope !== 'admin')]
     const commands = routes.map(({ path }) => path.slice('/api/v0/'.length))
     expect(commands.sort()).toEqual([...Object.keys(SAMPLES), 'name/resolve'].sort())
   })
@@ -327,7 +336,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
         }
       }
       const names = (REFUSED[command] ?? '').split(' ').filter((name) => name !== '')
-      const isPassedOn = NODE_COMMANDS.some(({ path }) => path === `/api/v0/${command}`)
+      const isPassedOn = command in IDENTITY_COMMANDS
       expect(refused).toEqual({
         'the built-in node': new Set(['encoding', ...names.map((name) => name.replace('*', ''))]),
         Kubo: new Set([...(isPassedOn ? [] : ['encoding']), ...names.filter((name) => !name.endsWith('*'))]),

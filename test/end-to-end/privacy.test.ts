@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { bytesOf, callIpfsNode, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { bytesOf, callIpfsNode, callProxy, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 /** How long an outsider tries to get a block that it must not get. */
 const TRY = 'timeout=2s'
@@ -65,7 +65,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
 
   /** The root and the blocks that it links to. */
   async function blocksOf(cid: string, peer = a): Promise<[root: string, inner: string, ...string[]]> {
-    const { Links } = JSON.parse(await callIpfsNode(peer, `dag/get?arg=${cid}`)) as {
+    const { Links } = JSON.parse(await callProxy(peer, `dag/get?arg=${cid}`)) as {
       Links: { Hash: { '/': string } }[]
     }
     return [cid, ...Links.map(({ Hash }) => Hash['/'])] as Awaited<ReturnType<typeof blocksOf>>
@@ -228,7 +228,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     await callIpfsNode(removed, `swarm/peering/add?arg=${(await nodeOf(a)).Addresses[0]}`)
     await callIpfsNode(removed, `pin/add?arg=${open}&timeout=60s`)
     await Promise.all(
-      [`pin/add?arg=${root}`, `block/get?arg=${inner}`].map((call) =>
+      [`pin/add?arg=${root}`, `pin/add?recursive=false&arg=${inner}`].map((call) =>
         expect(callIpfsNode(removed, `${call}&${TRY}`)).rejects.toThrow('deadline exceeded'),
       ),
     )

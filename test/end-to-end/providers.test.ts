@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { addressOf, addTo, PROVIDER_KINDS, startProvider } from '../../packages/ipfs-node/test/kubo-providers.ts'
+import { TestNode } from '../../packages/ipfs-node/test/test-nodes.ts'
 import { createCertificate, startRoutingServer } from '../../packages/ipfs-node/test/test-servers.ts'
 import { hasKubo, type TestKubo } from '../kubo/test-kubo.ts'
 import { hasTools } from '../tools.ts'
@@ -34,7 +35,7 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
   async function start(
     root: string,
     address: string,
-  ): Promise<{ child: ChildProcess; call: (path: string) => Promise<Response> }> {
+  ): Promise<{ child: ChildProcess; api: string; call: (path: string) => Promise<Response> }> {
     const args = [
       `--directory=${mkdtempSync(join(folder, 'node-'))}`,
       '--api=127.0.0.1:0',
@@ -51,13 +52,13 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
       await ended
     })
     const { api } = JSON.parse(String(await once(child.stdout, 'data'))) as { readonly api: string }
-    return { child, call: (path) => fetch(`${api}/api/v0/${path}`, { method: 'POST' }) }
+    return { child, api, call: (path) => fetch(`${api}/api/v0/${path}`, { method: 'POST' }) }
   }
 
   it.each(PROVIDER_KINDS)('fetches from a Kubo that offers only %s', async (kind) => {
-    const { child, call } = await start(PACKAGE, await addressOf(kubo, kind, pem))
+    const { child, api, call } = await start(PACKAGE, await addressOf(kubo, kind, pem))
     expect(await (await call(`pin/add?arg=${cid}`)).json()).toEqual({ Pins: [cid] })
-    expect(Buffer.from(await (await call(`cat?arg=${cid}`)).arrayBuffer()).equals(content)).toBe(true)
+    expect((await new TestNode(api, '').cat(cid)).equals(content)).toBe(true)
     const isLinux = process.platform === 'linux'
     const libraries = isLinux ? readFileSync(`/proc/${child.pid}/maps`, 'utf8') : ''
     expect(libraries.includes('libp2p-quic')).toBe(isLinux && kind === 'QUIC')

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { hasTools } from '../tools.ts'
-import { callIpfsNode, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { callIpfsNode, callProxy, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { startNginx } from './nginx.ts'
 import { blocksOf } from './pages.ts'
 import { writeFiles } from './sample-files.ts'
@@ -146,7 +146,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
   it('serves a client that fetches block by block, until the pin is removed', async () => {
     const files = { 'a/b/c.txt': 'three levels', 'long.txt': 'many chunks '.repeat(100) }
     const root = await add('blocks', files, '--public', '--cid-version', '1', '--chunker', 'size-500')
-    const refs = await callNode(`refs?arg=${root}&recursive=true`)
+    const refs = await callProxy(peer, `refs?arg=${root}&recursive=true`)
     const inner = Array.from(refs.matchAll(/"Ref":"(\w+)"/gu), ([, cid = '']) => cid)
     expect(inner).toHaveLength(7)
     // The built-in node learns of the pin a moment later.

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../pack-files.ts'
-import { callIpfsNode, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { callIpfsNode, callProxy, login, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const CHUNK_BYTES = 1 << 18
 
@@ -36,10 +36,6 @@ async function provide(peer: TestPeer, text: string): Promise<void> {
     (await fetch(`${peer.runFile.ipfsProxy}/api/v0/block/put`, { method: 'POST', body, headers: login(peer) })).ok,
   ).toBe(true)
   await peer.must('retry', cidOf(text))
-}
-
-function login({ directory }: TestPeer): Record<string, string> {
-  return { authorization: `Bearer ${readFileSync(join(directory, 'local.token'), 'utf8').trim()}` }
 }
 
 describe('three peers', () => {
@@ -121,7 +117,7 @@ describe('three peers', () => {
     const path = join(cluster.directory, 'file')
     // `add` sends a stored block only if the node has found its damage, and a read finds it.
     for (const { cid: block } of rotten)
-      await callIpfsNode(three, `block/get?arg=${block.toString()}&offline=true`).catch(() => {})
+      await callProxy(three, `block/get?arg=${block.toString()}&offline=true`).catch(() => {})
     const flags = ['--chunker', `size-${CHUNK_BYTES}`, '--replication', '1', '--allocations', 'peer-3']
     await until('the file is added again', () => three.must('add', path, ...flags))
     await until('the first peer lets go', async () => (await one.statuses(cid))[one.runFile.peerId] === 'remote')

@@ -8,8 +8,10 @@ import { type AddEntry, type AddOptions, type FileAttributes, silentLogger } fro
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
-import { entryOfPart, KuboConnector, multipartParts, parsePartHead } from '../src/index.ts'
+import { multipartParts } from '../../api/src/upload/multipart.ts'
+import { entryOfPart, parsePartHead } from '../../api/src/upload/part-head.ts'
+import { KuboNode, type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
+import { KuboConnector } from '../src/index.ts'
 import { GeneratedTree, type TreeEntry } from './generated-trees.ts'
 import { read } from './reading.ts'
 import { collect, must, streamOf } from './samples.ts'
@@ -70,7 +72,7 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       )
     await Promise.all(
       [undefined, 'unixfs-v0-2015', 'unixfs-v1-2025'].map(async (profile) => {
-        kubos.set(profile, new TestNode(await resources.use(await TestKubo.start({ profile })).url(), ''))
+        kubos.set(profile, new KuboNode(await resources.use(await TestKubo.start({ profile })).url()))
       }),
     )
     node = await resources.adopt(new TestNodes(), (each) => each.close()).start()
@@ -109,8 +111,8 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       expect(other).toEqual(added)
 
       await node.lines('repo/gc')
-      const car = await kubo.bytes(`dag/export?arg=${root.toString()}`)
-      expect((await node.bytes(`dag/export?arg=${root.toString()}`)).equals(car), 'the same CAR file').toBe(true)
+      const car = await kubo.exportDag(root)
+      expect((await node.exportDag(root)).equals(car), 'the same CAR file').toBe(true)
       const blocks = await collect(await CarBlockIterator.fromBytes(car))
       const { size } = new Set(blocks.map(({ cid }) => cid.multihash.bytes.join()))
       expect(await node.one('repo/stat'), 'no other blocks').toMatchObject({ NumObjects: size })

@@ -6,10 +6,7 @@ import { isIP, BlockList } from 'node:net'
 
 import { openNode } from './node.ts'
 import type { NodeComponents } from './node.ts'
-import { blockCommands } from './rpc/commands/block-commands.ts'
 import { clusterCommands } from './rpc/commands/cluster-commands.ts'
-import { dagCommands } from './rpc/commands/dag-commands.ts'
-import { fileCommands } from './rpc/commands/file-commands.ts'
 import { importCommands } from './rpc/commands/import-commands.ts'
 import { nodeCommands } from './rpc/commands/node-commands.ts'
 import { pinCommands } from './rpc/commands/pin-commands.ts'
@@ -36,9 +33,6 @@ export async function serve(components: NodeComponents, settings: NodeSettings):
   const commands = new Map(
     Object.entries({
       ...pinCommands(node),
-      ...fileCommands(node),
-      ...blockCommands(node),
-      ...dagCommands(node),
       ...importCommands(node),
       ...nodeCommands(node),
       ...clusterCommands(node),

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { must } from '../../ipfs-connector/test/samples.ts'
-import { TestNode, TestNodes, until } from './test-nodes.ts'
+import { KuboNode, type TestNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
@@ -20,8 +20,8 @@ async function served(node: TestNode, cids: readonly string[]): Promise<readonly
   await setRoots(node, 'public', control)
   const outsider = await nodes.start()
   await outsider.connect(node)
-  await Promise.allSettled(cids.map((cid) => outsider.one(`block/stat?arg=${cid}&timeout=300ms`)))
-  await outsider.one(`block/stat?arg=${control}`)
+  await Promise.allSettled(cids.map((cid) => outsider.block(cid, { waitMs: 300 })))
+  await outsider.block(control)
   return (await outsider.json('pinset/has?blocks=true', cids)) as boolean[]
 }
 
@@ -35,7 +35,7 @@ describe('a private node', () => {
       expect(await served(node, [secret, hidden])).toEqual([false, false])
       const outsider = await nodes.start()
       await outsider.connect(node)
-      expect(String(await outsider.bytes(`cat?arg=${shared}`))).toBe('shared..')
+      expect(String(await outsider.cat(shared))).toBe('shared..')
       await node.running?.close()
       for (const end of ['', '-wal']) await rm(join(node.directory, 'blocks', `index.sqlite${end}`), { force: true })
       node = await nodes.start({ directory: node.directory, isPrivate: true, awaitReconciliation: true })
@@ -49,7 +49,7 @@ describe('a private node', () => {
     expect(await served(node, [hidden])).toEqual([false])
     const outsider = await nodes.start()
     await outsider.connect(node)
-    expect(await outsider.one(`block/stat?arg=${root}`)).toMatchObject({ Key: root })
+    await expect(outsider.block(root)).resolves.toBeDefined()
   })
 
   it('sends no private blocks below a public block to an outsider that takes it for a member', async () => {
@@ -58,7 +58,7 @@ describe('a private node', () => {
     await node.json('pinset/roots?first=true', [{ Cid: root, State: 'public', Recursive: false }])
     await outsider.json('pinset/members', [must(node.running).id])
     await outsider.connect(node)
-    await outsider.one(`block/stat?arg=${root}`)
+    await outsider.block(root)
     await expect(outsider.one(`pin/add?arg=${root}&timeout=1s`)).rejects.toThrow('deadline exceeded')
     expect(await outsider.json('pinset/has?blocks=true', [hidden])).toEqual([false])
   })
@@ -93,12 +93,12 @@ describe('a private node', () => {
     if (order === 'before') await node.json('pinset/members', [ID])
     await node.connect(other)
     await node.json('pinset/members', [ID])
-    expect(String(await node.bytes(`cat?arg=${cid}&timeout=10s`))).toBe('from a busy member')
+    expect(String(await node.cat(cid, { waitMs: 10_000 }))).toBe('from a busy member')
   })
 
   it.skipIf(!hasKubo)('announces only public pins in the DHT, and leaves no repetition to libp2p', async () => {
     await using daemon = await TestKubo.start({ dht: '' })
-    const kubo = new TestNode(await daemon.url(), '')
+    const kubo = new KuboNode(await daemon.url())
     const node = await nodes.start({ isPrivate: true, dht: [await daemon.address()], announcePins: true })
     const { libp2p, id } = must(node.running)
     const isAnnounced = async (cid: string): Promise<boolean> =>
@@ -120,7 +120,7 @@ describe('a private node', () => {
     const [node, other] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
     const cid = await node.add('for members')
     await other.connect(node)
-    const reading = other.bytes(`cat?arg=${cid}`)
+    const reading = other.cat(cid)
     await node.json('pinset/members', [(await other.one<{ ID: string }>('id')).ID])
     expect(String(await reading)).toBe('for members')
     await node.json('pinset/members', [])

@@ -1,10 +1,12 @@
+import { blockLinks } from '@pinset/dag'
+import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { afterEach, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
-import { TestNode, TestNodes, until } from './test-nodes.ts'
+import { KuboNode, TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
@@ -18,7 +20,7 @@ describe('two nodes', () => {
 
     expect(await taker.one(`pin/add?arg=${cid}`)).toEqual({ Pins: [cid] })
     await must(giver.running).close()
-    expect((await taker.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 
   it('finishes a pin when the content is added or its node is connected later', async () => {
@@ -67,8 +69,7 @@ describe('two nodes', () => {
     const content = bytesOf(3_000_000, 5)
     const cid = await one.add(content)
     await two.add(content)
-    const { Objects } = await one.one<{ Objects: { Links: { Hash: string }[] }[] }>(`ls?arg=${cid}`)
-    const leaves = must(Objects[0]).Links.map(({ Hash }) => Hash)
+    const leaves = blockLinks(CID.parse(cid), await one.block(cid)).map(String)
     await one.lines(`pin/rm?arg=${cid}`)
     for (const leaf of leaves.filter((_, index) => index % 2 === 0)) await one.lines(`pin/add?arg=${leaf}`)
     await one.lines(`pin/add?arg=${cid}&recursive=false`)
@@ -77,7 +78,7 @@ describe('two nodes', () => {
     await taker.connect(two)
 
     await taker.one(`pin/add?arg=${cid}`)
-    expect((await taker.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 
   it('keeps the connection between peers, even after one of them restarts', async () => {
@@ -107,12 +108,12 @@ it.skipIf(!hasKubo)(
     await using first = await TestKubo.start({ dht: '' })
     const dht = [await first.address()]
     await using second = await TestKubo.start({ dht: must(dht[0]) })
-    const kubo = new TestNode(await second.url(), '')
+    const kubo = new KuboNode(await second.url())
     const [giver, taker] = [await nodes.start({ dht, announcePins: true }), await nodes.start({ dht })]
     for (const node of [giver, taker]) await until(async () => (await node.one('swarm/peers'))['Peers'] !== null)
 
     const cid = await kubo.add('of a Kubo', 'cid-version=1&fast-provide-wait=true')
-    expect((await taker.bytes(`cat?arg=${cid}`)).toString()).toBe('of a Kubo')
+    expect((await taker.cat(cid)).toString()).toBe('of a Kubo')
     const own = await giver.add('of this node')
     // The announcement may come after the first search.
     await until(async () => (await kubo.request(`cat?arg=${own}&timeout=1s`)).ok)
@@ -121,7 +122,7 @@ it.skipIf(!hasKubo)(
 
 it.skipIf(!hasKubo)('exchanges content with a Kubo in both directions', async () => {
   await using daemon = await TestKubo.start()
-  const kubo = new TestNode(await daemon.url(), '')
+  const kubo = new KuboNode(await daemon.url())
   const node = await nodes.start()
   const [one, two] = [bytesOf(3_000_000, 6), bytesOf(3_000_000, 7)]
   const cids = [await kubo.add(one), await node.add(two)] as const
@@ -129,6 +130,6 @@ it.skipIf(!hasKubo)('exchanges content with a Kubo in both directions', async ()
 
   await node.one(`pin/add?arg=${cids[0]}`)
   await kubo.one(`pin/add?arg=${cids[1]}`)
-  expect((await node.bytes(`cat?arg=${cids[0]}`)).equals(one)).toBe(true)
-  expect((await kubo.bytes(`cat?arg=${cids[1]}`)).equals(two)).toBe(true)
+  expect((await node.cat(cids[0])).equals(one)).toBe(true)
+  expect((await kubo.cat(cids[1])).equals(two)).toBe(true)
 })

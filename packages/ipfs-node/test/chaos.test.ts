@@ -47,7 +47,7 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
     else if (action < 8) await node.one(`pin/rm?arg=${cid}`)
     else if (action < 9) await node.lines('repo/gc')
     else if (action < 10) {
-      if (!(await node.bytes(`cat?arg=${cid}`)).equals(must(contents[index]))) unexpected.push(`${cid} has other bytes`)
+      if (!(await node.cat(cid)).equals(must(contents[index]))) unexpected.push(`${cid} has other bytes`)
     } else if (choose(5) === 0)
       for (const connection of must(node.running).libp2p.getConnections()) connection.abort(new Error('lost'))
   }
@@ -67,5 +67,5 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   for (const node of others) await node.lines('repo/gc')
   await must(must(others[0]).running).close()
   for (const [index, cid] of cids.entries())
-    expect((await must(others[1]).bytes(`cat?arg=${cid}&timeout=5s`)).equals(must(contents[index]))).toBe(true)
+    expect((await must(others[1]).cat(cid, { waitMs: 5000 })).equals(must(contents[index]))).toBe(true)
 }, 90_000)

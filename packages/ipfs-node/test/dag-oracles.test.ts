@@ -15,7 +15,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, collect as toArray, must } from '../../ipfs-connector/test/samples.ts'
-import { TestNode, TestNodes } from './test-nodes.ts'
+import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'
 
 const IDENTITY = 0x00
 const RAW = 0x55
@@ -109,7 +109,7 @@ function hashes(blocks: Iterable<{ readonly cid: CID }>): Set<string> {
 async function importBlocks(node: TestNode, blocks: readonly Block[]): Promise<void> {
   const writer = CarBufferWriter.createWriter(new ArrayBuffer(1 << 16), { roots: [must(blocks[0]).cid] })
   for (const block of blocks.filter(isStored)) writer.write(block)
-  await node.lines('dag/import?pin-roots=false', { files: [{ path: 'car', content: writer.close({ resize: true }) }] })
+  await node.importCar(writer.close({ resize: true }))
 }
 
 /** @returns the multihashes of the deleted blocks. */
@@ -151,7 +151,7 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
         const read = [root, ...[...dag.values()].filter(isStored)].map(({ cid }) => cid.toV1().toString())
         expect(Math.max(...lines.map(({ Progress = 0 }) => Progress))).toBe(new Set(read).size)
         if (!isRecursive) continue
-        const car = await CarBlockIterator.fromBytes(await node.bytes(`dag/export?arg=${root.cid.toString()}`))
+        const car = await CarBlockIterator.fromBytes(await node.exportDag(root.cid))
         const exported = (await toArray(car)).filter(isStored)
         expect(exported.map(({ cid, bytes }) => [cid.toString(), Buffer.from(bytes)])).toEqual(
           [...dag.values()].filter(isStored).map(({ cid, bytes }) => [cid.toString(), Buffer.from(bytes)]),
@@ -165,7 +165,7 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
     'are kept and exported as by Kubo',
     async () => {
       await using daemon = await TestKubo.start()
-      const both = [await nodes.start(), new TestNode(await daemon.url(), '')]
+      const both = [await nodes.start(), new KuboNode(await daemon.url())]
       const property = fc.asyncProperty(pinsets, async (pinset) => {
         const roots = rootsOf(pinset)
         const [ours, kubos] = await Promise.all(
@@ -178,8 +178,7 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
                 await node.one(`pin/add?arg=${root.cid.toString()}&recursive=${isRecursive}`)
               const deleted = await collect(node)
               for (const { root, isRecursive } of roots)
-                if (isRecursive)
-                  archives.push((await node.bytes(`dag/export?arg=${root.cid.toString()}`)).toString('hex'))
+                if (isRecursive) archives.push((await node.exportDag(root.cid)).toString('hex'))
               return { deleted, archives }
             } finally {
               for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid.toString()}`)

@@ -41,8 +41,6 @@ const tree = (changed: number): FormFile[] =>
     path: `top/only/${n % 6}/${n}`,
     content: bytesOf(n === 0 ? 3_000_000 : 5_000, n === 7 ? changed : n),
   }))
-const add = async (node: TestNode, files: readonly FormFile[]): Promise<string> =>
-  (await node.one<{ Hash: string }>('add?cid-version=1', { files })).Hash
 const cidsOf = (node: TestNode): string[] =>
   packedBlocks(node.directory)
     .flatMap(({ cid, isSound }) => (isSound ? cid.toString() : []))
@@ -89,7 +87,7 @@ describe('the source of new content', () => {
     async (fault) => {
       const isApart = (a: number, b: number): boolean => fault === 'cannot be reached' && a + b === 3
       const [source, first, second] = (await members(3, isApart)) as [TestNode, TestNode, TestNode]
-      const cid = await add(source, tree(100))
+      const cid = await source.addFiles(tree(100))
       await first.one(`pin/add?arg=${cid}`)
       const { libp2p } = must(first.running)
       if (fault === 'has deleted them') for (const call of [`pin/rm?arg=${cid}`, 'repo/gc']) await first.lines(call)
@@ -108,19 +106,19 @@ describe('the transfer of a DAG', () => {
     await admit(node, source)
     await admit(source, node)
     const received = receivedBy(node)
-    await node.one(`pin/add?arg=${await add(source, tree(100))}`)
+    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`)
     expect(cidsOf(node)).toEqual(cidsOf(source))
     const first = received(/pinset/u)
     expect(first).toBeGreaterThan(3_295_000)
 
-    await node.one(`pin/add?arg=${await add(source, tree(101))}`)
+    await node.one(`pin/add?arg=${await source.addFiles(tree(101))}`)
     expect(cidsOf(node)).toEqual(cidsOf(source))
     expect(received(/pinset/u) - first).toBeLessThan(10_000)
   })
 
   it('continues on a stream when the source is back after a lost connection', async () => {
     const [node, source] = (await members(2)) as [TestNode, TestNode]
-    const cid = await add(source, tree(100))
+    const cid = await source.addFiles(tree(100))
     const [first, ...others] = must(node.running).libp2p.getConnections()
     const received = receivedBy(node, () => {
       if (received(/pinset/u) > 1_500_000) for (const each of [first, ...others]) each?.abort(new Error('lost'))
@@ -135,7 +133,7 @@ describe('the transfer of a DAG', () => {
     const [node, source] = [await nodes.start(), await nodes.start()]
     await admit(node, source)
     const received = receivedBy(node)
-    await node.one(`pin/add?arg=${await add(source, tree(100))}`)
+    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`)
     expect(cidsOf(node)).toEqual(cidsOf(source))
     expect(received(/pinset/u)).toBe(0)
   })
@@ -145,7 +143,7 @@ describe('the transfer of a DAG', () => {
     let cid = ''
     let all: string[] = []
     for (const [at, source] of sources.entries()) {
-      cid = await add(source, tree(100))
+      cid = await source.addFiles(tree(100))
       all = cidsOf(source)
       rot(must(packedBlocks(source.directory)[at]))
       await admit(node, source)
@@ -163,7 +161,7 @@ describe('the transfer of a DAG', () => {
     const address = must(node.running).libp2p.getMultiaddrs()
     await libp2p.unhandle('/pinset/dag/1.0.0')
     await libp2p.handle('/pinset/dag/1.0.0', async () => void (await libp2p.dial(address, { force: true })))
-    await node.one(`pin/add?arg=${await add(source, tree(100))}`, { signal: AbortSignal.timeout(10_000) })
+    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`, { signal: AbortSignal.timeout(10_000) })
     expect(cidsOf(node)).toEqual(cidsOf(source))
   })
 })

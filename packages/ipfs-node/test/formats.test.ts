@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { carOf } from '../../ipfs-connector/test/samples.ts'
-import { TestNode, TestNodes } from './test-nodes.ts'
+import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterAll(() => nodes.close())
@@ -18,7 +18,7 @@ describe.skipIf(!hasKubo)('content of Kubo', () => {
   let second: TestNode
   beforeAll(async () => {
     ;[daemon, first, second] = await Promise.all([TestKubo.start(), nodes.start(), nodes.start()])
-    kubo = new TestNode(await daemon.url(), '')
+    kubo = new KuboNode(await daemon.url())
     await second.connect(first)
   })
   afterAll(() => daemon[Symbol.asyncDispose]())
@@ -28,14 +28,12 @@ describe.skipIf(!hasKubo)('content of Kubo', () => {
 
   /** One node imports the DAG, another one fetches it, and both keep exactly the blocks of Kubo. */
   const expectHeld = async (cid: CID): Promise<void> => {
-    const exportCall = `dag/export?arg=${cid.toString()}`
-    const content = await kubo.bytes(exportCall)
-    expect(await first.one('dag/import', { files: [{ path: 'a.car', content }] })).toMatchObject({
-      Root: { PinErrorMsg: '' },
-    })
+    const content = await kubo.exportDag(cid)
+    await first.importCar(content)
+    await first.one(`pin/add?arg=${cid.toString()}&timeout=10s`)
     await second.one(`pin/add?arg=${cid.toString()}&timeout=10s`)
     for (const node of [first, second]) await node.lines('repo/gc')
-    for (const node of [first, second]) expect(await node.bytes(`${exportCall}&timeout=5s`)).toEqual(content)
+    for (const node of [first, second]) expect(await node.exportDag(cid, { offline: true })).toEqual(content)
   }
 
   it.each(
@@ -95,13 +93,14 @@ describe('content that no IPFS node holds', () => {
   it('is not called damaged', async () => {
     const node = await nodes.start()
     const bytes = Buffer.from('unknown')
-    const imported = (cid: CID): Promise<unknown> =>
-      node.one('dag/import', { files: [{ path: 'a.car', content: carOf([{ cid }], [{ cid, bytes }]) }] })
+    const imported = (cid: CID): Promise<unknown> => node.importCar(carOf([], [{ cid, bytes }]))
     await expect(imported(CID.createV1(0x55, createDigest(0x1053, new Uint8Array(20))))).rejects.toThrow(
       /hash function 0x1053, which this node cannot compute/,
     )
     const { multihash } = CID.parse(await node.add(bytes))
-    expect(JSON.stringify(await imported(CID.createV1(0xb0, multihash)))).toMatch(
+    const unknown = CID.createV1(0xb0, multihash)
+    await imported(unknown)
+    await expect(node.one(`pin/add?arg=${unknown.toString()}`)).rejects.toThrow(
       /codec 0xb0, which this node cannot read/,
     )
   })

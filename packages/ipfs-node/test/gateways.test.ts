@@ -60,8 +60,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
 
   async function expectPin(node: TestNode): Promise<void> {
     await node.one(`pin/add?arg=${root.cid.toString()}`)
-    for (const { cid, bytes } of DAG)
-      expect((await node.bytes(`block/get?arg=${cid.toString()}&offline=true`)).equals(bytes)).toBe(true)
+    for (const { cid, bytes } of DAG) expect((await node.block(cid, { offline: true })).equals(bytes)).toBe(true)
   }
 
   it('sends a DAG with two requests', async () => {
@@ -83,7 +82,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     const foreign = leafOf(bytesOf(100, 1000))
     const node = await nodeWith(await start(withCar((_, res) => res.end(carOf([root, foreign, ...leaves])))))
     await expectPin(node)
-    await expect(node.bytes(`block/get?arg=${foreign.cid.toString()}&offline=true`)).rejects.toThrow('not found')
+    await expect(node.block(foreign.cid, { offline: true })).rejects.toThrow('not found')
   })
 
   it.each<[string, Respond]>([

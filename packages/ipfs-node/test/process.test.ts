@@ -104,7 +104,7 @@ describe('the IPFS node process', () => {
     await until(async () => !(await isBack()))
     await until(isBack)
     expect(await node.pinned()).toEqual([cid])
-    expect((await node.bytes(`cat?arg=${cid}`)).toString()).toBe('still here')
+    expect((await node.cat(cid)).toString()).toBe('still here')
   })
 
   it('answers other calls while reads of some blocks never return, and can still stop', async () => {
@@ -120,13 +120,11 @@ describe('the IPFS node process', () => {
     }
     const left = new AbortController()
     let hanging = cids.length
-    const reads = cids.map(
-      async (cid) => await node.request(`cat?arg=${cid}`, { signal: left.signal }).finally(() => (hanging -= 1)),
-    )
+    const reads = cids.map(async (cid) => await node.cat(cid, { signal: left.signal }).finally(() => (hanging -= 1)))
 
     const cid = await node.add('something else')
     await node.one(`pin/add?arg=${cid}&name=new`)
-    expect((await node.bytes(`cat?arg=${cid}`)).toString()).toBe('something else')
+    expect((await node.cat(cid)).toString()).toBe('something else')
     expect(hanging).toBe(cids.length)
     left.abort()
     await Promise.allSettled(reads)

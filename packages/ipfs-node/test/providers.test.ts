@@ -34,13 +34,13 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('a Kubo as the provider', () =
     const address = await addressOf(kind === 'TLS' ? withTls : withNoise, kind, pem)
     const node = await nodes.start({ routing: [await startRoutingServer([address])] })
     await node.one(`pin/add?arg=${cid}`)
-    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it.each(PROVIDER_KINDS)('is used if it is an origin with %s', async (kind) => {
     const node = await nodes.start()
     await node.one(`swarm/connect?arg=${await addressOf(withTls, kind, pem)}`)
-    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it('cannot connect to the node with TLS, but with noise', async () => {

@@ -5,7 +5,7 @@ import { createNode } from '@pinset/libp2p'
 import * as lengthPrefixed from 'it-length-prefixed'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 
-import { bytesOf } from '../../ipfs-connector/test/samples.ts'
+import { bytesOf, carOf } from '../../ipfs-connector/test/samples.ts'
 import { stallingProxy } from '../../libp2p/test/tcp-proxy.ts'
 import { bitswapMessage } from '../src/bitswap/messages.ts'
 import { PROTOCOL } from '../src/bitswap/remote-peer.ts'
@@ -28,7 +28,7 @@ describe('a copy whose connection has gone silent', () => {
     const [one, other] = who === 'giver' ? [giver, taker] : [taker, giver]
     await one.one(`swarm/peering/add?arg=${await other.address()}`)
     await pinned
-    expect((await taker.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 })
 
@@ -54,9 +54,10 @@ describe('requests in flight', () => {
       Hash: cidOf(Buffer.from(`${name} ${at}`), 'raw', 'sha2-256', 1),
       Tsize: bytes,
     }))
-    const files = [{ path: 'block', content: dagPb.encode({ Links: links }) }]
-    const { Key } = await node.one<{ Key: string }>('block/put?cid-codec=dag-pb', { files })
-    node.one(`pin/add?arg=${Key}`).catch(() => {})
+    const block = dagPb.encode({ Links: links })
+    const cid = cidOf(block, 'dag-pb', 'sha2-256', 1)
+    await node.importCar(carOf([], [{ cid, bytes: block }]))
+    node.one(`pin/add?arg=${cid.toString()}`).catch(() => {})
   }
 
   it.each([

@@ -45,7 +45,7 @@ describe('content that only an unknown node has', () => {
     })
     const taker = await nodes.start({ routing: [server] })
 
-    expect((await taker.bytes(`cat?arg=${cid}`)).toString()).toBe('found by routing')
+    expect((await taker.cat(cid)).toString()).toBe('found by routing')
     expect(asked).toEqual([expect.stringMatching(/^\/routing\/v1\/providers\/bafy/)])
   })
 
@@ -74,7 +74,7 @@ describe('content that only an unknown node has', () => {
     ])
     const taker = await nodes.start({ routing })
     expect(await taker.one(`pin/add?arg=${cid}`)).toEqual({ Pins: [cid] })
-    expect((await taker.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 })
 

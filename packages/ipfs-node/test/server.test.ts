@@ -11,6 +11,6 @@ it('refuses HTTP/1.0, which has no trailers for late errors', async () => {
   const node = await nodes.start()
   const cid = await node.add('a file')
   const socket = connect(Number(new URL(node.url).port), '127.0.0.1')
-  socket.write(`POST /api/v0/cat?arg=${cid} HTTP/1.0\r\n\r\n`)
+  socket.write(`POST /api/v0/pin/add?progress=true&arg=${cid} HTTP/1.0\r\n\r\n`)
   expect(await text(socket)).toMatch(/^HTTP\/1\.1 505 .*use HTTP\/1\.1/su)
 })

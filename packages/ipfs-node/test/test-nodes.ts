@@ -1,10 +1,13 @@
 /** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
+import { type Block, createBlockReader, exportDag, type GetBlock } from '@pinset/dag'
 import { silentLogger } from '@pinset/interface'
+import { asFile, buildTree, readFile, readNode } from '@pinset/unixfs'
+import { CID } from 'multiformats/cid'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-import { must } from '../../ipfs-connector/test/samples.ts'
+import { carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { serve } from '../src/serve.ts'
 import type { RunningNode } from '../src/serve.ts'
 import type { NodeSettings } from '../src/settings.ts'
@@ -14,7 +17,14 @@ export interface FormFile {
   readonly content?: Uint8Array | string
 }
 
-/** An HTTP client of one node, which works like any client of Kubo. */
+interface ReadOptions {
+  readonly offline?: boolean
+  /** How long the node searches for a missing block. */
+  readonly waitMs?: number
+  readonly signal?: AbortSignal
+}
+
+/** An HTTP client of one built-in node. */
 export class TestNode {
   readonly url: string
   readonly directory: string
@@ -64,10 +74,68 @@ export class TestNode {
     return bytes
   }
 
-  /** Adds one file. @returns its CID. */
+  /** Reads blocks, and fetches those that the node lacks. */
+  reader({ offline = false, waitMs = 600_000, signal }: ReadOptions = {}): GetBlock {
+    const request = async (cids: readonly CID[]): Promise<Uint8Array> => {
+      const arg = Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url')
+      const call = `pinset/blocks?arg=${arg}&offline=${offline}&wait=${waitMs}ms`
+      return await (await this.request(call, signal && { signal })).bytes()
+    }
+    return createBlockReader({
+      async *request(cids) {
+        yield await request(cids)
+      },
+      unreadable: (cid) => new Error(`block ${cid.toString()} was not found`),
+      broken: () => new Error('the response is incomplete'),
+    })
+  }
+
+  async block(cid: CID | string, options?: ReadOptions): Promise<Buffer> {
+    return Buffer.from(await this.reader(options)(CID.parse(cid.toString())))
+  }
+
+  async cat(cid: string, options?: ReadOptions): Promise<Buffer> {
+    const getBlock = this.reader(options)
+    return Buffer.concat(await collect(readFile(getBlock, asFile(await readNode(getBlock, CID.parse(cid))))))
+  }
+
+  async exportDag(root: CID, options?: ReadOptions): Promise<Buffer> {
+    return Buffer.concat(await collect(exportDag(this.reader(options), root)))
+  }
+
+  /** Stores the blocks of a CAR file, without a pin. */
+  async importCar(car: Uint8Array): Promise<void> {
+    const response = await fetch(`${this.url}/api/v0/dag/import`, {
+      method: 'POST',
+      body: car as Uint8Array<ArrayBuffer>,
+    })
+    const text = await response.text()
+    if (!response.ok) throw new Error(text)
+  }
+
+  /** Adds one file. @param query - options of `ipfs add`. @returns its CID. */
   async add(content: Uint8Array | string, query = 'cid-version=1'): Promise<string> {
-    const { Hash } = await this.one<{ Hash: string }>(`add?${query}`, { files: [{ path: 'file', content }] })
-    return Hash
+    return await this.addFiles([{ path: 'file', content }], query)
+  }
+
+  /** Like `add`. @returns the CID of the last root. */
+  async addFiles(files: readonly FormFile[], query = 'cid-version=1'): Promise<string> {
+    const given = new URLSearchParams(query)
+    const options = {
+      cidVersion: given.get('cid-version') === '1' ? 1 : 0,
+      chunker: given.get('chunker') ?? undefined,
+      wrapWithDirectory: given.has('wrap-with-directory'),
+    } as const
+    const entries = files.flatMap(({ path, content }) => (content === undefined ? { path } : file(path, content)))
+    const parents = files.flatMap(({ path }) => Array.from(path.matchAll(/\//gu), ({ index }) => path.slice(0, index)))
+    const tree = [...Array.from(new Set(parents), (path) => ({ path })), ...entries]
+    const blocks: Block[] = []
+    const built = await collect(buildTree(streamOf(tree), options, (block) => void blocks.push(block)))
+    const root = must(built.at(-1)).cid.toString()
+    if (given.has('only-hash')) return root
+    await this.importCar(carOf([], blocks))
+    if (given.get('pin') !== 'false') await this.one(`pin/add?arg=${root}`)
+    return root
   }
 
   async address(): Promise<string> {
@@ -82,6 +150,29 @@ export class TestNode {
   async pinned(): Promise<string[]> {
     const pins = await this.lines<{ Cid: string }>('pin/ls?stream=true&type=recursive')
     return pins.map(({ Cid }) => Cid)
+  }
+}
+
+/** The same calls for a Kubo. */
+export class KuboNode extends TestNode {
+  constructor(url: string) {
+    super(url, '')
+  }
+
+  override async cat(cid: string, { offline = false }: ReadOptions = {}): Promise<Buffer> {
+    return await this.bytes(`cat?arg=${cid}&offline=${offline}`)
+  }
+
+  override async exportDag(root: CID): Promise<Buffer> {
+    return await this.bytes(`dag/export?arg=${root.toString()}`)
+  }
+
+  override async importCar(content: Uint8Array): Promise<void> {
+    await this.lines('dag/import?pin-roots=false', { files: [{ path: 'car', content }] })
+  }
+
+  override async addFiles(files: readonly FormFile[], query = 'cid-version=1'): Promise<string> {
+    return (await this.one<{ Hash: string }>(`add?${query}`, { files })).Hash
   }
 }
 

@@ -7,7 +7,7 @@ import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { packedBlocks, packFiles, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
 import { ReadOnlyStore } from '../src/blockstore/read-only-store.ts'
-import { TestNode, TestNodes } from './test-nodes.ts'
+import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
@@ -52,7 +52,7 @@ describe('verification', () => {
     ])
     expect(await messages(node)).toEqual([])
     await other.running?.close()
-    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it('names the blocks that no other node has, and remembers the damage until it is repaired', async () => {
@@ -135,7 +135,7 @@ describe('the directory of the blocks', () => {
     expect(await node.json('pinset/pin', pins)).toEqual([expect.objectContaining({}), null])
     await node.one(`pinset/reconciled?arg=${String((await node.one('pinset/status'))['Instance'])}`)
     expect(await node.lines('repo/gc')).toEqual([])
-    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it('loses nothing if the index is older than a compaction', async () => {
@@ -152,7 +152,7 @@ describe('the directory of the blocks', () => {
 
     node = await restart(node, () => cpSync(old, index))
     expect(await damagedPins(node)).toEqual([removed])
-    expect((await node.bytes(`cat?arg=${cid}`)).equals(content)).toBe(true)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it('gives every sound block to an offline reader, even without an index and after a damaged length', async () => {
@@ -173,9 +173,8 @@ describe('the directory of the blocks', () => {
     await using kubo = await TestKubo.start()
     const node = await nodes.start()
     const cid = await node.add(content)
-    const other = new TestNode(await kubo.url(), '')
-    const files = packFiles(node.directory).map((path) => ({ path: 'pack', content: readFileSync(path) }))
-    await other.lines('dag/import?pin-roots=false', { files })
-    expect((await other.bytes(`cat?offline=true&arg=${cid}`)).equals(content)).toBe(true)
+    const other = new KuboNode(await kubo.url())
+    for (const path of packFiles(node.directory)) await other.importCar(readFileSync(path))
+    expect((await other.cat(cid, { offline: true })).equals(content)).toBe(true)
   })
 })

@@ -66,7 +66,8 @@ export interface Peer {
   readonly peerId: PeerId
   readonly cluster: Cluster
   readonly counters: Counters
-  readonly ipfs: IpfsRpc
+  /** The RPC API of the peer's Kubo, for the IPFS proxy. Undefined with the built-in node. */
+  readonly ipfs: IpfsRpc | undefined
   /** What everybody may read. */
   readonly publicContent: Pick<PublicContent, 'open'>
   /** Whoever starts the public gateway sets its URL here, for `PeerInfo.gateway`. */
@@ -343,7 +344,7 @@ async function startAboveConsensus(
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
-  return { cluster, ipfs, publicContent, gateway, tracker }
+  return { cluster, ipfs: node === undefined ? ipfs : undefined, publicContent, gateway, tracker }
 }
 
 function scrubSettings({

@@ -31,7 +31,7 @@ export interface ApiUrls {
   readonly gateway?: string
 }
 
-type Components = ApiComponents & { readonly ipfs: IpfsRpc }
+type Components = ApiComponents & { readonly ipfs: IpfsRpc | undefined }
 
 type PrivateApi = Exclude<ApiName, 'gateway'>
 type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly peer: Peer }

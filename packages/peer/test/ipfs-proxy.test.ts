@@ -70,19 +70,22 @@ describe('createIpfsProxy()', () => {
     expect(headers.authorization).toBeUndefined()
   })
 
-  it.each(['refs', 'dag/stat'])('passes on at most 64 calls of %s at the same time', async (command) => {
-    const running: ServerResponse[] = []
-    respond = (_request, res) => void running.push(res)
-    const path = `/api/v0/${command}?arg=${String(await cidOf('photos'))}`
-    const calls = Array.from({ length: 65 }, () => call(path))
-    let refused = 0
-    for (const each of calls) void each.then(() => (refused += 1))
-    await until(() => running.length + refused === calls.length)
-    for (const res of running) res.end()
-    const responses = await Promise.all(calls)
-    await Promise.all(responses.map((res) => text(res)))
-    expect(responses.map(({ statusCode }) => statusCode).filter((status) => status !== 200)).toEqual([503])
-  })
+  it.each(['cat', 'get', 'ls', 'refs', 'dag/stat', 'dag/export'])(
+    'runs at most 64 calls of %s at the same time',
+    async (command) => {
+      const running: ServerResponse[] = []
+      respond = (_request, res) => void running.push(res)
+      const path = `/api/v0/${command}?arg=/ipns/example.org`
+      const calls = Array.from({ length: 65 }, () => call(path))
+      let refused = 0
+      for (const each of calls) void each.then(() => (refused += 1))
+      await until(() => running.length + refused === calls.length)
+      for (const res of running) res.end()
+      const responses = await Promise.all(calls)
+      await Promise.all(responses.map((res) => text(res)))
+      expect(responses.map(({ statusCode }) => statusCode).filter((status) => status !== 200)).toEqual([503])
+    },
+  )
 
   it('pin/add keeps an existing pin for ever, with its other options', async () => {
     const cid = await cidOf('photos')
@@ -100,9 +103,9 @@ describe('createIpfsProxy()', () => {
 
   it('passes on errors of the node with their status', async () => {
     respond = (_request, res) => void res.writeHead(403, { 'content-type': 'text/plain' }).end('403 - Forbidden')
-    const res = await call('/api/v0/cat/bafkqaaa')
+    const res = await call('/api/v0/name/resolve/example.org')
     expect([res.statusCode, await text(res)]).toEqual([403, '403 - Forbidden'])
-    expect(asked).toEqual(['/api/v0/cat?arg=bafkqaaa'])
+    expect(asked).toEqual(['/api/v0/name/resolve?arg=example.org'])
   })
 
   it.each([
@@ -166,7 +169,7 @@ describe('createIpfsProxy()', () => {
       }
       more()
     }
-    const res = await call('/api/v0/cat?arg=bafkqaaa')
+    const res = await call('/api/v0/cat?arg=/ipns/example.org')
     // The client does not read, so the node has to stop when the buffers on the way are full.
     for (let before = -1, turns = 0; turns < 200; before = sentBytes) {
       await nextTurn()
@@ -180,7 +183,12 @@ describe('createIpfsProxy()', () => {
   it('ends the call when the client leaves before the node has answered', async () => {
     const arrived = Promise.withResolvers<IncomingMessage>()
     respond = (request) => arrived.resolve(request)
-    const request = httpRequest({ port, host: '127.0.0.1', path: '/api/v0/cat?arg=bafkqaaa', method: 'POST' }).end()
+    const request = httpRequest({
+      port,
+      host: '127.0.0.1',
+      path: '/api/v0/cat?arg=/ipns/example.org',
+      method: 'POST',
+    }).end()
     request.on('error', () => {})
     const { socket } = await arrived.promise
     request.destroy()
@@ -193,6 +201,6 @@ describe('createIpfsProxy()', () => {
       res.write('half')
       setImmediate(() => res.destroy())
     }
-    await expect(text(await call('/api/v0/cat?arg=bafkqaaa'))).rejects.toThrow(/aborted/)
+    await expect(text(await call('/api/v0/cat?arg=/ipns/example.org'))).rejects.toThrow(/aborted/)
   })
 })

@@ -4,7 +4,7 @@ import { includesScope, requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import { NODE_COMMANDS, PIN_COMMANDS, REPO_COMMANDS, UPLOAD_COMMANDS } from '../../api/src/ipfs-proxy/commands.ts'
+import * as PROXY from '../../api/src/ipfs-proxy/commands.ts'
 import { multipart, type RawRequest } from '../../api/test/api-fixture.ts'
 import { cidText } from '../../api/test/fake-peers.ts'
 import { type ApiName, startOwnersPeer } from './owners-fixture.ts'
@@ -30,7 +30,7 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   ipfsProxy: {
     hides: `
       pinRm pinUpdate pinLs repoStat id version name/resolve
-      block/get block/stat cat dag/export dag/get dag/resolve dag/stat files/stat get ls refs resolve`,
+      blockGet blockStat cat dagExport dagGet dagResolve dagStat filesStat get ls refs resolve`,
     pins: 'pinAdd add blockPut dagPut dagImport',
   },
 }
@@ -38,10 +38,13 @@ const TABLES: Readonly<Record<ApiName, Readonly<Record<string, RouteDefinition>>
   api: REST,
   pinningService: PINNING_SERVICE,
   ipfsProxy: {
-    ...PIN_COMMANDS,
-    ...UPLOAD_COMMANDS,
-    ...REPO_COMMANDS,
-    ...Object.fromEntries(NODE_COMMANDS.map((route) => [route.path.slice('/api/v0/'.length), route])),
+    ...PROXY.PIN_COMMANDS,
+    ...PROXY.UPLOAD_COMMANDS,
+    ...PROXY.PUT_COMMANDS,
+    ...PROXY.REPO_COMMANDS,
+    ...PROXY.IDENTITY_COMMANDS,
+    ...PROXY.READ_COMMANDS,
+    ...Object.fromEntries(PROXY.KUBO_COMMANDS.map((route) => [route.path.slice('/api/v0/'.length), route])),
   },
 }
 const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>

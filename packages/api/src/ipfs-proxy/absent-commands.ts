@@ -11,6 +11,7 @@ const INSTEAD: ReadonlyMap<string, string> = new Map([
   ['files', 'It has no MFS, because those files would exist on only one peer. Use `add`, `ls` and `cat` instead'],
   ['name', `It has no IPNS. ${NAMES}`],
   ['key', `The keys of IPNS belong to one IPFS node. ${NAMES}`],
+  ['swarm', 'To name a node that has some content, use `pinset pin add CID --origin ADDRESS`'],
   ['block/rm', 'Use `pin rm`, and then `repo gc`'],
   ['pin/verify', 'Use `pinset verify --content`'],
   ['repo/verify', 'Use `pinset verify --content`'],
@@ -35,4 +36,11 @@ export function refusedCommand(command: string): Error {
 export function absentCommand(command: string): Error {
   const first = `the built-in IPFS node does not have the command ${JSON.stringify(command.slice(0, 80))}`
   return new NotImplementedError([first, ...reasonsFor(command), USE_KUBO].join('. '))
+}
+
+/** Only a Kubo has these paths. */
+export function absentPaths(namespace: 'IPNS' | 'MFS'): Error {
+  return new NotImplementedError(
+    `the built-in IPFS node has no ${namespace}; give a path that begins with /ipfs/. ${USE_KUBO}`,
+  )
 }

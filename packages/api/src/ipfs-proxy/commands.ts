@@ -1,5 +1,5 @@
 /**
- * The commands of Kubo's RPC API that the IPFS proxy takes. `NODE_COMMANDS` are passed on to the IPFS node of the peer. All commands that are not
+ * The commands of Kubo's RPC API that the IPFS proxy takes. `KUBO_COMMANDS` are passed on, if the peer uses a Kubo. All commands that are not
  * here are refused, because they control the node or its machine. `effectiveOptions` has the options that are refused, or that only clients use.
  */
 import {
@@ -9,6 +9,8 @@ import {
   json,
   KUBO_JSON,
   lines,
+  number,
+  type Options,
   post,
   TEXT,
   UNIXFS_OPTIONS,
@@ -83,23 +85,26 @@ export const UPLOAD_COMMANDS = {
       'only-hash': FLAG,
     },
   }),
-  blockPut: post({
-    ...UPLOAD,
-    path: '/api/v0/block/put',
-    summary: 'Store a block; with `pin=true`, pin it in the cluster',
-    query: { ...GLOBAL_OPTIONS, pin: FLAG },
-  }),
-  dagPut: post({
-    ...UPLOAD,
-    path: '/api/v0/dag/put',
-    summary: 'Store an IPLD node; with `pin=true`, pin it in the cluster',
-    query: { ...GLOBAL_OPTIONS, pin: FLAG },
-  }),
   dagImport: post({
     ...UPLOAD,
     path: '/api/v0/dag/import',
     summary: 'Import CAR files, and pin their roots in the cluster unless `pin-roots=false`',
     query: { ...GLOBAL_OPTIONS, 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG },
+  }),
+}
+
+export const PUT_COMMANDS = {
+  blockPut: post({
+    ...UPLOAD,
+    path: '/api/v0/block/put',
+    summary: 'Store a block; with `pin=true`, pin it in the cluster',
+    query: { ...GLOBAL_OPTIONS, pin: FLAG, 'cid-codec': TEXT, format: TEXT, mhtype: TEXT, mhlen: number(-1, 128) },
+  }),
+  dagPut: post({
+    ...UPLOAD,
+    path: '/api/v0/dag/put',
+    summary: 'Store an IPLD node; with `pin=true`, pin it in the cluster',
+    query: { ...GLOBAL_OPTIONS, pin: FLAG, 'input-codec': TEXT, 'store-codec': TEXT, hash: TEXT },
   }),
 }
 
@@ -122,25 +127,67 @@ export const REPO_COMMANDS = {
   }),
 }
 
-/** Commands that tell nothing about pins or content. The command line of Kubo needs `version` before other commands. */
-const LIST_COMMANDS = ['id', 'name/resolve', 'version']
+/** A Kubo answers these itself. The command line of Kubo needs `version` before other commands. */
+export const IDENTITY_COMMANDS = {
+  id: post({
+    ...PATHS,
+    path: '/api/v0/id',
+    summary: 'The id and the addresses of the IPFS node of this peer',
+    scope: 'list',
+    // A Kubo may search for the node that the argument names.
+    deadline: 'none',
+    query: { ...GLOBAL_OPTIONS, 'peerid-base': TEXT },
+  }),
+  version: post({
+    ...PATHS,
+    path: '/api/v0/version',
+    summary: 'The version of the IPFS node',
+    scope: 'list',
+    query: GLOBAL_OPTIONS,
+  }),
+}
+
+const BYTES = number(0, Number.MAX_SAFE_INTEGER)
+/** A command that may read many blocks counts as a file in the limits. */
+const FILE = { stream: 'file' } as const
+
 /** Commands that read the content at the paths in their arguments. */
-const READ_COMMANDS = [
-  'block/get',
-  'block/stat',
-  'cat',
-  'dag/export',
-  'dag/get',
-  'dag/resolve',
-  'dag/stat',
-  'files/stat',
-  'get',
-  'ls',
-  'refs',
-  'resolve',
-]
-/** The node remembers the blocks that these commands have visited, so they count as files in the limits. */
-const WALK_COMMANDS = new Set(['dag/stat', 'refs'])
+export const READ_COMMANDS = {
+  blockGet: readCommand('block/get', {}),
+  blockStat: readCommand('block/stat', {}),
+  cat: readCommand('cat', { offset: BYTES, length: BYTES }, FILE),
+  dagExport: readCommand('dag/export', { 'local-only': FLAG }, FILE),
+  dagGet: readCommand('dag/get', { 'output-codec': TEXT }),
+  dagResolve: readCommand('dag/resolve', {}),
+  dagStat: readCommand('dag/stat', { progress: FLAG }, FILE),
+  filesStat: readCommand('files/stat', { 'with-local': FLAG }, FILE),
+  get: readCommand('get', { archive: FLAG, compress: FLAG, 'compression-level': number(1, 9) }, FILE),
+  ls: readCommand('ls', { 'resolve-type': FLAG, size: FLAG, stream: FLAG }, FILE),
+  refs: readCommand(
+    'refs',
+    { format: TEXT, edges: FLAG, unique: FLAG, recursive: FLAG, 'max-depth': number(-1, Number.MAX_SAFE_INTEGER) },
+    FILE,
+  ),
+  resolve: readCommand('resolve', {}),
+}
+
+function readCommand<Query extends Options>(
+  name: string,
+  options: Query,
+  limit?: typeof FILE,
+): RouteDefinition<string, typeof GLOBAL_OPTIONS & Query> {
+  const query = { ...GLOBAL_OPTIONS, ...options }
+  return post({
+    ...PATHS,
+    ...limit,
+    path: `${API_PATH}${name}`,
+    summary: 'Read content',
+    scope: 'read',
+    deadline: 'none',
+    query,
+  })
+}
+
 /** Commands that change or inspect this one node. */
 const ADMIN_COMMANDS = [
   'bitswap/*',
@@ -162,19 +209,17 @@ const ADMIN_COMMANDS = [
   'swarm/*',
 ]
 
-export const NODE_COMMANDS: readonly RouteDefinition[] = [
-  ...LIST_COMMANDS.map((name) => nodeCommand(name, 'list')),
-  ...READ_COMMANDS.map((name) => nodeCommand(name, 'read')),
-  ...ADMIN_COMMANDS.map((name) => nodeCommand(name, 'admin')),
+export const KUBO_COMMANDS: readonly RouteDefinition[] = [
+  kuboCommand('name/resolve', 'list'),
+  ...ADMIN_COMMANDS.map((name) => kuboCommand(name, 'admin')),
 ]
 
-function nodeCommand(name: string, scope: Permission): RouteDefinition {
+function kuboCommand(name: string, scope: Permission): RouteDefinition {
   return post({
     path: `${API_PATH}${name}`,
-    summary: 'Passed on to the IPFS node of this peer',
+    summary: 'Passed on to the Kubo of this peer',
     scope,
     deadline: 'none',
-    ...(WALK_COMMANDS.has(name) ? { stream: 'file' } : {}),
     body: 'upload',
     response: bytes('*/*'),
   })

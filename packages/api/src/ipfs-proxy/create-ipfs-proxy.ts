@@ -11,33 +11,50 @@ import type { Failure } from '../failure.ts'
 import type { Api, ApiComponents } from '../server/api.ts'
 import { createServer } from '../server/create-server.ts'
 import { refusedCommand } from './absent-commands.ts'
-import { NODE_COMMANDS, PIN_COMMANDS, REFUSED, REPO_COMMANDS, UPLOAD_COMMANDS } from './commands.ts'
+import {
+  IDENTITY_COMMANDS,
+  KUBO_COMMANDS,
+  PIN_COMMANDS,
+  PUT_COMMANDS,
+  REFUSED,
+  REPO_COMMANDS,
+  UPLOAD_COMMANDS,
+} from './commands.ts'
+import { DAG_HANDLERS } from './dags.ts'
+import { FILE_HANDLERS } from './files.ts'
+import { IDENTITY_HANDLERS } from './identity.ts'
 import { withKuboOptions } from './options.ts'
 import { passOn } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
+import { createPutHandlers } from './puts.ts'
+import { createReadEndpoints } from './reads.ts'
 import { REPO_HANDLERS } from './repo.ts'
-import { uploadHandlers } from './uploads.ts'
+import { UPLOAD_HANDLERS } from './uploads.ts'
 
-export function createIpfsProxy(components: ApiComponents & { readonly ipfs: IpfsRpc }, init?: ApiInit): Api {
-  const { ipfs } = components
-  const inCluster = [
+/** @param components.ipfs - a Kubo, for the commands that Pinset does not implement. Without it, they are refused with a reason. */
+export function createIpfsProxy(
+  components: ApiComponents & { readonly ipfs?: IpfsRpc | undefined },
+  init?: ApiInit,
+): Api {
+  const { cluster, ipfs: kubo } = components
+  const implemented = [
     ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
-    ...endpointsOf(UPLOAD_COMMANDS, uploadHandlers(ipfs)),
+    ...endpointsOf(UPLOAD_COMMANDS, UPLOAD_HANDLERS),
+    ...endpointsOf(PUT_COMMANDS, createPutHandlers(cluster)),
     ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
+    ...createReadEndpoints({ ...FILE_HANDLERS, ...DAG_HANDLERS }, kubo),
+    ...(kubo === undefined ? endpointsOf(IDENTITY_COMMANDS, IDENTITY_HANDLERS) : []),
   ]
-  const puts = new Set<unknown>([UPLOAD_COMMANDS.blockPut, UPLOAD_COMMANDS.dagPut])
+  const passedOn = [...KUBO_COMMANDS, ...(kubo === undefined ? [] : Object.values(IDENTITY_COMMANDS))]
   const endpoints: readonly Endpoint[] = [
-    ...inCluster.map((endpoint) => withKuboOptions(endpoint, puts.has(endpoint.route))),
-    ...NODE_COMMANDS.map((route): Endpoint => ({
-      route,
-      handle: (call, context) => passOn(ipfs, route, call, context),
-    })),
+    ...implemented.map(withKuboOptions),
+    ...passedOn.map((route): Endpoint => ({ route, handle: (call, context) => passOn(kubo, call, context) })),
     { route: REFUSED, handle: ({ params }) => Promise.reject(refusedCommand(String(params['*' as never]))) },
   ]
   const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',
     endpoints,
-    // `withKuboOptions` or the IPFS node checks them.
+    // `withKuboOptions` or Kubo checks them.
     ignoresUnknownOptions: true,
     rewriteUrl: commandUrl(endpoints),
     failure: kuboError,

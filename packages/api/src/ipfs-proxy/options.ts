@@ -1,25 +1,23 @@
 /** Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses it. */
 import { DURATION, FLAG, type QueryOf, type RouteDefinition, TEXT } from '@pinset/endpoints'
-import { bodyArguments, createCidFormat, effectiveOptions, type FormatCid } from '@pinset/ipfs-connector'
 
 import type { Call, Endpoint, EndpointContext } from '../endpoint.ts'
 import { parseQuery } from '../server/query.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
+import { bodyArguments } from './body-arguments.ts'
+import { createCidFormat, type FormatCid } from './cid-base.ts'
+import { effectiveOptions } from './kubo-options.ts'
 
 export const API_PATH = '/api/v0/'
 const MAX_TIMER_MS = 2 ** 31 - 1
 
-/** Options of all commands. `offline` forbids the search for blocks, which only paths and new pins need. */
+/** Options of all commands. `offline` forbids the search for blocks. */
 export const GLOBAL_OPTIONS = { 'cid-base': TEXT, 'upgrade-cidv0-in-output': FLAG, offline: FLAG, timeout: DURATION }
 
 type GlobalQuery = QueryOf<typeof GLOBAL_OPTIONS>
 
-/**
- * Gives the handler of the endpoint its options as Kubo reads them, and a signal that ends at the option `timeout`.
- *
- * @param isPassedOn - the IPFS node gets the call, and checks the options that the route does not declare.
- */
-export function withKuboOptions(endpoint: Endpoint, isPassedOn: boolean): Endpoint {
+/** Gives the handler of the endpoint its options as Kubo reads them, and a signal that ends at the option `timeout`. */
+export function withKuboOptions(endpoint: Endpoint): Endpoint {
   const { route } = endpoint
   return {
     route,
@@ -29,7 +27,7 @@ export function withKuboOptions(endpoint: Endpoint, isPassedOn: boolean): Endpoi
       const search = new URLSearchParams(
         options.map(([name, value]): [string, string] => [name, value || valueOfBare(route, name)]),
       )
-      const query: GlobalQuery = parseQuery(search.toString(), route, isPassedOn)
+      const query: GlobalQuery = parseQuery(search.toString(), route, false)
       cidFormatOf({ query })
       const { timeout } = query
       const limit = timeout === undefined ? [] : [AbortSignal.timeout(Math.min(Math.max(timeout, 0), MAX_TIMER_MS))]

@@ -7,13 +7,13 @@ import {
   type PinRecord,
   RefusedError,
 } from '@pinset/interface'
-import type { FormatCid } from '@pinset/ipfs-connector'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { cidAtPath } from '../rest/pins.ts'
+import type { FormatCid } from './cid-base.ts'
 import type { PIN_COMMANDS } from './commands.ts'
 import { argumentsOf, cidFormatOf, type GLOBAL_OPTIONS } from './options.ts'
 

@@ -1,23 +1,10 @@
-/** The commands `add`, `block/put`, `dag/put` and `dag/import`. What they add is pinned in the cluster. */
-import { carHeader } from '@pinset/dag'
+/** The commands `add` and `dag/import`. What they add is pinned in the cluster. */
+import { carHeader, splitCar } from '@pinset/dag'
 import { unixfsOptionsFromQuery } from '@pinset/endpoints'
-import {
-  type AddEntry,
-  type AddOptions,
-  type Cluster,
-  IncompleteDagError,
-  InvalidRequestError,
-  IpfsError,
-  type IpfsResponse,
-  type IpfsRpc,
-} from '@pinset/interface'
-import { parseAnyCid } from '@pinset/ipfs-connector'
+import { type AddEntry, type AddOptions, type Cluster, InvalidRequestError } from '@pinset/interface'
 import { versionsIn } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
-import { createInterface } from 'node:readline'
-import { Readable } from 'node:stream'
 
-import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
@@ -25,63 +12,53 @@ import { asOneVersion } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
 import type { UPLOAD_COMMANDS } from './commands.ts'
-import { API_PATH, cidFormatOf, searchOf } from './options.ts'
-import { toResponse, askNode } from './pass-on.ts'
+import { cidFormatOf } from './options.ts'
 import { withProgress } from './progress.ts'
 
 type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
 
 /** Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response is their CID. */
 const UNNAMED = /^unnamed file \(\d+\)$/u
-const FETCH_LINKS_TIME = '10m'
-const STREAM = { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat: true } as const
+export const UPLOAD_STREAM = {
+  kind: 'lines',
+  headers: { 'x-chunked-output': '1' },
+  emptyStatus: 200,
+  heartbeat: true,
+} as const
 
-export function uploadHandlers(ipfs: IpfsRpc): Handlers<typeof UPLOAD_COMMANDS> {
-  return {
-    add(call, context) {
-      if (call.query['pin-name'] !== undefined && (call.query.pin === false || call.query['only-hash'] === true))
-        throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
-      if (call.query.pin !== false && call.query['only-hash'] !== true) checkCanPinFiles(context.cluster)
-      const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
-      return { ...STREAM, items: call.query.progress === true ? withProgress(add) : add() }
-    },
+export const UPLOAD_HANDLERS: Handlers<typeof UPLOAD_COMMANDS> = {
+  add(call, context) {
+    if (call.query['pin-name'] !== undefined && (call.query.pin === false || call.query['only-hash'] === true))
+      throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
+    if (call.query.pin !== false && call.query['only-hash'] !== true) checkCanPinFiles(context.cluster)
+    const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
+    return { ...UPLOAD_STREAM, items: call.query.progress === true ? withProgress(add) : add() }
+  },
 
-    blockPut: (call, context) => put(ipfs, call, context, 'mhtype'),
-    dagPut: (call, context) => put(ipfs, call, context, 'hash'),
-
-    dagImport(call, context) {
-      const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats } = call.query
-      if (isLocal && isPinned)
-        throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
-      if (!isPinned) return askNode(ipfs, call, context).then(toResponse)
-      checkCanPinFiles(context.cluster)
-      const roots = async function* (): AsyncGenerator {
-        const pinRoot = createRootPinner(context.cluster, call)
-        let Stats: unknown
-        const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
-          (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
-        for await (const { cid, droppedBlocks, uncheckedBlocks } of addedFrom(
-          call,
-          context,
-          { format: 'car', onImported, signal: call.signal },
-          nameUnnamed,
-        )) {
-          await pinRoot({ cid, owner: call.owner })
-          const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
-          yield { Root, DroppedBlocks: droppedBlocks, UncheckedBlocks: uncheckedBlocks }
-        }
-        if (stats === true) yield { Stats }
+  dagImport(call, context) {
+    const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats } = call.query
+    if (isLocal && isPinned) throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
+    if (isPinned) checkCanPinFiles(context.cluster)
+    const roots = async function* (): AsyncGenerator {
+      const pinRoot = createRootPinner(context.cluster, call)
+      let Stats: unknown
+      const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
+        (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
+      for await (const { cid, droppedBlocks, uncheckedBlocks } of addedFrom(
+        call,
+        context,
+        { format: 'car', onImported, signal: call.signal },
+        isPinned ? nameUnnamed : withoutRoots,
+      )) {
+        if (!isPinned) continue
+        await pinRoot({ cid, owner: call.owner })
+        const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
+        yield { Root, DroppedBlocks: droppedBlocks, UncheckedBlocks: uncheckedBlocks }
       }
-      return { ...STREAM, items: readAhead(roots()) }
-    },
-  }
-}
-
-/** The command of the request with other options. */
-function commandWith(call: Pick<Call, 'raw'>, options: Readonly<Record<string, string>>): string {
-  const search = searchOf(call)
-  for (const [name, value] of Object.entries(options)) search.set(name, value)
-  return `${(call.raw.url ?? '').slice(API_PATH.length).split('?')[0]}?${search.toString()}`
+      if (stats === true) yield { Stats }
+    }
+    return { ...UPLOAD_STREAM, items: readAhead(roots()) }
+  },
 }
 
 type Parts = Parameters<typeof entriesFromParts>[0]
@@ -90,6 +67,17 @@ const nameUnnamed = (parts: Parts): AsyncIterable<AddEntry> =>
   entriesFromParts(parts, (number) => `unnamed file (${number})`)
 /** In a directory, the builder names such a file after its CID. */
 const keepUnnamed = (parts: Parts): AsyncIterable<AddEntry> => entriesFromParts(parts, () => '')
+
+/** A CAR file without roots only stores its blocks, so its DAG may be incomplete. */
+async function* withoutRoots(parts: Parts): AsyncGenerator<AddEntry> {
+  async function* car(): AsyncGenerator<Uint8Array> {
+    yield carHeader([])
+    const toError = (problem: string): Error =>
+      new InvalidRequestError(`the upload is not a CAR file, or is damaged: ${problem}`)
+    for await (const { body } of parts) yield* (await splitCar(body, toError)).sections
+  }
+  yield { path: '', content: car() }
+}
 
 async function* added(call: AddCall, context: EndpointContext, onProgress: AddOptions['onProgress']): AsyncGenerator {
   const { query, signal } = call
@@ -136,61 +124,4 @@ async function nameFromPath(cluster: Cluster, path: string, { owner, signal }: A
   for await (const { request } of versionsIn(view, { owner, name }, { signal }))
     return request.source === '' && request.keep === 0 ? name : ''
   return name
-}
-
-/** The node stores the blocks without a pin. Then the cluster pins them. */
-async function put(
-  ipfs: IpfsRpc,
-  call: Call<string, (typeof UPLOAD_COMMANDS)['blockPut']['query']>,
-  context: EndpointContext,
-  hashOption: 'hash' | 'mhtype',
-): Promise<ApiResponse> {
-  // Without this option, the setting `Import.HashFunction` of a Kubo would change the CID.
-  const hash = searchOf(call).get(hashOption) || 'sha2-256'
-  const response = await askNode(ipfs, call, context, commandWith(call, { pin: 'false', [hashOption]: hash }))
-  if (call.query.pin !== true || response.status !== 200) return toResponse(response)
-  const { signal } = call
-  const pinRoot = createRootPinner(context.cluster, call)
-  // A CAR file without blocks gives its root a temporary pin.
-  const pinStored = async (cid: CID): Promise<void> => {
-    const car = [{ path: '', content: carHeader([cid]) }]
-    for await (const _ of context.cluster.createImportStream(car, { format: 'car', signal }))
-      await pinRoot({ cid, owner: call.owner })
-  }
-  const stored = async function* (): AsyncGenerator {
-    for await (const value of valuesOf(response)) {
-      const cid = parseAnyCid(typeof value.Cid === 'object' ? value.Cid['/'] : (value.Key ?? ''))
-      await pinStored(cid).catch(async (error: unknown) => {
-        if (!(error instanceof IncompleteDagError)) throw error
-        const [isStored] = await context.cluster.content.has([cid], { blocks: true, signal })
-        if (isStored !== true)
-          throw new IpfsError('A garbage collection has deleted the block before it was pinned. Send it again.')
-        await fetchDag(ipfs, cid, signal)
-        await pinStored(cid)
-      })
-      yield value
-    }
-  }
-  return { ...STREAM, items: stored() }
-}
-
-/** Gets the blocks that a new block links to. */
-async function fetchDag(ipfs: IpfsRpc, cid: CID, signal: AbortSignal): Promise<void> {
-  const command = `dag/stat?arg=${cid.toString()}&progress=false&timeout=${FETCH_LINKS_TIME}`
-  const { bytes } = await ipfs.call({ command, headers: {}, body: Readable.from([]), signal })
-  for await (const _ of bytes);
-}
-
-interface Stored {
-  /** From `block/put`. */
-  readonly Key?: string
-  /** From `dag/put`. */
-  readonly Cid?: { readonly '/': string }
-}
-
-async function* valuesOf({ bytes, trailers }: IpfsResponse): AsyncGenerator<Stored> {
-  for await (const line of createInterface({ input: Readable.from(bytes, { objectMode: false }) }))
-    if (line !== '') yield JSON.parse(line) as Stored
-  const error = trailers()['x-stream-error']
-  if (error) throw new IpfsError(`The IPFS node says: ${error}`)
 }

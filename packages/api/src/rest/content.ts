@@ -17,7 +17,6 @@ import {
   type PeerGarbage,
   type PeerVerification,
 } from '@pinset/interface'
-import { boundaryOf, multipartParts, type Part } from '@pinset/ipfs-connector'
 import { buildTree, resolveOptions } from '@pinset/unixfs'
 
 import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
@@ -26,6 +25,7 @@ import { entriesAt } from '../gateway/entries.ts'
 import { file, signedFile } from '../gateway/handlers.ts'
 import { bodyChunks } from '../upload/body-chunks.ts'
 import { entriesFromParts } from '../upload/entries.ts'
+import { boundaryOf, multipartParts, type Part } from '../upload/multipart.ts'
 import { asOneVersion, type Uploaded } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'

@@ -273,7 +273,7 @@ async function withinOrNull<Value>(promise: Promise<Value>, milliseconds: number
 }
 
 /** Replaces characters that a header value must not contain. */
-function singleLine(text: string): string {
+export function singleLine(text: string): string {
   return text
     .replaceAll(/[^\x20-\x7e\xa0-\xff]+/gu, ' ')
     .replaceAll(/ +/gu, ' ')

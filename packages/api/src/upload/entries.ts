@@ -5,7 +5,9 @@
  * - Each directory comes once and before its files, even if the client does not send the directory.
  */
 import { type AddEntry, InvalidRequestError } from '@pinset/interface'
-import { entryOfPart, type Part, parsePartHead } from '@pinset/ipfs-connector'
+
+import type { Part } from './multipart.ts'
+import { entryOfPart, parsePartHead } from './part-head.ts'
 
 const MAX_PATH_BYTES = 4096
 const MAX_DIRECTORIES = 1_000_000

@@ -59,7 +59,7 @@ export async function createQuotaMeter(cluster: Cluster, owner: string, options:
   }
 }
 
-/** Counts the body of a request that goes to the IPFS node as it is. */
+/** Counts the body of a request whose blocks are stored one by one. */
 export async function* withinQuota(
   cluster: Cluster,
   owner: string,

@@ -1,5 +1,4 @@
 /** The type of a command of the RPC API, and the parser for its options. */
-import { createCidFormat, effectiveOptions, type FormatCid } from '@pinset/ipfs-connector'
 import { parseDuration } from '@pinset/model'
 import type { Readable } from 'node:stream'
 
@@ -32,11 +31,8 @@ export type RpcResponse =
 export interface Call {
   readonly args: readonly string[]
   readonly options: Options
-  /** Writes a CID as the option `cid-base` says. */
-  readonly formatCid: FormatCid
   /** The body of the request, for commands that need one. */
   readonly body: Readable
-  readonly contentType: string
   /** Always aborted at the end of the call. Earlier when the client disconnects, the option `timeout` is over, or the node stops. */
   readonly signal: AbortSignal
 }
@@ -45,12 +41,10 @@ export interface Command extends CommandSpec {
   readonly run: (call: Call) => Promise<RpcResponse> | RpcResponse
 }
 
-/** Options that every command accepts, besides those that `effectiveOptions` removes. */
+/** Options that every command accepts. */
 const GLOBAL: Readonly<Record<string, OptionType>> = {
-  'cid-base': 'string',
   offline: 'bool',
   timeout: 'string',
-  'upgrade-cidv0-in-output': 'bool',
 }
 
 /** Reads the content for a call. With the option `offline`, it searches for no block. */
@@ -90,15 +84,9 @@ export class Options {
 }
 
 /**
- * @param command - such as `pin/add`.
  * @throws {BadCallError} when an argument is missing, or an option is unknown or has a wrong value.
- * @throws {InvalidRequestError} for an option of Kubo that Pinset does not support.
  */
-export function parseQuery(
-  command: string,
-  spec: CommandSpec,
-  query: URLSearchParams,
-): Pick<Call, 'args' | 'options' | 'formatCid'> {
+export function parseQuery(spec: CommandSpec, query: URLSearchParams): Pick<Call, 'args' | 'options'> {
   const args = query.getAll('arg')
   const { argument } = spec
   if (argument !== undefined && argument.count !== 'any' && args.length === 0)
@@ -106,7 +94,8 @@ export function parseQuery(
   const most = argument === undefined ? 0 : argument.count === 'one' ? 1 : Number.POSITIVE_INFINITY
   if (args.length > most) throw new BadCallError(`too many arguments: ${args.length}, at most ${most}`)
   const values = new Map<string, boolean | number | string>()
-  for (const [name, text] of effectiveOptions(command, query)) {
+  for (const [name, text] of query) {
+    if (name === 'arg') continue
     const fixed = spec.fixed?.[name]
     if (fixed === text) continue
     if (fixed !== undefined)
@@ -115,9 +104,7 @@ export function parseQuery(
     if (type === undefined) throw new BadCallError(`unrecognized option "${name}"`)
     values.set(name, parseValue(name, text, type))
   }
-  const options = new Options(values)
-  const upgrade = values.get('upgrade-cidv0-in-output') as boolean | undefined
-  return { args, options, formatCid: createCidFormat(options.string('cid-base', ''), upgrade) }
+  return { args, options: new Options(values) }
 }
 
 function parseValue(name: string, text: string, type: OptionType): boolean | number | string {

@@ -3,7 +3,7 @@
  *
  * An error before the first output has status 500 and a JSON body. A later error is in the trailer `X-Stream-Error`.
  */
-import { bodyArguments, ResponseStream } from '@pinset/ipfs-connector'
+import { ResponseStream } from '@pinset/ipfs-connector'
 import { fastify, type FastifyReply, type FastifyRequest } from 'fastify'
 import { setMaxListeners } from 'node:events'
 import { createServer, type Server } from 'node:http'
@@ -54,14 +54,13 @@ export async function createRpcServer(commands: ReadonlyMap<string, Command>, st
     else reply.send(jsonLine(reply.code(500), { Message: toError(error).message, Code: 0, Type: 'error' }))
   })
   for (const [name, command] of commands)
-    app.post(`${PREFIX}${name}`, (request, reply) => run(name, command, request, reply, stopping))
+    app.post(`${PREFIX}${name}`, (request, reply) => run(command, request, reply, stopping))
   await app.ready()
   return app.server
 }
 
 /** Resolves with the body of the response. */
 async function run(
-  name: string,
   command: Command,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -70,16 +69,11 @@ async function run(
   request.raw.on('error', () => {}) // the reader of the body gets the error, and `close` follows
   // After an error, the client can use this connection again only if the rest of its body is read.
   reply.raw.once('finish', () => request.raw.resume())
-  const { raw: body, headers } = request
+  const { raw: body } = request
   const query = new URLSearchParams((request.query as { text?: string }).text)
-  const contentType = headers['content-type'] ?? ''
-  if (command.argument !== undefined) {
-    const bytes = { [Symbol.asyncIterator]: () => body.iterator({ destroyOnReturn: false }) }
-    for (const argument of await bodyArguments(bytes, contentType)) query.append('arg', argument)
-  }
-  const parsed = parseQuery(name, command, query)
+  const parsed = parseQuery(command, query)
   const signal = signalOf(reply, stopping, parsed.options.duration('timeout'))
-  const call = { ...parsed, body, contentType, signal }
+  const call = { ...parsed, body, signal }
   const result = await raceSignal(Promise.resolve(command.run(call)), signal)
   return result.kind === 'value' ? jsonLine(reply, result.value) : await stream(reply, result, signal)
 }

@@ -1,5 +1,5 @@
-/** Reads paths, files and directories for the calls `cat`, `get`, `ls` and `resolve`. */
-import { parseAnyCid } from '@pinset/ipfs-connector'
+/** Reads blocks and follows paths. */
+import { parseCid } from '@pinset/model'
 import { walkPath } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
@@ -60,16 +60,8 @@ export class Reader {
   }
 }
 
-interface ParsedPath {
-  readonly namespace: string
-  readonly root: CID
-  /** The root as it was written. */
-  readonly rootText: string
-  readonly names: readonly string[]
-}
-
 /** Reads `CID/path`, which may begin with `/ipfs/`, `/ipld/` or `ipfs://`. */
-export function parsePath(path: string): ParsedPath {
+function parsePath(path: string): { readonly root: CID; readonly names: readonly string[] } {
   const absolute = path.replace(/^(ipfs|ipns):\/\//u, '/$1/').replace(/^(?!\/)/u, '/ipfs/')
   const [, namespace = '', root = '', ...names] = absolute.split('/')
   // The peer looks for the words "has no IPNS".
@@ -78,7 +70,7 @@ export function parsePath(path: string): ParsedPath {
       `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
     )
   try {
-    return { namespace, root: parseAnyCid(root), rootText: root, names: names.filter((name) => name !== '') }
+    return { root: parseCid(root), names: names.filter((name) => name !== '') }
   } catch (cause) {
     throw new NodeError(`invalid path ${JSON.stringify(path)}: ${JSON.stringify(root)} is not a CID`, { cause })
   }

@@ -26,7 +26,7 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
           throw new BadCallError('pin/update needs two arguments: the path that is pinned, and the path to pin')
         await node.pins.update(from, to, signal)
         if (options.bool('unpin', true)) node.pins.remove(from, true)
-        return value({ Pins: [from, to].map(call.formatCid) })
+        return value({ Pins: [from, to].map(String) })
       },
     },
     'pin/rm': {
@@ -35,13 +35,20 @@ export function pinCommands(node: IpfsNode): Record<string, Command> {
       run: async (call) => {
         const cids = await resolveAll(node, call)
         for (const cid of cids) node.pins.remove(cid, call.options.bool('recursive', true))
-        return value({ Pins: cids.map(call.formatCid) })
+        return value({ Pins: cids.map(String) })
       },
     },
     'pin/ls': {
       argument: { name: 'ipfs-path', count: 'any' },
       options: { type: 'string', name: 'string', stream: 'bool', names: 'bool' },
       run: (call) => listPins(node, call),
+    },
+    resolve: {
+      argument: { name: 'name', count: 'one' },
+      run: async (call) => {
+        const { cid, remainder } = await readerOf(node, call).locate(call.args[0] ?? '')
+        return value({ Path: ['/ipfs', cid.toString(), ...remainder].join('/') })
+      },
     },
     'repo/gc': {
       options: { 'stream-errors': 'bool', silent: 'bool' },
@@ -65,7 +72,7 @@ async function addPins(node: IpfsNode, call: Call): Promise<RpcResponse> {
   const add = async (): Promise<unknown> => {
     const cids = await resolveAll(node, call)
     for (const cid of cids) await node.pins.add(cid, { isRecursive, name, signal, progress })
-    return { Pins: cids.map(call.formatCid) }
+    return { Pins: cids.map(String) }
   }
   return options.bool('progress', false) ? values(withProgress(add(), progress)) : value(await add())
 }
@@ -83,7 +90,7 @@ export async function* withProgress(adding: Promise<unknown>, progress: Readonly
 const TYPES = new Set(['direct', 'indirect', 'recursive', 'all'])
 
 async function listPins(node: IpfsNode, call: Call): Promise<RpcResponse> {
-  const { args, options, formatCid, signal } = call
+  const { args, options, signal } = call
   const type = options.string('type', 'all')
   if (!TYPES.has(type)) throw new NodeError(`invalid type '${type}', must be one of {direct, indirect, recursive, all}`)
   const found = args.length > 0 ? pinsOf(node, call, type) : allPins(node, type, options.string('name', ''), signal)
@@ -91,21 +98,20 @@ async function listPins(node: IpfsNode, call: Call): Promise<RpcResponse> {
   if (options.bool('stream', false))
     return values(
       mapped(found, ({ cid, kind, name }) =>
-        hasNames && name !== '' ? { Cid: formatCid(cid), Name: name, Type: kind } : { Cid: formatCid(cid), Type: kind },
+        hasNames && name !== '' ? { Cid: cid.toString(), Name: name, Type: kind } : { Cid: cid.toString(), Type: kind },
       ),
     )
-  return { kind: 'json', pieces: keysOf(args.length > 0 ? await collect(found) : found, hasNames, formatCid) }
+  return { kind: 'json', pieces: keysOf(args.length > 0 ? await collect(found) : found, hasNames) }
 }
 
 /** All pins as one JSON object, written in pieces because they may not fit into memory. */
 async function* keysOf(
   pins: AsyncIterable<ListedPin> | Iterable<ListedPin>,
   hasNames: boolean,
-  formatCid: Call['formatCid'],
 ): AsyncGenerator<string> {
   let start = '{"Keys":{'
   for await (const { cid, kind, name } of pins) {
-    yield `${start}"${formatCid(cid)}":${JSON.stringify({ Type: kind, Name: hasNames ? name : '' })}`
+    yield `${start}"${cid.toString()}":${JSON.stringify({ Type: kind, Name: hasNames ? name : '' })}`
     start = ','
   }
   yield start === ',' ? '}}\n' : '{"Keys":{}}\n'

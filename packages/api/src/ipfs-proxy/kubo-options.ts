@@ -1,5 +1,5 @@
 /**
- * The options of Kubo's commands, as the IPFS proxy and the built-in node read them. Source: https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
+ * The options of Kubo's commands, as the IPFS proxy reads them. Source: https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
  *
  * An option that is not in this table must be implemented by its command. Otherwise the command refuses it.
  */

@@ -1,6 +1,6 @@
 import { InvalidRequestError } from '@pinset/interface'
 
-import { boundaryOf, multipartParts } from '../uploads/multipart.ts'
+import { boundaryOf, multipartParts } from '../upload/multipart.ts'
 
 /** About 16,000 CIDs. */
 const MAX_BYTES = 1024 * 1024

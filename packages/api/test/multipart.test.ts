@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import { boundaryOf, multipartParts } from '../src/uploads/multipart.ts'
+import { boundaryOf, multipartParts } from '../src/upload/multipart.ts'
 
 const BOUNDARY = 'b0undary'
 

@@ -1,0 +1,137 @@
+/** The commands `block/put` and `dag/put`. Each part of the upload becomes one block. */
+import { type Block, carHeader, carSection, cidOf, codecOf, MAX_BLOCK_BYTES, multihashOf, RAW } from '@pinset/dag'
+import { type Cluster, IncompleteDagError, InvalidRequestError, messageOf } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+
+import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { bodyChunks } from '../upload/body-chunks.ts'
+import { boundaryOf, multipartParts } from '../upload/multipart.ts'
+import { createRootPinner } from '../upload/pin-roots.ts'
+import { withinQuota } from '../upload/quota.ts'
+import type { PUT_COMMANDS } from './commands.ts'
+import { distinctBlocks } from './dags.ts'
+import { cidFormatOf } from './options.ts'
+import { PathReader } from './path-reader.ts'
+import { UPLOAD_STREAM } from './uploads.ts'
+
+type PutCall = Omit<Call, 'params' | 'query'> & { readonly query: { readonly pin?: boolean | undefined } }
+
+/** Values of the option `format` that are not names of codecs. */
+const OLD_FORMATS = new Map([
+  ['v0', 'dag-pb'],
+  ['protobuf', 'dag-pb'],
+  ['cbor', 'dag-cbor'],
+])
+const FETCH_LINKS_MS = 600_000
+
+/** @param whole - the cluster with the pins of all owners. It stores the blocks, because the quota counts the body of the request already. */
+export function createPutHandlers(whole: Cluster): Handlers<typeof PUT_COMMANDS> {
+  return {
+    blockPut(call, context) {
+      const { format, 'cid-codec': given = 'raw', mhtype = 'sha2-256', mhlen = -1 } = call.query
+      if (format !== undefined && given !== 'raw')
+        throw new InvalidRequestError('format is an old name of cid-codec; give only one')
+      const codec = format === undefined ? given : (OLD_FORMATS.get(format) ?? format)
+      const toBlock = (bytes: Uint8Array): Block => {
+        const cid = cidOf(bytes, codec, mhtype, format === 'v0' ? 0 : 1)
+        return { cid: mhlen < 0 ? cid : withDigestLength({ cid, bytes }, mhlen), bytes }
+      }
+      const formatCid = cidFormatOf(call)
+      const toLine = ({ cid, bytes }: Block): unknown => ({ Key: formatCid(cid), Size: bytes.byteLength })
+      return { ...UPLOAD_STREAM, items: put(whole, call, context, { toBlock, toLine }) }
+    },
+
+    dagPut(call, context) {
+      const { 'input-codec': input = 'dag-json', 'store-codec': store = 'dag-cbor', hash = 'sha2-256' } = call.query
+      const toBlock = (given: Uint8Array): Block => {
+        const bytes = convert(given, input, store)
+        return { cid: cidOf(bytes, store, hash, 1), bytes }
+      }
+      const toLine = ({ cid }: Block): unknown => ({ Cid: { '/': cid.toString() } })
+      return { ...UPLOAD_STREAM, items: put(whole, call, context, { toBlock, toLine }) }
+    },
+  }
+}
+
+async function* put(
+  whole: Cluster,
+  call: PutCall,
+  { cluster, limits }: EndpointContext,
+  { toBlock, toLine }: { readonly toBlock: (bytes: Uint8Array) => Block; readonly toLine: (block: Block) => unknown },
+): AsyncGenerator {
+  const { raw, headers, query, owner, onlyOwner, signal } = call
+  const chunks = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
+  const body = onlyOwner === undefined ? chunks : withinQuota(cluster, onlyOwner, chunks, { signal })
+  const pinRoot = createRootPinner(cluster, call)
+  // The root of a CAR file is protected from garbage collection until its pin is made.
+  const store = async (block: Block): Promise<void> => {
+    const parts =
+      query.pin === true
+        ? [carHeader([block.cid]), ...carSection(block)]
+        : [carHeader([]), ...carSection(asImportable(block))]
+    const content = Buffer.concat(parts)
+    for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal }))
+      await pinRoot({ cid, owner })
+  }
+  for await (const part of multipartParts(body, boundaryOf(headers['content-type']), {
+    maxParts: limits.maxUploadParts,
+  })) {
+    const block = toBlock(await readBlock(part.body))
+    await store(block).catch(async (error: unknown) => {
+      if (!(error instanceof IncompleteDagError)) throw error
+      await fetchLinks(whole, block, signal)
+      await store(block)
+    })
+    yield toLine(block)
+  }
+}
+
+/** Kubo decodes each block of a CAR file, but `block/put` takes any bytes. Nodes find a block by its hash, whatever its codec was. */
+function asImportable(block: Block): Block {
+  try {
+    codecOf(block.cid.code).decode(block.bytes)
+    return block
+  } catch {
+    return { ...block, cid: CID.createV1(RAW, block.cid.multihash) }
+  }
+}
+
+async function readBlock(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  let size = 0
+  for await (const chunk of content) {
+    size += chunk.byteLength
+    if (size > MAX_BLOCK_BYTES)
+      throw new InvalidRequestError(
+        `produced block is over ${MAX_BLOCK_BYTES} bytes: big blocks can't be exchanged with other peers`,
+      )
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
+}
+
+/** Gets the blocks that a new block links to. A garbage collection may have deleted the new block, so it is not read from the node. */
+async function fetchLinks({ content }: Cluster, root: Block, signal: AbortSignal): Promise<void> {
+  using reader = new PathReader(content, AbortSignal.any([signal, AbortSignal.timeout(FETCH_LINKS_MS)]))
+  await reader.resolve(root.cid.toString())
+  const getBlock = async (cid: CID): Promise<Uint8Array> => (cid === root.cid ? root.bytes : await reader.getBlock(cid))
+  for await (const _ of distinctBlocks(getBlock, root.cid));
+}
+
+function withDigestLength({ cid, bytes }: Block, length: number): CID {
+  const multihash = multihashOf(cid.multihash.code, bytes, length)
+  if (multihash?.size !== length)
+    throw new InvalidRequestError(`the hash function has no digest of ${length} bytes; leave out mhlen`)
+  return CID.create(cid.version, cid.code, multihash)
+}
+
+function convert(bytes: Uint8Array, input: string, store: string): Uint8Array {
+  const [from, to] = [codecOf(input), codecOf(store)]
+  try {
+    return to.encode(from.decode(bytes))
+  } catch (cause) {
+    throw new InvalidRequestError(`this is not ${input}, or it cannot be stored as ${store}: ${messageOf(cause)}`, {
+      cause,
+    })
+  }
+}

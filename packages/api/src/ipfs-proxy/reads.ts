@@ -1,0 +1,120 @@
+/** Runs the commands that read content. They use checked blocks, so a Kubo with a bad disk cannot send wrong bytes through the proxy. */
+import type { QueryOf, RouteDefinition } from '@pinset/endpoints'
+import { InvalidRequestError, type IpfsRpc, messageOf } from '@pinset/interface'
+
+import type { ApiResponse, Call, Endpoint } from '../endpoint.ts'
+import { ForbiddenError } from '../failure.ts'
+import { singleLine } from '../server/send-response.ts'
+import { absentPaths } from './absent-commands.ts'
+import type { FormatCid } from './cid-base.ts'
+import { READ_COMMANDS } from './commands.ts'
+import { argumentsOf, cidFormatOf, commandOf, type GLOBAL_OPTIONS } from './options.ts'
+import { passOnPaths } from './pass-on.ts'
+import { PathReader } from './path-reader.ts'
+
+type Name = keyof typeof READ_COMMANDS
+
+/** One call of a command that reads content. */
+export interface Read<Command extends Name> {
+  readonly paths: readonly [string, ...string[]]
+  readonly query: QueryOf<(typeof READ_COMMANDS)[Command]['query']>
+  readonly reader: PathReader
+  /** Writes a CID as the option `cid-base` says. */
+  readonly formatCid: FormatCid
+}
+
+export type ReadHandlers = {
+  readonly [Each in Name]: (read: Read<Each>) => Promise<ApiResponse> | ApiResponse
+}
+
+const TAKE_SEVERAL_PATHS: ReadonlySet<Name> = new Set(['cat', 'dagStat', 'ls', 'refs'])
+
+/** @param kubo - gets the calls with a path of IPNS or MFS. */
+export function createReadEndpoints(handlers: ReadHandlers, kubo: IpfsRpc | undefined): Endpoint[] {
+  return (Object.entries(READ_COMMANDS) as [Name, RouteDefinition][]).map(([name, route]) => ({
+    route,
+    async handle(call: Call<string, typeof GLOBAL_OPTIONS>, context) {
+      const paths = await argumentsOf(call, context)
+      if (paths.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
+      if (paths.length > 1 && !TAKE_SEVERAL_PATHS.has(name))
+        throw new InvalidRequestError(`too many arguments: ${paths.length}, at most 1`)
+      const foreign = findForeignNamespace(name, paths, call)
+      if (foreign !== undefined) {
+        if (kubo === undefined) throw absentPaths(foreign)
+        return await passOnPaths(kubo, commandOf(route), paths, call)
+      }
+      const reader = new PathReader(context.cluster.content, call.signal, call.query.offline)
+      try {
+        const read = { paths, query: call.query, reader, formatCid: cidFormatOf(call) }
+        return closeAfter(reader, await handlers[name](read as never))
+      } catch (error) {
+        reader[Symbol.dispose]()
+        throw error
+      }
+    },
+  }))
+}
+
+/** A response with one line for each value. */
+export function valuesResponse(items: AsyncIterable<unknown>): ApiResponse {
+  return { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, items }
+}
+
+/** @param length - for the progress bar of the client. */
+export function bytesResponse(
+  type: string,
+  content: Uint8Array | AsyncIterable<Uint8Array>,
+  length?: number,
+): ApiResponse {
+  const headers = {
+    'content-type': type,
+    'x-stream-output': '1',
+    ...(length !== undefined && { 'x-content-length': String(length) }),
+  }
+  return content instanceof Uint8Array
+    ? { kind: 'buffer', status: 200, headers, bytes: content }
+    : { kind: 'bytes', headers, chunks: content }
+}
+
+/** Whether only a Kubo can read one of the paths. @throws {ForbiddenError} for MFS, which has the private files of the node's operator. */
+function findForeignNamespace(
+  name: Name,
+  paths: readonly string[],
+  { scope, onlyOwner }: Pick<Call, 'scope' | 'onlyOwner'>,
+): 'IPNS' | 'MFS' | undefined {
+  if (name === 'filesStat' && !paths.every((path) => path.startsWith('/ipfs/'))) {
+    if (scope === 'admin') return 'MFS'
+    throw new ForbiddenError('only an administrator may read the files of MFS; give a path such as /ipfs/CID/photos')
+  }
+  // A name may lead to the pin of another owner. `parsePath` refuses it for these users.
+  return onlyOwner === undefined && paths.some((path) => /^(?:\/ipns\/|ipns:\/\/)/u.test(path)) ? 'IPNS' : undefined
+}
+
+/** Closes the reader at the end of the response. As in Kubo, an error after the first bytes is in the trailer `X-Stream-Error`. */
+function closeAfter(reader: PathReader, response: ApiResponse): ApiResponse {
+  const trailers: Record<string, string> = {}
+  async function* lines(items: AsyncIterable<unknown>): AsyncGenerator {
+    using _ = reader
+    yield* items
+  }
+  async function* bytes(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    using _ = reader
+    let hasBegun = false
+    try {
+      for await (const chunk of chunks) {
+        hasBegun = true
+        yield chunk
+      }
+    } catch (error) {
+      if (!hasBegun) throw error
+      trailers['X-Stream-Error'] = singleLine(messageOf(error))
+    }
+  }
+  if (response.kind === 'lines') return { ...response, items: lines(response.items) }
+  if (response.kind === 'bytes') {
+    const headers = { ...response.headers, trailer: 'X-Stream-Error' }
+    return { ...response, headers, chunks: bytes(response.chunks), trailers: () => trailers }
+  }
+  reader[Symbol.dispose]()
+  return response
+}
