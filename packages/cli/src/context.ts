@@ -98,11 +98,11 @@ export class Context {
   }
 
   /** @throws {CommandError} when the disk of standard output is full. For a closed output, see `OnClosedOutput`. */
-  async write(chunk: string | Uint8Array): Promise<void> {
+  async write(chunk: string | Uint8Array, onWritten?: () => void): Promise<void> {
     const { stdout } = this.io
     if (this.#outputError !== null || stdout.destroyed)
       return this.#handle(this.#outputError ?? new OutputClosedError())
-    const write = (): boolean => stdout.write(chunk)
+    const write = (): boolean => stdout.write(chunk, onWritten)
     if (stdout.isTTY === true ? this.progress.above(write) : write()) return
     try {
       await once(stdout, 'drain', { signal: this.io.interrupt })

@@ -42,7 +42,7 @@ export async function runCommand(argv: readonly string[], options: RunOptions = 
   const collect = (chunks: Buffer[], told?: (text: string) => void): Writable =>
     new Writable({
       write(chunk: Buffer, _encoding, done) {
-        chunks.push(chunk)
+        chunks.push(Buffer.from(chunk))
         told?.(chunk.toString())
         done()
       },

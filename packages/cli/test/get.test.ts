@@ -32,7 +32,7 @@ beforeEach(() => {
 afterEach(() => fs.rmSync(directory, { recursive: true }))
 
 function put(block: Block): void {
-  blocks.set(block.cid.toString(), block.bytes)
+  blocks.set(block.cid.toString(), Buffer.from(block.bytes))
   unsent.push(block)
 }
 

@@ -7,28 +7,32 @@
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
+import { joinSmall, LARGE_BYTES, share } from './buffers.ts'
 import { MAX_BLOCK_BYTES } from './car.ts'
 import { multihashKey } from './cid-set.ts'
+import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
+import { isLeaf } from './links.ts'
 
-/** Resolves only with bytes that have the hash of the CID. */
+/** Resolves only with bytes that have the hash of the CID. The caller may `release` them; a block with links or several readers then stays. */
 export type GetBlock = (cid: CID) => Promise<Uint8Array>
 
 const LENGTH_BYTES = 4
 /** The CIDs of one request are in its URL. This many bytes of CIDs stay below the 8 KiB that proxies accept. */
 const MAX_REQUEST_BYTES = 4600
 const MAX_REQUEST_BLOCKS = 128
-/** Smaller blocks are copied, so that a group of them needs one write. */
-const SMALL_BYTES = 64 << 10
 const FIRST_GROUP_BLOCKS = 16
 
 interface Read extends PromiseWithResolvers<Uint8Array> {
   readonly cid: CID
+  isShared?: boolean
 }
 
 export interface BlockReaderInit {
   /** Requests a block stream. The CIDs have version 1, which is quicker to write as text. */
   readonly request: (cids: readonly CID[]) => AsyncIterable<Uint8Array>
+  /** The source has just checked the hashes on this machine, so they are not computed again. */
+  readonly isChecked?: boolean
   /** The error for a block that is missing or damaged. */
   readonly unreadable: (cid: CID) => Error
   /** The error for a stream that ends too early or is malformed. */
@@ -49,8 +53,9 @@ export function createBlockReader(init: BlockReaderInit): GetBlock {
   return (cid) => {
     if (cid.multihash.code === IDENTITY) return Promise.resolve(cid.multihash.digest)
     const key = multihashKey(cid.multihash)
-    const read = queue.get(key) ?? { cid, ...Promise.withResolvers<Uint8Array>() }
-    if (queue.has(key)) return read.promise
+    const read: Read = queue.get(key) ?? { cid, ...Promise.withResolvers<Uint8Array>() }
+    read.isShared = queue.has(key)
+    if (read.isShared) return read.promise
     if (queue.set(key, read).size === 1) setImmediate(flush)
     queuedBytes += key.length + 2
     if (queuedBytes >= MAX_REQUEST_BYTES || queue.size === MAX_REQUEST_BLOCKS) flush()
@@ -58,30 +63,20 @@ export function createBlockReader(init: BlockReaderInit): GetBlock {
   }
 }
 
-async function receive(reads: readonly Read[], { request, unreadable, broken }: BlockReaderInit): Promise<void> {
-  let next = 0
-  /** The beginning of the next length or block. */
-  let pieces: Uint8Array[] = []
-  let missingBytes = LENGTH_BYTES
-  let isLength = true
-  for await (const chunk of request(reads.map(({ cid }) => cid.toV1()))) {
-    for (let at = 0; at < chunk.byteLength || missingBytes === 0;) {
-      const piece = Buffer.from(chunk.buffer, chunk.byteOffset + at, Math.min(missingBytes, chunk.byteLength - at))
-      pieces.push(piece)
-      at += piece.length
-      missingBytes -= piece.length
-      if (missingBytes > 0) break
-      const bytes = pieces.length === 1 ? piece : Buffer.concat(pieces)
-      const read = reads[isLength ? next : next++]
-      missingBytes = isLength ? bytes.readUint32BE() : LENGTH_BYTES
-      if (read === undefined || missingBytes > MAX_BLOCK_BYTES) throw broken()
-      if (!isLength && isBlockOf(read.cid, bytes)) read.resolve(bytes)
-      else if (!isLength) read.reject(bytes.length === 0 ? unreadable(read.cid) : broken())
-      pieces = []
-      isLength = !isLength
-    }
+async function receive(reads: readonly Read[], init: BlockReaderInit): Promise<void> {
+  const { request, isChecked = false, unreadable, broken } = init
+  await using reader = new FrameReader(request(reads.map(({ cid }) => cid.toV1())), broken)
+  for (const { cid, isShared, resolve, reject } of reads) {
+    const length = (await reader.bytes(LENGTH_BYTES)).readUint32BE()
+    if (length > MAX_BLOCK_BYTES) throw broken()
+    const bytes = await reader.bytes(length)
+    // The CID of a link is a view of its block.
+    if (isShared === true || !isLeaf(cid, bytes)) share(bytes)
+    if ((isChecked && length > 0) || isBlockOf(cid, bytes)) resolve(bytes)
+    else reject(length === 0 ? unreadable(cid) : broken())
   }
-  if (next < reads.length) throw broken()
+  // After a complete response, the connection can be used again.
+  await reader.hasMore()
 }
 
 /**
@@ -117,22 +112,19 @@ export async function* writeBlockStream(
         }
       })
       for (const block of blocks) block.catch(() => {}) // thrown below
-      let frames: Uint8Array[] = []
+      const frames: Uint8Array[] = []
       count = MAX_REQUEST_BLOCKS
       for (const promise of blocks) {
         const block = (await promise) ?? new Uint8Array(0)
         signal?.throwIfAborted()
         const length = Buffer.allocUnsafe(LENGTH_BYTES)
         length.writeUint32BE(block.byteLength)
-        frames.push(length)
-        if (block.byteLength < SMALL_BYTES) frames.push(block)
-        else {
-          yield* [Buffer.concat(frames), block]
-          frames = []
-          count = FIRST_GROUP_BLOCKS
-        }
+        frames.push(length, block)
+        if (block.byteLength < LARGE_BYTES) continue
+        count = FIRST_GROUP_BLOCKS
+        yield* joinSmall(frames.splice(0))
       }
-      if (frames.length > 0) yield Buffer.concat(frames)
+      yield* joinSmall(frames)
     } finally {
       clearTimeout(timer)
       signal?.removeEventListener('abort', abort)

@@ -6,7 +6,10 @@ import { pause } from './pacer.ts'
 
 /** Blocks that are read together need only one request. */
 const BURST_BLOCKS = 16
+/** For all walks of this process together. */
 const READ_AHEAD_BYTES = 8 << 20
+/** Each walk may read this much ahead, so paused readers cannot stall the others. */
+const MIN_AHEAD_BYTES = 512 << 10
 /** The least size that is assumed for a block that has not arrived. */
 const USUAL_BLOCK_BYTES = 256 << 10
 /** A small block may keep a larger buffer alive. */
@@ -15,6 +18,8 @@ const MIN_BLOCK_BYTES = 16 << 10
 const LINK_BYTES = 400
 /** Only the digest of an identity CID can be longer. */
 const MAX_USUAL_DIGEST_BYTES = 128
+
+let allAheadBytes = 0
 
 /** A DAG needs more memory or work than one stream may use. */
 export class DagLimitError extends Error {
@@ -36,8 +41,8 @@ interface Pending<Step> {
   aheadBytes: number
 }
 
-/** Reads nothing while the caller does not call `next`. */
-export class DagWalk<Step extends { readonly cid: CID }> {
+/** Reads nothing while the caller does not call `next`. Disposing of the walk gives its share of the read-ahead back. */
+export class DagWalk<Step extends { readonly cid: CID }> implements Disposable {
   readonly #getBlock: GetBlock
   readonly #skip: (step: Step) => boolean
   readonly #maxPendingBytes: number
@@ -83,6 +88,10 @@ export class DagWalk<Step extends { readonly cid: CID }> {
     return undefined
   }
 
+  [Symbol.dispose](): void {
+    while (this.#pop() !== undefined);
+  }
+
   #pop(): Pending<Step> | undefined {
     const next = this.#stack.pop()
     if (next === undefined) return undefined
@@ -93,12 +102,13 @@ export class DagWalk<Step extends { readonly cid: CID }> {
 
   /** Blocks that were read ahead on higher levels count too, so the depth of a DAG does not add to the memory. */
   #readAhead(): void {
-    if (this.#aheadBytes >= READ_AHEAD_BYTES) return
+    const allowedBytes = Math.max(MIN_AHEAD_BYTES, READ_AHEAD_BYTES - (allAheadBytes - this.#aheadBytes))
+    if (this.#aheadBytes >= allowedBytes) return
     const guessedBytes = Math.max(this.#lastBlockBytes, USUAL_BLOCK_BYTES)
-    const count = Math.min(BURST_BLOCKS, Math.ceil(READ_AHEAD_BYTES / guessedBytes))
+    const count = Math.min(BURST_BLOCKS, Math.ceil(allowedBytes / guessedBytes))
     const window = this.#stack.slice(-count).toReversed()
     const isUnread = ({ step, block }: Pending<Step>): boolean => block === undefined && !this.#skip(step)
-    if (!window.slice(0, count / 2).some(isUnread)) return
+    if (!window.slice(0, Math.ceil(count / 2)).some(isUnread)) return
     for (const each of window.filter(isUnread)) {
       this.#count(each, guessedBytes)
       each.block = this.#getBlock(each.step.cid)
@@ -111,6 +121,7 @@ export class DagWalk<Step extends { readonly cid: CID }> {
 
   #count(pending: Pending<Step>, aheadBytes: number): void {
     this.#aheadBytes += aheadBytes - pending.aheadBytes
+    allAheadBytes += aheadBytes - pending.aheadBytes
     pending.aheadBytes = aheadBytes
   }
 }

@@ -9,7 +9,7 @@ import { blockLinks } from './links.ts'
 /** A CAR file of any DAG, without limits. Each block comes once, after a block that links to it, depth first, in the order of Kubo. */
 export async function* exportDag(getBlock: GetBlock, root: CID): AsyncGenerator<Uint8Array> {
   const visited = new CidSet()
-  const walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid), maxPendingBytes: Infinity })
+  using walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid), maxPendingBytes: Infinity })
   walk.add([{ cid: root }])
   // Fail now if the root is missing, because an archive that has begun cannot report this.
   let next = await walk.next()
@@ -17,7 +17,8 @@ export async function* exportDag(getBlock: GetBlock, root: CID): AsyncGenerator<
   for (; next !== undefined; next = await walk.next()) {
     const { cid } = next.step
     visited.add(cid)
-    yield* carSection({ cid, bytes: next.block })
     walk.add(blockLinks(cid, next.block).map((link) => ({ cid: link })))
+    // This is last, because the reader of the archive may release the block.
+    yield* carSection({ cid, bytes: next.block })
   }
 }

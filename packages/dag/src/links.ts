@@ -2,6 +2,7 @@
 import * as dagCbor from '@ipld/dag-cbor'
 import * as dagJson from '@ipld/dag-json'
 import * as dagPb from '@ipld/dag-pb'
+import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 import type { BlockCodec } from 'multiformats/codecs/interface'
 import * as json from 'multiformats/codecs/json'
@@ -11,6 +12,8 @@ import { identity } from 'multiformats/hashes/identity'
 import { OTHER_CODECS } from './other-codecs.ts'
 
 const SMALL_BLOCK_BYTES = 64 << 10
+/** The first byte of the field `Data` of dag-pb. */
+const DATA_KEY = 0x0a
 /** The limit for the data in an identity CID, as in Kubo. */
 export const MAX_INLINE_BYTES = 128
 
@@ -75,4 +78,16 @@ function valuesOf(map: object, code: number): unknown[] {
     .map(([key, value]: [string, unknown]) => ({ key: Buffer.from(key), value }))
     .sort((a, b) => (code === dagCbor.code && a.key.length - b.key.length) || a.key.compare(b.key))
     .map(({ value }) => value)
+}
+
+/** Whether this is a raw block, or a dag-pb block that has only data. */
+export function isLeaf({ code }: CID, block: Uint8Array): boolean {
+  if (code !== dagPb.code) return code === raw.code
+  if (block[0] !== DATA_KEY) return false
+  try {
+    const [dataBytes, lengthBytes] = varint.decode(block, 1)
+    return 1 + lengthBytes + dataBytes === block.byteLength
+  } catch {
+    return false // the caller reports the malformed block
+  }
 }

@@ -1,4 +1,5 @@
 /** Finds the blocks of CAR files that their roots do not link to. A pin does not keep such blocks. */
+import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 
 import { multihashKey } from './cid-set.ts'
@@ -8,8 +9,6 @@ import { readableLinks } from './link-cache.ts'
 /** The limit for the blocks and links of all uploads of this process together. Each needs about 100 bytes. */
 const MAX_KEYS = 500_000
 let usedKeys = 0
-/** The longest CID in front of a block. */
-const MAX_HEAD_BYTES = 256
 
 /** A number is missing if it is 0. */
 export interface UnlinkedCounts {
@@ -27,24 +26,10 @@ export class UnlinkedBlocks implements Disposable {
 
   /** Passes the sections of a CAR file on, and notes their links. @param sections - from `splitCar`, which has checked their lengths. */
   async *read(sections: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    let pieces: Uint8Array[] = []
-    let [length, shift, left] = [0, 0, 0]
     for await (const chunk of sections) {
       for (let at = 0; at < chunk.length;) {
-        if (left === 0) {
-          const byte = chunk[at++] as number
-          length += (byte & 0x7f) * 2 ** shift
-          shift += 7
-          if (byte < 0x80) [left, length, shift] = [length, 0, 0]
-          continue
-        }
-        const piece = chunk.subarray(at, at + left)
-        pieces.push(piece)
-        at += piece.length
-        left -= piece.length
-        if (left > 0) continue
-        this.#add(pieces)
-        pieces = []
+        const [length, lengthBytes] = varint.decode(chunk, at)
+        this.#add(chunk.subarray(at + lengthBytes, (at += lengthBytes + length)))
       }
       yield chunk
     }
@@ -73,12 +58,12 @@ export class UnlinkedBlocks implements Disposable {
     this.#links = null
   }
 
-  #add(pieces: readonly Uint8Array[]): void {
+  #add(section: Uint8Array): void {
     this.#blocks += 1
     if (this.#links === null) return
-    const cid = tryCid(pieces)
+    const cid = tryCid(section)
     if (cid === undefined || cid.multihash.code === IDENTITY) return
-    const links = cid.code === RAW ? [] : readableLinks(cid, Buffer.concat(pieces).subarray(cid.bytes.length))
+    const links = cid.code === RAW ? [] : readableLinks(cid, section.subarray(cid.bytes.length))
     this.#keys += 1 + links.length
     usedKeys += 1 + links.length
     if (usedKeys > MAX_KEYS) this[Symbol.dispose]()
@@ -87,9 +72,9 @@ export class UnlinkedBlocks implements Disposable {
 }
 
 /** Undefined: the section is damaged. The IPFS node refuses it. */
-function tryCid(pieces: readonly Uint8Array[]): CID | undefined {
+function tryCid(section: Uint8Array): CID | undefined {
   try {
-    return CID.decodeFirst(Buffer.concat(pieces, MAX_HEAD_BYTES))[0]
+    return CID.decodeFirst(section)[0]
   } catch {
     return undefined
   }

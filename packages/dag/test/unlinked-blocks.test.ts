@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { describe, expect, it } from 'vitest'
 
-import { type Block, carSection, cidOf, UnlinkedBlocks } from '../src/index.ts'
+import { type Block, carHeader, carSection, cidOf, splitCar, UnlinkedBlocks } from '../src/index.ts'
 
 function node(text: string, ...children: readonly Block[]): Block {
   const bytes = Buffer.from(JSON.stringify([text.repeat(200), ...children.map(({ cid }) => ({ '/': String(cid) }))]))
@@ -16,7 +16,8 @@ async function count(roots: readonly CID[], blocks: readonly Block[], chunkBytes
     bytes.subarray(at * chunkBytes, (at + 1) * chunkBytes),
   )
   const unlinked = new UnlinkedBlocks()
-  expect(await buffer(unlinked.read(Readable.from(chunks)))).toEqual(bytes)
+  const { sections } = await splitCar(Readable.from([carHeader([]), ...chunks]), (problem) => new Error(problem))
+  expect(await buffer(unlinked.read(sections))).toEqual(bytes)
   return unlinked.count(roots)
 }
 

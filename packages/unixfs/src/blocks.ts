@@ -1,5 +1,5 @@
 /** Hashes finished blocks, and hands them to the caller of the builder. */
-import { type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, pause, RAW } from '@pinset/dag'
+import { allocate, type Block, DAG_PB, hasherOf, MAX_BLOCK_BYTES, pause, RAW } from '@pinset/dag'
 import { InvalidRequestError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
@@ -14,7 +14,7 @@ export interface Built {
   readonly dagBytes: number
 }
 
-/** Receives each block after the blocks that it links to. It may keep the bytes. The builder waits for a returned promise. */
+/** Receives each block after the blocks that it links to. It owns the bytes, and may keep or `release` them. The builder waits for a returned promise. */
 export type PutBlock = (block: Block) => void | Promise<void>
 
 export class BlockWriter {
@@ -35,16 +35,18 @@ export class BlockWriter {
         `a block would have ${bytes.length} bytes, but IPFS nodes exchange at most ${MAX_BLOCK_BYTES}; use a lower max-file-links or max-hamt-fanout, or shorter names`,
       )
     const cid = CID.create(this.settings.cidVersion, DAG_PB, this.#hash(bytes))
+    const dagBytes = (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length)
     await this.#put({ cid, bytes })
     await pause()
-    return { cid, dagBytes: (node.links ?? []).reduce((sum, link) => sum + link.dagBytes, bytes.length) }
+    return { cid, dagBytes }
   }
 
   async raw(data: Uint8Array): Promise<Built> {
-    const bytes = Buffer.from(data)
+    const bytes = allocate(data.length)
+    bytes.set(data)
     const cid = CID.createV1(RAW, this.#hash(bytes))
     await this.#put({ cid, bytes })
     await pause()
-    return { cid, dagBytes: bytes.length }
+    return { cid, dagBytes: data.length }
   }
 }

@@ -5,6 +5,7 @@
  *
  * @see https://specs.ipfs.tech/unixfs/#dag-pb-node
  */
+import { allocate } from '@pinset/dag'
 import type { FileAttributes } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -42,7 +43,7 @@ export function encodeNode(node: UnixfsNode): Uint8Array {
     addBytes(message, 2, link)
   }
   addBytes(message, 1, unixfsData(node))
-  const bytes = Buffer.allocUnsafe(lengthOf(message))
+  const bytes = allocate(lengthOf(message))
   let at = 0
   for (const piece of message) {
     if (typeof piece === 'number') bytes[at++] = piece

@@ -110,14 +110,32 @@ describe.each(Object.entries(ALL))('a stream: %s', (_, stream) => {
       // Five reads are for the blocks above the leaves.
       expect(blocks.reads - 5 - Math.floor(taken / MIB)).toBeLessThanOrEqual(17)
     }
+    await chunks.return(undefined)
   })
 
   it('does not read more ahead in a deep DAG', async () => {
     const blocks = new Blocks()
     let top = blocks.file(blocks.leaves(20, MIB))
     for (let level = 0; level < 50; level += 1) top = blocks.file([top, ...blocks.leaves(20, MIB, String(level))])
-    await take(stream(blocks, top.cid), MIB)
+    const chunks = stream(blocks, top.cid)
+    await take(chunks, MIB)
     expect(blocks.reads - 52).toBeLessThanOrEqual(33)
+    await chunks.return(undefined)
+  })
+
+  it('shares its read-ahead with other streams, and gives it back at its end', async () => {
+    const blocks = new Blocks()
+    const { cid } = blocks.file(blocks.leaves(100, MIB / 4))
+    const countReads = async (count: number): Promise<number> => {
+      const streams = Array.from({ length: count }, () => stream(blocks, cid))
+      blocks.reads = 0
+      for (const chunks of streams) await take(chunks, MIB / 4)
+      for (const chunks of streams) await chunks.return(undefined)
+      return blocks.reads
+    }
+    const alone = await countReads(1)
+    expect(await countReads(20)).toBeLessThan((20 * alone) / 2)
+    expect(await countReads(1)).toBe(alone)
   })
 })
 
@@ -200,7 +218,7 @@ describe('a listing', () => {
 describe('DagWalk', () => {
   it('refuses more waiting links than its memory allows, and forgets the visited ones', async () => {
     const blocks = new Blocks()
-    const walk = new DagWalk(blocks.get, { maxPendingBytes: 10_000 })
+    using walk = new DagWalk(blocks.get, { maxPendingBytes: 10_000 })
     for (let round = 0; round < 5; round += 1) {
       walk.add(blocks.leaves(20, 1))
       while ((await walk.next()) !== undefined);
@@ -211,7 +229,7 @@ describe('DagWalk', () => {
   it('lets the event loop run, although all blocks are in memory', async () => {
     const blocks = new Blocks()
     const leaves = blocks.leaves(1, 1)
-    const walk = new DagWalk(blocks.get)
+    using walk = new DagWalk(blocks.get)
     const loop = { hasRun: false }
     void setImmediate().then(() => (loop.hasRun = true))
     for (let steps = 0; !loop.hasRun && steps < 2_000_000; steps += 1) {

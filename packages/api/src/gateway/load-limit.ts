@@ -3,10 +3,8 @@
  *
  * Decoded links need more than ten times the memory of their block, so even a large honest folder is expensive if a thousand visitors list it.
  */
-import { DAG_PB, type GetBlock, pause, RAW } from '@pinset/dag'
+import { type GetBlock, isLeaf, pause } from '@pinset/dag'
 import { OverloadedError } from '@pinset/interface'
-import { varint } from 'multiformats'
-import type { CID } from 'multiformats/cid'
 import { getHeapStatistics } from 'node:v8'
 
 const MAX_HEAP_BYTES = Math.min(getHeapStatistics().heap_size_limit / 2, 1 << 30)
@@ -16,8 +14,6 @@ const FREE_LINK_BYTES = 32 << 10
 const SMALL_BLOCK_BYTES = 8 << 10
 /** A path can have thousands of small blocks. If all are cached, nothing else lets the event loop run. */
 const MAX_BLOCKS_PER_STEP = 16
-/** The first byte of the field `Data` of dag-pb. */
-const DATA_KEY = 0x0a
 
 /**
  * Wraps the reads of one request. Lets the event loop run before the caller decodes a large block, and after several small blocks.
@@ -36,17 +32,5 @@ export function withLoadLimit(getBlock: GetBlock, maxHeapBytes = MAX_HEAP_BYTES)
     if (linkBytes > FREE_LINK_BYTES && getHeapStatistics().used_heap_size > maxHeapBytes)
       throw new OverloadedError('this peer is short of memory; repeat the request later')
     return block
-  }
-}
-
-/** Whether this is a raw block, or a dag-pb block that has only data. */
-function isLeaf({ code }: CID, block: Uint8Array): boolean {
-  if (code !== DAG_PB) return code === RAW
-  if (block[0] !== DATA_KEY) return false
-  try {
-    const [dataBytes, lengthBytes] = varint.decode(block, 1)
-    return 1 + lengthBytes + dataBytes === block.byteLength
-  } catch {
-    return false // the caller reports the malformed block
   }
 }

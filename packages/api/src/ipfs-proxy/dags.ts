@@ -107,14 +107,15 @@ async function* statistics({ paths, query, reader, formatCid }: Read<'dagStat'>)
 /** Each block once, depth first, in the order of Kubo. */
 export async function* distinctBlocks(getBlock: GetBlock, root: CID): AsyncGenerator<Block> {
   const visited = new CidSet()
-  const walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid) })
+  using walk = new DagWalk(getBlock, { skip: ({ cid }) => visited.has(cid) })
   walk.add([{ cid: root }])
   for (let next = await walk.next(), count = 1; next !== undefined; next = await walk.next(), count += 1) {
     const { cid } = next.step
     checkRemembered(count)
     visited.add(cid)
-    yield { cid, bytes: next.block }
     if (next.block !== MISSING) walk.add(blockLinks(cid, next.block).map((link) => ({ cid: link })))
+    // This is last, because the response may release the block.
+    yield { cid, bytes: next.block }
   }
 }
 
@@ -168,7 +169,7 @@ function createEdgeLister(
     depth > 0 && (depths.get(multihashKey(cid)) ?? Infinity) <= (maxDepth === Infinity ? Number.MAX_VALUE : depth)
   const limit = new ExpansionLimit()
   return async function* (root) {
-    const walk = new DagWalk<Edge>(getBlock, { skip })
+    using walk = new DagWalk<Edge>(getBlock, { skip })
     walk.add([{ cid: root, name: '', depth: 0 }])
     for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
       const { parent, cid, name, depth } = next.step

@@ -173,7 +173,7 @@ async function filesStat({ paths: [path], query, reader, formatCid }: Read<'file
 /** How much of the DAG this peer stores. As in `CumulativeSize`, a block counts once for each link to it. */
 async function measureLocal(reader: PathReader, path: string): Promise<object> {
   const root = await reader.resolve(path, true)
-  const walk = new DagWalk(reader.getStoredBlock)
+  using walk = new DagWalk(reader.getStoredBlock)
   const limit = new ExpansionLimit()
   let [isLocal, SizeLocal] = [true, 0]
   walk.add([{ cid: root }])

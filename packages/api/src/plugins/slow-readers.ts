@@ -3,8 +3,16 @@ import { Readable } from 'node:stream'
 
 import type { ApiSettings } from '../api-init.ts'
 
+declare module 'fastify' {
+  interface FastifyReply {
+    /** Starts the time limit of the client. Call this after a write that bypasses the stream of the response. */
+    watchReader: () => void
+  }
+}
+
 /** Closes the connection of a client that reads nothing for `slowReaderMs`. A client that still sends its upload may read later. */
 export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs }) => {
+  app.decorateReply('watchReader')
   app.addHook('onSend', ({ route, socket }, reply, payload, done) => {
     const { raw } = reply
     // The end of the response may still be in the buffer of the socket.
@@ -26,7 +34,7 @@ export const slowReaders = fastifyPlugin<ApiSettings>(async (app, { slowReaderMs
       timer = setTimeout(() => (isUploading() ? start() : raw.destroy()), slowReaderMs)
     }
     // Backpressure pauses the stream.
-    payload.on('pause', start)
+    payload.on('pause', (reply.watchReader = start))
     raw.on('drain', stop)
     reply.onClose(stop)
     done()

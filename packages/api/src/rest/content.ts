@@ -1,4 +1,5 @@
 /** Handlers that add and read files. The response to an upload names a root only after its pin is committed. */
+import { freeAfterUse } from '@pinset/dag'
 import {
   type AddedRoot,
   type CONTENT,
@@ -119,7 +120,7 @@ export async function* addedFrom(
 ): AsyncGenerator<Uploaded> {
   const reading = new AbortController()
   const signal = AbortSignal.any([whole, reading.signal])
-  const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
+  const body = freeAfterUse(bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes }))
   async function* entries(): AsyncGenerator<AddEntry> {
     if (options.format === 'car' && isBareCar({ headers })) return yield { path: '', content: body }
     let isEmpty = true

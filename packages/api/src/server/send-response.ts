@@ -8,11 +8,15 @@
  * - If a file is shorter or longer than its announced size, the connection is closed. Otherwise the browser would read the extra bytes as its next
  *   response.
  * - Streams have backpressure, and take turns in short time slices. The source is always closed.
+ * - A chunk of bytes is written or copied before the next one is requested, so its source may reuse a buffer.
  * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its response begins.
  */
+import { LARGE_BYTES, release } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
 import { ResponseStream } from '@pinset/ipfs-connector'
 import type { FastifyReply } from 'fastify'
+import { addAbortListener } from 'node:events'
+import { PassThrough } from 'node:stream'
 
 import type { ApiResponse } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
@@ -165,7 +169,12 @@ async function sendLines(
   // `reply.trailer()` would write the name in lower case, unlike IPFS Cluster.
   reply.header('trailer', 'X-Stream-Error')
   let streamError = ''
-  void pump(reply, body, { iterator, first, encode: framing.item }, init)
+  const write = (item: unknown): Promise<void> | undefined => {
+    body.append(framing.item(item))
+    const mayReadLater = route?.stream === 'upload' && !raw.complete && body.writableLength <= UNREAD_UPLOAD_BYTES
+    return body.writableNeedDrain && !mayReadLater ? body.drained(reply.request.abortController.signal) : undefined
+  }
+  void pump(reply, body, { iterator, first, write }, init)
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
       if (!reply.raw.destroyed && !(error instanceof StoppedError))
@@ -195,18 +204,25 @@ async function sendBytes(
     return reply.code(status).headers(headers).send()
   }
 
-  const body = new ResponseStream()
+  // Fastify sets the headers when it pipes this stream. The chunks bypass it, because a pipe does not tell when a write has ended.
+  const body = new PassThrough()
+  const piped = new Promise<void>((resolve) => {
+    reply.raw.once('pipe', () => resolve())
+    reply.onClose(resolve)
+  })
   let bytes = 0
-  const encode = (chunk: Uint8Array): Uint8Array => {
+  const write = async (chunk: Uint8Array): Promise<void> => {
     bytes += chunk.length
     if (bytes > Number(size ?? Infinity)) throw new RangeError(`the content is longer than ${size} bytes`)
-    return chunk
+    await piped
+    if (chunk.length < LARGE_BYTES && !reply.raw.writableNeedDrain) reply.raw.write(Buffer.from(chunk))
+    else await writeAndRelease(reply, chunk)
   }
   const send = async (): Promise<void> => {
-    await pump(reply, body, { iterator, first, encode }, init)
+    await pump(reply, body, { iterator, first, write }, init)
     if (bytes < Number(size ?? 0)) throw new RangeError(`the content is shorter than ${size} bytes`)
     if (trailers !== undefined) reply.raw.addTrailers(trailers())
-    body.finish()
+    body.end()
   }
   reply.code(status).headers(headers)
   // Only a response in chunks can have trailers.
@@ -219,29 +235,44 @@ async function sendBytes(
   return body
 }
 
+/** Resolves when the system has taken the chunk, or the connection is closed. */
+async function writeAndRelease(reply: FastifyReply, chunk: Uint8Array): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  using _ = addAbortListener(reply.request.abortController.signal, () => {
+    // The pending write must not send what the source puts into its buffer next.
+    reply.raw.destroy()
+    resolve()
+  })
+  reply.raw.write(chunk, () => {
+    release(chunk)
+    resolve()
+  })
+  reply.watchReader()
+  await promise
+}
+
 interface Source<Item> {
   readonly iterator: AsyncIterator<Item>
   /** The result of the first call of `next()`. */
   readonly first: IteratorResult<Item> | Promise<IteratorResult<Item>>
-  readonly encode: (item: Item) => string | Uint8Array
+  /** Returns a promise for backpressure. */
+  readonly write: (item: Item) => Promise<void> | undefined
 }
 
-/** Appends all items to the body. After an error, closes the source and throws the error. */
+/** Writes all items. After an error, closes the source and throws the error. */
 async function pump<Item>(
   reply: FastifyReply,
-  body: ResponseStream,
-  { iterator, first, encode }: Source<Item>,
+  body: PassThrough,
+  { iterator, first, write }: Source<Item>,
   { slices }: SendInit,
 ): Promise<void> {
-  const { raw, route, abortController } = reply.request
-  const { signal } = abortController
+  const { signal } = reply.request.abortController
   reply.onClose(() => body.destroy())
   try {
     let isOver = await slices.begin()
     for (let next = await first; next.done !== true; next = await iterator.next()) {
-      body.append(encode(next.value))
-      const mayReadLater = route?.stream === 'upload' && !raw.complete && body.writableLength <= UNREAD_UPLOAD_BYTES
-      if (body.writableNeedDrain && !mayReadLater) await body.drained(signal)
+      const writing = write(next.value)
+      if (writing !== undefined) await writing
       if (isOver()) isOver = await slices.begin()
       signal.throwIfAborted()
       if (body.destroyed) throw new Error('the response has ended')

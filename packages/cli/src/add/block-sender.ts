@@ -4,7 +4,7 @@
  * All blocks go into one request, because the IPFS node protects them from garbage collection only while this request runs.
  */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
-import { type Block, carHeader, carSection, multihashKey } from '@pinset/dag'
+import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
 import { MAX_CIDS_ASKED } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
@@ -12,9 +12,7 @@ import { PassThrough } from 'node:stream'
 
 import { CommandError, EXIT } from '../command-error.ts'
 
-const MAX_BATCH_BYTES = 8 << 20
-/** Smaller pieces are joined, because each write to the request has a fixed cost. */
-const LARGE_BYTES = 64 << 10
+const MAX_BATCH_BYTES = 4 << 20
 /** The peer ends an upload after a minute without data. So the sender repeats an empty block while it has no others. */
 const KEEP_ALIVE_MS = 10_000
 const EMPTY_BLOCK = 'bafkreihdwdcefgh4dqkjv67uzcmw7ojee6xedzdetojuzjevtenxquvyku'
@@ -87,7 +85,8 @@ export class BlockSender {
       blocks.map(({ cid }) => cid),
       this.signal,
     )
-    return joined(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
+    for (const [at, { bytes }] of blocks.entries()) if (has[at] === true) release(bytes)
+    return joinSmall(blocks.filter((_, at) => has[at] !== true).flatMap(carSection))
   }
 
   async #send(blocks: readonly Block[]): Promise<void> {
@@ -132,17 +131,4 @@ export async function pinRoot(
 /** Some proxies end a response as if it was complete when they lose the peer. */
 function endedEarly(): CommandError {
   return new CommandError('the answer of the peer ended early; run the command again', { exitCode: EXIT.timedOut })
-}
-
-function joined(pieces: readonly Uint8Array[]): Uint8Array[] {
-  const result: Uint8Array[] = []
-  let small: Uint8Array[] = []
-  for (const piece of pieces) {
-    if (piece.byteLength < LARGE_BYTES) small.push(piece)
-    else {
-      result.push(Buffer.concat(small), piece)
-      small = []
-    }
-  }
-  return small.length === 0 ? result : [...result, Buffer.concat(small)]
 }

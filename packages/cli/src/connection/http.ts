@@ -1,10 +1,9 @@
 /** Sends the requests of a command. `docs/decisions/libraries.md` says why the commands do not use `fetch`. */
 import type { Fetch } from '@pinset/client'
+import { release } from '@pinset/dag'
 import { once } from 'node:events'
-import { type IncomingMessage, request as httpRequest } from 'node:http'
-import { Readable } from 'node:stream'
+import { type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http'
 import { buffer } from 'node:stream/consumers'
-import { pipeline } from 'node:stream/promises'
 
 const CONNECT_TIMEOUT_MS = 10_000
 
@@ -24,7 +23,10 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
   // The server may respond and close the connection before it has read the whole body.
   request.on('error', () => {})
   if (body === undefined || typeof body === 'string') request.end(body)
-  else pipeline(Readable.fromWeb(body instanceof Blob ? body.stream() : body), request).catch(() => {})
+  else
+    send(body instanceof Blob ? body.stream() : body, request).catch((error: unknown) =>
+      request.destroy(error as Error),
+    )
 
   /** Throws the reason of the signal, such as a time limit, and not only an `AbortError`. */
   const withReason = async <Value>(result: Promise<Value>): Promise<Value> =>
@@ -49,4 +51,12 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
       },
     },
   }
+}
+
+async function send(body: AsyncIterable<Uint8Array>, request: ClientRequest): Promise<void> {
+  const closed = new AbortController()
+  request.once('close', () => closed.abort())
+  for await (const chunk of body)
+    if (!request.write(chunk, () => release(chunk))) await once(request, 'drain', { signal: closed.signal })
+  request.end()
 }

@@ -1,6 +1,6 @@
 /** Where `get`, `cat` and `ls` read: from a running peer, or from the directory of a stopped peer. */
 import type { PinsetClient } from '@pinset/client'
-import { type Block, createBlockReader, type GetBlock, IDENTITY } from '@pinset/dag'
+import { type Block, createBlockReader, freeAfterUse, type GetBlock, IDENTITY } from '@pinset/dag'
 import type { ExportedRequest, ListedRequest } from '@pinset/interface'
 import { toListedRequest, versionNumbers } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -42,7 +42,7 @@ export function runningSource(context: Context, client: PinsetClient, waitMs: nu
     me: (options) => client.me(options),
     reader: (pin) =>
       createBlockReader({
-        request: (cids) => client.blocks(cids, { pin, waitMs, signal }),
+        request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),
         unreadable,
         broken: () => new CommandError('the download broke off; run the command again'),
       }),

@@ -1,5 +1,5 @@
 /** The work of `pinset get`, `cat` and `ls`. It is loaded only for them, so that other commands start faster. */
-import { type Block, exportDag, type GetBlock } from '@pinset/dag'
+import { type Block, exportDag, type GetBlock, release } from '@pinset/dag'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import type { IpfsLink } from '@pinset/interface'
 import { bytesText, countText } from '@pinset/model'
@@ -124,7 +124,7 @@ export async function cat(context: Context, what: string, flags: ReadFlags): Pro
     if (node.kind === 'directory') throw new CommandError('this is a directory; give the path of a file in it')
     if (node.kind === 'symlink')
       throw new CommandError(`this is a symbolic link to ${node.target.toString()}; give the path of a file`)
-    for await (const chunk of readFile(getBlock, node)) await context.write(chunk)
+    for await (const chunk of readFile(getBlock, node)) await context.write(chunk, () => release(chunk))
   })
 }
 

@@ -8,7 +8,7 @@
  *   replaced, and no file is opened through a link.
  * - Permissions follow the umask. The owner can always read files and change folders.
  */
-import type { GetBlock } from '@pinset/dag'
+import { type GetBlock, release } from '@pinset/dag'
 import {
   dangerOf,
   decodeNode,
@@ -33,7 +33,7 @@ import { nameIsTaken, TargetFile, timeOf, writeSmallFile } from './target-file.t
 import { checkParent, explained } from './write-file.ts'
 
 const BATCH_BLOCKS = 128
-const BATCH_BYTES = 8 << 20
+const BATCH_BYTES = 4 << 20
 const MAX_BATCHES = 3
 /** The first block of an entry is rarely larger. */
 const USUAL_BLOCK_BYTES = 256 << 10
@@ -136,7 +136,9 @@ class Unpacker {
         while (this.#stack.length > 0 && batches.length < MAX_BATCHES) batches.push(this.#nextBatch())
         for (const { task, block } of batches.shift() ?? []) {
           try {
-            task.run(await block)
+            const bytes = await block
+            task.run(bytes)
+            release(bytes)
           } catch (error) {
             this.#fail(task, error)
           }

@@ -1,4 +1,5 @@
 /** Writes one file so that it appears only when it is complete, and explains the errors of writes. */
+import { release } from '@pinset/dag'
 import { lstatSync } from 'node:fs'
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -24,6 +25,7 @@ export async function writeFileOnce(
       yield chunk
       written += chunk.length
       onBytes(chunk.length)
+      release(chunk)
     }
   }
   try {

@@ -29,7 +29,7 @@ export async function* readEntries(
   directory: { readonly cid: CID; readonly node: DirectoryNode },
   limit = new ExpansionLimit(),
 ): AsyncGenerator<readonly Link[]> {
-  const walk = new DagWalk<Link>(getBlock)
+  using walk = new DagWalk<Link>(getBlock)
   let group: Link[] = []
   for (let { cid, node } = directory; ;) {
     limit.check(cid, node)

@@ -55,11 +55,11 @@ export async function* readFile(
   range: { readonly start: number; readonly end: number } = { start: 0, end: file.bytes },
   limit = ExpansionLimit.after(file),
 ): AsyncGenerator<Uint8Array> {
-  const walk = new DagWalk<PlacedPart>(getBlock)
+  using walk = new DagWalk<PlacedPart>(getBlock)
   for (let node = file, start = 0; ;) {
     const wanted = node.data.subarray(Math.max(0, range.start - start), Math.max(0, range.end - start))
-    if (wanted.byteLength > 0) yield wanted
     walk.add(partsOf(node, start).filter((part) => part.start < range.end && part.start + part.bytes > range.start))
+    if (wanted.byteLength > 0) yield wanted
     const next = await walk.next()
     if (next === undefined) return
     node = decodePart(next.step, next.block)

@@ -54,13 +54,13 @@ export async function* writeCar(
   /** Blocks whose links are all followed. The others are few: those of the path, and those at both ends of a range. */
   const finished = new CidSet()
   const begun = new CidSet()
-  const walk = new DagWalk<Step>(getBlock, { skip: ({ cid }) => finished.has(cid) })
+  using walk = new DagWalk<Step>(getBlock, { skip: ({ cid }) => finished.has(cid) })
   if (target !== undefined) walk.add([{ kind: scope, cid: target }])
   walk.add(path.map((cid) => ({ kind: 'path', cid })))
   for (let next = await walk.next(), count = 0; next !== undefined; next = await walk.next()) {
     const { step, block } = next
     const { cid } = step
-    if (cid.multihash.code !== IDENTITY && !begun.has(cid)) yield* carSection({ cid, bytes: block })
+    const isSent = cid.multihash.code !== IDENTITY && !begun.has(cid)
     const node = step.kind === 'all' && !hasDuplicates ? undefined : nodeOf(step, block)
     const steps = stepsBelow(step, node, block, selection)
     walk.add(steps)
@@ -70,6 +70,8 @@ export async function* writeCar(
       throw new DagLimitError(
         `an archive without duplicates can have ${MAX_REMEMBERED_BLOCKS} blocks; ask for car-dups=y, or use \`pinset get --format car\``,
       )
+    // This is last, because the reader of the archive may release the block.
+    if (isSent) yield* carSection({ cid, bytes: block })
   }
 }
 

@@ -36,7 +36,7 @@ export async function* writeTar(
 }
 
 async function* entriesOf(getBlock: GetBlock, root: Step, limit: ExpansionLimit): AsyncGenerator<TarImportCandidate> {
-  const walk = new DagWalk<Step>(getBlock)
+  using walk = new DagWalk<Step>(getBlock)
   walk.add([root])
   for (let next = await walk.next(); next !== undefined; next = await walk.next()) {
     const { cid, path, isShard = false, danger } = next.step

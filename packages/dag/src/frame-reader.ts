@@ -1,0 +1,81 @@
+import { allocate } from './buffers.ts'
+
+/**
+ * Reads the lengths and frames of CAR files and block streams. Each byte is copied once.
+ *
+ * It is done with a chunk when it requests the next one, so the source may reuse its buffer. Disposing of the reader closes the source.
+ */
+export class FrameReader implements AsyncDisposable {
+  position = 0
+  /** The reader behaves as if the stream ended at this position. */
+  end = Infinity
+  /** Makes the error for a malformed stream. Errors of the source pass unchanged. */
+  readonly toError: (problem: string) => Error
+  readonly #chunks: AsyncIterator<Uint8Array>
+  #chunk: Uint8Array = new Uint8Array()
+  #at = 0
+
+  constructor(chunks: AsyncIterable<Uint8Array>, toError: (problem: string) => Error) {
+    this.#chunks = chunks[Symbol.asyncIterator]()
+    this.toError = toError
+  }
+
+  /** The bytes that can be read without waiting. */
+  get readyBytes(): number {
+    return Math.min(this.#chunk.length - this.#at, this.end - this.position)
+  }
+
+  async hasMore(): Promise<boolean> {
+    while (this.#at >= this.#chunk.length) {
+      const next = await this.#chunks.next()
+      if (next.done === true) return false
+      this.#chunk = next.value
+      this.#at = 0
+    }
+    return this.position < this.end
+  }
+
+  /** An unsigned varint. Infinity if it has more than four bytes. */
+  async varint(): Promise<number> {
+    for (let value = 0, shift = 0; shift < 28; shift += 7) {
+      if (this.readyBytes <= 0) await this.#waitForBytes()
+      const byte = this.#chunk[this.#advance(1)] as number
+      value |= (byte & 0x7f) << shift
+      if (byte < 0x80) return value
+    }
+    return Infinity
+  }
+
+  /** The next bytes, in a buffer that the caller owns. @param start - leave this many bytes in front of them for the caller to fill. */
+  async bytes(count: number, start = 0): Promise<Buffer> {
+    const bytes = allocate(start + count)
+    for (let filled = start; filled < bytes.length;) {
+      if (this.readyBytes <= 0) await this.#waitForBytes()
+      const taken = Math.min(this.readyBytes, bytes.length - filled)
+      bytes.set(this.#chunk.subarray(this.#advance(taken), this.#at), filled)
+      filled += taken
+    }
+    return bytes
+  }
+
+  /** @param position - Infinity: read the source to its end. */
+  async skipTo(position: number): Promise<void> {
+    this.end = Infinity
+    while (this.position < position && (await this.hasMore()))
+      this.#advance(Math.min(this.readyBytes, position - this.position))
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#chunks.return?.()
+  }
+
+  async #waitForBytes(): Promise<void> {
+    if (!(await this.hasMore())) throw this.toError('it ends too early')
+  }
+
+  /** @returns the old position in the chunk. */
+  #advance(count: number): number {
+    this.position += count
+    return (this.#at += count) - count
+  }
+}
