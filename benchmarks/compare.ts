@@ -24,6 +24,7 @@ import { type Load, PinLoad } from './support/pin-load.ts'
 import { pinsetSystem } from './support/pin-systems.ts'
 import { cidOfNumber } from './support/pins.ts'
 import { changeOneFile, writeLargeFile, writeTree } from './support/sample-content.ts'
+import { printTable, say } from './support/script.ts'
 import { type Cost, measureCost } from './support/usage.ts'
 
 const MAX_RATIO = 1.1
@@ -146,7 +147,7 @@ try {
 } finally {
   rmSync(directory, { recursive: true, force: true })
 }
-printTable()
+printResults()
 
 async function measureRound(
   round: number,
@@ -203,7 +204,7 @@ function getStep(title: string): Step {
   }
 }
 
-function printTable(): void {
+function printResults(): void {
   const lines = [['seconds: median (lowest–highest)', '', 'this checkout', 'baseline', 'ratio', '']]
   const findings = { SLOWER: [] as string[], 'perhaps slower': [] as string[] }
   for (const [{ title }, sides] of costs) {
@@ -220,15 +221,7 @@ function printTable(): void {
       lines.push([kind === 'wall' ? title : '', kind, spreadText(ours), spreadText(theirs), ratio.toFixed(2), finding])
     }
   }
-  const widths = (lines[0] ?? []).map((_, column) => Math.max(...lines.map((cells) => cells[column]?.length ?? 0)))
-  say('')
-  for (const cells of lines)
-    say(
-      cells
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
+  printTable(lines)
   say('')
   const { SLOWER: slower, 'perhaps slower': unclear } = findings
   if (slower.length > 0) say(`More than 10 % SLOWER than ${baseline}: ${slower.join('; ')}.`)
@@ -236,8 +229,4 @@ function printTable(): void {
   if (slower.length + unclear.length === 0) say(`Nothing is more than 10 % slower than ${baseline}.`)
   if (values.quick) say('This was a trial with tiny sizes. Its figures mean nothing.')
   else if (slower.length > 0) process.exitCode = 1
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`)
 }

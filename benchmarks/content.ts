@@ -1,167 +1,222 @@
 /**
- * How long three peers need to add, copy and read content, beside three plain Kubo nodes.
+ * The CPU time and the memory that three peers need to add, copy and read content, as multiples of three plain Kubo nodes.
  *
  *     npm run bench -- content
- *     npm run bench -- content --mebibytes 4096 --files 100 --runs 1
+ *     npm run bench -- content --baseline main                   also measures a commit or a built checkout, like `compare`
+ *     npm run bench -- content --rows get,gateway --runs 1       the names are in the table below
+ *     npm run bench -- content --mebibytes 4096 --files 100 --uploads 100
  *
- * Each run has new nodes, and the other system does not run meanwhile. Kubo runs `ipfs add`, then `ipfs pin add` on the other two nodes.
- * `--quick` uses tiny sizes. Needs Linux, Kubo, and free space for five copies of the content in the temporary directory.
+ * Each run has new nodes, and the other systems do not run meanwhile. CPU times are those of the commands and of all machines together.
+ * Every download is compared with its source. `--quick` uses tiny sizes. Needs Linux, Kubo, and free space for 18 copies of the large file.
  */
-import { spawn, type SpawnOptions } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { randomBytes } from 'node:crypto'
+import { createReadStream, openAsBlob, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { ipfsNodeOf, TestCluster, TestPeer } from '../test/end-to-end/harness.ts'
-import { hasKubo, TestKubo } from '../test/kubo/test-kubo.ts'
-import { alternate, count, figureText, pick, record, type Runs } from './support/comparison.ts'
-import { changeOneFile, SMALL_FILE_BYTES, writeLargeFile, writeTree } from './support/sample-content.ts'
-import { type Cost, measureCost, mebibytesOf } from './support/usage.ts'
+import { hasKubo } from '../test/kubo/test-kubo.ts'
+import { count, figureText, median, record, takeTurns } from './support/comparison.ts'
+import { type ContentSystem, inParallel, startKubos, startPinset } from './support/content-systems.ts'
+import { compareWithFile, download } from './support/http-content.ts'
+import { changeOneFile, SMALL_FILE_BYTES, writeCarFile, writeLargeFile, writeTree } from './support/sample-content.ts'
+import { findPrograms, printTable, say, withCleanUp } from './support/script.ts'
+import { machineMebibytes, measureCost } from './support/usage.ts'
 
-const PEERS = 3
-const MAX_MINUTES = 30
-/** Without this pause and a full mesh, one of the new Kubo nodes often fetched only a few blocks per second. */
-const KUBO_SETTLE_MS = 2_000
+const CALLERS = 16
+const READERS = 32
 
 const { values } = parseArgs({
   options: {
+    baseline: { type: 'string' },
+    rows: { type: 'string' },
     mebibytes: { type: 'string' },
     files: { type: 'string' },
+    uploads: { type: 'string' },
     runs: { type: 'string' },
     quick: { type: 'boolean', default: false },
   },
 })
 const mebibytes = count('--mebibytes', values.mebibytes ?? (values.quick ? '16' : '256'), 16_384)
 const files = count('--files', values.files ?? (values.quick ? '200' : '5000'), 100_000)
+const uploads = count('--uploads', values.uploads ?? (values.quick ? '50' : '2000'), 100_000)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
+const idleMs = values.quick ? 1000 : 30_000
+
+/** The lines of the result: a title, and the rows with their targets. */
+const TABLE = [
+  [`CPU: add ${mebibytes} MiB`, { add: 1 }],
+  ['CPU: get it; through the gateway', { get: 1, gateway: 1.5 }],
+  [`CPU: add ${figureText(files)} files; get them`, { 'add-files': 0.7, 'get-files': 1.4 }],
+  [`CPU: ${figureText(uploads)} separate small uploads`, { uploads: 1.5 }],
+  ['memory of a machine: idle; peak', { idle: 1.9, peak: 1.7 }],
+  ['memory of a machine: idle after the work', { 'idle-again': null }],
+  ['CPU: add the files again; each through the gateway', { 'add-again': null, 'gateway-files': null }],
+  ['CPU: multipart upload; import of a CAR file', { multipart: 1, 'car-import': 1 }],
+  [`CPU: export of a CAR file; ${READERS} readers at once`, { 'car-export': 1.5, readers: 1.5 }],
+  ["CPU: add; cat with Kubo's RPC API", { 'rpc-add': 1, 'rpc-cat': 1.5 }],
+] as const
+type Row = (typeof TABLE)[number] extends readonly [string, infer Rows]
+  ? Rows extends unknown
+    ? keyof Rows
+    : never
+  : never
+/** CPU seconds or MiB, and wall time. */
+type Run = Map<Row, { readonly figure: number; readonly seconds?: number }>
+
+const allRows = TABLE.flatMap(([, targets]) => Object.keys(targets))
+const rows = new Set(values.rows?.split(',') ?? allRows)
+if ([...rows].some((row) => !allRows.includes(row))) throw new Error(`--rows takes some of these: ${allRows.join(',')}`)
 if (!hasKubo) throw new Error('Kubo is missing; run test/kubo/build.sh once')
 
-const interrupt = new AbortController()
-for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => interrupt.abort(new Error(`got ${name}`)))
-const signal = AbortSignal.any([interrupt.signal, AbortSignal.timeout(MAX_MINUTES * 60_000)])
+const programs = findPrograms(values.baseline)
+const results = await takeTurns([...programs.keys(), 'Kubo'], runs, (side) =>
+  withCleanUp(async (stack, directory) => {
+    say(side)
+    const program = programs.get(side)
+    return await measureRun(await (program === undefined ? startKubos(stack) : startPinset(stack, program)), directory)
+  }),
+)
+recordForReport()
+printMultiples()
 
-/** Three machines that keep content. */
-interface System {
-  /** The processes of each machine. The first machine gets the commands. */
-  readonly machines: readonly (readonly number[])[]
-  /** Resolves when all machines have the content. @returns its CID. */
-  add(path: string): Promise<string>
-  get(cid: string, target: string): Promise<unknown>
+interface Bench {
+  readonly system: ContentSystem
+  readonly directory: string
+  /** Does nothing if the row is not selected, unless one of the rows `neededBy` is. */
+  readonly measure: (row: Row, work: () => Promise<unknown>, ...neededBy: readonly Row[]) => Promise<void>
 }
 
-type Step = 'addTree' | 'addAgain' | 'getTree' | 'addFile' | 'getFile'
-type Run = Readonly<Record<Step, Cost>> & { readonly peakMebibytes: number }
-
-/** Ends its processes when this program is interrupted. */
-class InterruptibleCluster extends TestCluster {
-  protected override createPeer(name: string): TestPeer {
-    return new TestPeer(name, this.directoryOf(name), {
-      initArguments: ['--listen', '/ip4/127.0.0.1/tcp/0', '--api', '127.0.0.1:0'],
-      spawn: (command: string, args: readonly string[], options: SpawnOptions) =>
-        spawn(command, args, { ...options, signal }).on('error', () => {}),
-      fetch: (url, init) => fetch(url, { ...init, signal }),
-    })
+async function measureRun(system: ContentSystem, directory: string): Promise<Run> {
+  const run: Run = new Map()
+  const measure: Bench['measure'] = async (row, work, ...neededBy) => {
+    if (![row, ...neededBy].some((each) => rows.has(each))) return
+    const { seconds, cpuSeconds, cpuParts } = await measureCost(system.machines.flat(), work)
+    const parts = cpuParts.map((part) => part.toFixed(2)).join(' ')
+    say(`  ${row}: ${seconds.toFixed(2)} s; ${cpuSeconds.toFixed(2)} CPU s; commands, then each process: ${parts}`)
+    run.set(row, { figure: cpuSeconds, seconds })
   }
-}
-
-const directory = mkdtempSync(join(tmpdir(), 'pinset-bench-'))
-try {
-  const content = {
-    warmUp: writeTree(join(directory, 'warm-up'), Math.ceil(files / 10)),
-    tree: writeTree(join(directory, 'tree'), files),
-    file: writeLargeFile(join(directory, 'file'), mebibytes),
+  const measureMemory = async (row: Row): Promise<void> => {
+    if (!rows.has(row)) return
+    if (row !== 'peak') await delay(idleMs)
+    const figures = system.machines.map((pids) => machineMebibytes(pids, row === 'peak' ? 'VmHWM' : 'VmRSS'))
+    say(`  ${row}: MiB of each machine: ${figures.map(Math.round).join(' ')}`)
+    run.set(row, { figure: Math.max(...figures) })
   }
-  const results = await alternate(runs, async (side) => {
-    await using stack = new AsyncDisposableStack()
-    say(side === 'ours' ? 'Pinset' : 'Kubo')
-    return await measureRun(await (side === 'ours' ? startPinset(stack) : startKubos(stack)), content)
-  })
-  recordAll(results)
-} catch (error) {
-  if (!signal.aborted) throw error
-  process.stderr.write(`bench: stopped: ${(signal.reason as Error).message}\n`)
-  process.exitCode = 1
-} finally {
-  rmSync(directory, { recursive: true, force: true })
+  await measureMemory('idle')
+  // The first calls compile code and open connections.
+  await system.add(writeTree(join(directory, 'warm-up'), Math.ceil(files / 10)))
+  for (const part of [measureFiles, measureLargeFile, measureUploads]) await part({ system, directory, measure })
+  await measureMemory('peak')
+  await measureMemory('idle-again')
+  return run
 }
 
-function recordAll(results: Runs<Run>): void {
+async function measureFiles({ system, directory, measure }: Bench): Promise<void> {
+  const tree = writeTree(join(directory, 'tree'), files)
+  const copy = join(directory, 'tree-copy')
+  const paths = readdirSync(tree, { recursive: true, encoding: 'utf8' }).filter((path) => path.includes('/'))
+  let cid = ''
+  const add = async (): Promise<unknown> => (cid = await system.add(tree))
+  await measure('add-files', add, 'add-again', 'get-files', 'gateway-files')
+  if (rows.has('add-again')) changeOneFile(tree)
+  await measure('add-again', add)
+  await measure('get-files', () => system.get(cid, copy))
+  if (rows.has('get-files'))
+    for (const path of paths) await compareWithFile(createReadStream(join(copy, path)), join(tree, path))
+  await measure('gateway-files', () =>
+    inParallel(paths, CALLERS, async (path) =>
+      compareWithFile(await download(`${system.gateway}/ipfs/${cid}/${path}`), join(tree, path)),
+    ),
+  )
+}
+
+async function measureLargeFile({ system, directory, measure }: Bench): Promise<void> {
+  const [file, copy] = [join(directory, 'file'), join(directory, 'copy')]
+  let cid = ''
+  const url = (): string => `${system.gateway}/ipfs/${cid}`
+  const readers = ['get', 'gateway', 'rpc-cat', 'readers'] as const
+  if (['add', ...readers].some((row) => rows.has(row))) writeLargeFile(file, mebibytes)
+  await measure('add', async () => (cid = await system.add(file)), ...readers)
+  await measure('get', () => system.get(cid, copy))
+  if (rows.has('get')) await compareWithFile(createReadStream(copy), file)
+  await measure('gateway', async () => compareWithFile(await download(url()), file))
+  await measure('rpc-cat', async () =>
+    compareWithFile(await download(`${system.rpc}/api/v0/cat?arg=${cid}`, { method: 'POST' }), file),
+  )
+  const partBytes = (mebibytes * 2 ** 20) / READERS
+  const starts = Array.from({ length: READERS }, (_, at) => at * partBytes)
+  await measure('readers', () =>
+    inParallel(starts, READERS, async (start) => {
+      const headers = { range: `bytes=${start}-${start + partBytes - 1}` }
+      await compareWithFile(await download(url(), { headers }), file, start, start + partBytes)
+    }),
+  )
+  rmSync(copy, { force: true })
+}
+
+async function measureUploads({ system, directory, measure }: Bench): Promise<void> {
+  const [file, car] = [join(directory, 'file'), join(directory, 'file.car')]
+  for (const [row, api] of [
+    ['multipart', 'rest'],
+    ['rpc-add', 'rpc'],
+  ] as const) {
+    if (rows.has(row)) writeLargeFile(file, mebibytes)
+    await measure(row, async () => system.upload(api, [await openAsBlob(file)], 1))
+  }
+  const needsCar = rows.has('car-import') || rows.has('car-export')
+  const root = needsCar ? await writeCarFile(writeLargeFile(file, mebibytes), car) : ''
+  await measure('car-import', () => system.importCar(car, root), 'car-export')
+  await measure('car-export', async () =>
+    compareWithFile(await download(`${system.gateway}/ipfs/${root}?format=car`), car),
+  )
+  const small = Array.from({ length: uploads }, () => new Blob([randomBytes(SMALL_FILE_BYTES)]))
+  await measure('uploads', () => system.upload('rest', small, CALLERS))
+}
+
+function readFigures(side: string, row: string, field: 'figure' | 'seconds' = 'figure'): number[] {
+  return results(side).map((run) => run.get(row as Row)?.[field] ?? Number.NaN)
+}
+
+function recordForReport(): void {
   const tree = `${figureText(files)} files of ${SMALL_FILE_BYTES / 1024} KiB`
   const file = `${mebibytes} MiB of random bytes`
-  const rows: readonly [title: string, unit: string, conditions: string, (run: Run) => number][] = [
-    ['Add a large file to three machines', 's', file, (run) => run.addFile.seconds],
-    ['Add a folder to three machines', 's', tree, (run) => run.addTree.seconds],
-    ['Add the folder again', 's', 'one file has changed', (run) => run.addAgain.seconds],
-    ['Get the large file', 's', 'from the local node to disk', (run) => run.getFile.seconds],
-    ['Get the folder', 's', 'from the local node to disk', (run) => run.getTree.seconds],
-    ['CPU time to add the large file', 's', 'all machines and commands', (run) => run.addFile.cpuSeconds],
-    ['Peak memory of a machine', 'MiB', 'the busiest machine, with mapped files', (run) => run.peakMebibytes],
+  const lines: readonly [title: string, unit: string, conditions: string, Row, 'figure' | 'seconds'][] = [
+    ['Add a large file to three machines', 's', file, 'add', 'seconds'],
+    ['Add a folder to three machines', 's', tree, 'add-files', 'seconds'],
+    ['Add the folder again', 's', 'one file has changed', 'add-again', 'seconds'],
+    ['Get the large file', 's', 'from the local node to disk', 'get', 'seconds'],
+    ['Get the folder', 's', 'from the local node to disk', 'get-files', 'seconds'],
+    ['CPU time to add the large file', 's', 'all machines and commands', 'add', 'figure'],
+    ['CPU time for small uploads', 's', `${figureText(uploads)} requests, ${CALLERS} clients`, 'uploads', 'figure'],
+    ['Memory of an idle machine', 'MiB', 'with mapped files', 'idle', 'figure'],
+    ['Peak memory of a machine', 'MiB', 'the busiest machine, with mapped files', 'peak', 'figure'],
   ]
-  for (const [title, unit, conditions, figureOf] of rows)
-    record({ title, other: 'Kubo', unit, better: 'lower', conditions, ...pick(results, figureOf) })
-}
-
-async function measureRun(
-  system: System,
-  { warmUp, tree, file }: Record<'warmUp' | 'tree' | 'file', string>,
-): Promise<Run> {
-  const copy = join(directory, 'copy')
-  let cid = ''
-  const add = (path: string) => async (): Promise<unknown> => (cid = await system.add(path))
-  const get = (): Promise<unknown> => system.get(cid, copy)
-  // The first calls compile code and open connections.
-  await system.add(warmUp)
-  const addTree = await measure('add the folder', system, add(tree))
-  changeOneFile(tree)
-  const addAgain = await measure('add it again', system, add(tree))
-  const getTree = await measure('get the folder', system, get)
-  rmSync(copy, { recursive: true })
-  const addFile = await measure('add the file', system, add(file))
-  const getFile = await measure('get the file', system, get)
-  rmSync(copy)
-  const peakMebibytes = Math.max(...system.machines.map((pids) => mebibytesOf(pids, 'VmHWM')))
-  return { addTree, addAgain, getTree, addFile, getFile, peakMebibytes }
-}
-
-async function startPinset(stack: AsyncDisposableStack): Promise<System> {
-  const cluster = stack.use(await InterruptibleCluster.of(PEERS))
-  const peer = cluster.peer(1)
-  return {
-    machines: cluster.peers.map((each) => [each.runFile.pid, ipfsNodeOf(each)]),
-    add: async (path) => (await peer.must('add', '--quieter', '--wait', '--replication', `${PEERS}`, path)).trim(),
-    get: (cid, target) => peer.must('get', cid, '--output', target),
+  say('')
+  for (const [title, unit, conditions, row, field] of lines) {
+    if (!rows.has(row)) continue
+    const figures = { ours: readFigures('now', row, field), theirs: readFigures('Kubo', row, field) }
+    record({ title, other: 'Kubo', unit, better: 'lower', conditions, ...figures })
   }
 }
 
-async function startKubos(stack: AsyncDisposableStack): Promise<System> {
-  const first = stack.use(await TestKubo.start())
-  const others = [stack.use(await TestKubo.start()), stack.use(await TestKubo.start())] as const
-  await delay(KUBO_SETTLE_MS, undefined, { signal })
-  for (const other of others) await other.call(`swarm/connect?arg=${await first.address()}`)
-  await others[0].call(`swarm/connect?arg=${await others[1].address()}`)
-  // A stalled copy is a failed run, not a slow one.
-  const timeout = `--timeout=${Math.ceil(60 + mebibytes / 10 + files / 100)}s`
-  return {
-    machines: [first, ...others].map(({ pid = 0 }) => [pid]),
-    async add(path) {
-      const cid = (await first.run('add', '--recursive', '--quieter', path)).trim()
-      await Promise.all(others.map((other) => other.run('pin', 'add', timeout, cid)))
-      return cid
-    },
-    get: (cid, target) => first.run('get', '--progress=false', cid, '--output', target),
+function printMultiples(): void {
+  const multiple = (side: string, row: string): number =>
+    median(readFigures(side, row)) / median(readFigures('Kubo', row))
+  const lines = [['multiples of Kubo', ...programs.keys(), 'target', '']]
+  for (const [title, targets] of TABLE) {
+    const entries = Object.entries<number | null>(targets)
+    if (!entries.some(([row]) => rows.has(row))) continue
+    const cell = (side: string): string =>
+      entries.map(([row]) => (rows.has(row) ? multiple(side, row).toFixed(2) : '-')).join('; ')
+    const missed = entries.filter(([row, target]) => rows.has(row) && multiple('now', row) > (target ?? Infinity))
+    lines.push([
+      title,
+      ...Array.from(programs.keys(), cell),
+      entries.map(([, target]) => (target === null ? '-' : `≤ ${target}`)).join('; '),
+      missed.length === 0 ? '' : `MISSED: ${missed.map(([row]) => row).join(', ')}`,
+    ])
   }
-}
-
-async function measure(title: string, { machines }: System, work: () => Promise<unknown>): Promise<Cost> {
-  signal.throwIfAborted()
-  const cost = await measureCost(machines.flat(), work)
-  const parts = cost.cpuParts.map((part) => part.toFixed(2)).join(' ')
-  say(`  ${title}: ${cost.seconds.toFixed(2)} s; CPU s of commands, then of each process: ${parts}`)
-  return cost
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`)
+  printTable(lines)
+  if (values.quick) say('This was a trial with tiny sizes. Its figures mean nothing.')
 }

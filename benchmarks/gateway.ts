@@ -10,9 +10,7 @@
  */
 import assert from 'node:assert'
 import { createHash, randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { get, type IncomingMessage } from 'node:http'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -22,6 +20,8 @@ import { ipfsNodeOf, TestCluster, type TestPeer, until } from '../test/end-to-en
 import { TestKubo } from '../test/kubo/test-kubo.ts'
 import { alternate, figureText, median, record, type Runs } from './support/comparison.ts'
 import { HttpConnection } from './support/connections.ts'
+import { download } from './support/http-content.ts'
+import { say } from './support/script.ts'
 import { cpuSecondsOfProcess, mebibytesOf } from './support/usage.ts'
 
 const CONNECTIONS = 16
@@ -200,7 +200,7 @@ async function compareLargeFile(servers: Record<keyof Runs, Server>, path: strin
   const runs = await alternate(size.runs, async (side) => {
     const beginMs = performance.now()
     const hash = createHash('sha1')
-    for await (const chunk of await download(servers[side].url + path)) hash.update(chunk)
+    for await (const chunk of await download(servers[side].url + path, { signal })) hash.update(chunk)
     if (hash.digest('hex') !== digest) throw new Error(`${servers[side].url} has sent wrong bytes`)
     return (size.largeMiB * 1000) / (performance.now() - beginMs)
   })
@@ -215,7 +215,7 @@ async function measureMemory({ url, pids }: Server, path: string, format: string
   let bytes = 0
   const timer = setInterval(() => (peak = sample().map((now, at) => Math.max(now, peak[at] ?? 0))), 50)
   try {
-    for await (const chunk of await download(`${url}${path}${format && `?format=${format}`}`)) {
+    for await (const chunk of await download(`${url}${path}${format && `?format=${format}`}`, { signal })) {
       bytes += chunk.length
       if (bytes < ((peaks.length - 0.5) * size.slowMiB * MIB) / PAUSES) continue
       await delay(PAUSE_MS, undefined, { signal })
@@ -231,14 +231,4 @@ async function measureMemory({ url, pids }: Server, path: string, format: string
   const cells = peaks.map((row) => row.map(Math.round).join(' + ').padStart(12))
   say(`  ${(format || 'file').padEnd(4)}${cells.join('')}   ${isFlat ? 'flat' : 'GROWS'}`)
   if (!isFlat) process.exitCode = 1
-}
-
-async function download(url: string): Promise<AsyncIterable<Buffer>> {
-  const [response] = (await once(get(url, { signal }), 'response')) as [IncomingMessage]
-  if (response.statusCode !== 200) throw new Error(`${url} has responded with ${response.statusCode}`)
-  return response
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`)
 }

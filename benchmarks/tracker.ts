@@ -1,67 +1,73 @@
 /**
- * The CPU time of one peer and its built-in IPFS node for each pin of stored content, for each unpin, and for each pin whose content another peer has.
+ * The CPU time of three peers and their IPFS nodes for each pin, from its request until it is `pinned` on all of them.
  *
  *     npm run bench -- tracker
- *     npm run bench -- tracker --pins 2000 --program OTHER/packages/cli/bin/pinset.js
+ *     npm run bench -- tracker --baseline main      also measures a commit or a built checkout, like `compare`
+ *     npm run bench -- tracker --pins 500 --runs 1
  *
- * Needs Linux.
+ * The content is in the CID, or is one small block that only one member has. `--quick` uses tiny sizes. Needs Linux.
  */
-import { CID } from 'multiformats/cid'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { randomUUID } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 
-import { carHeader, carSection } from '../packages/dag/src/index.ts'
-import { cidOf, login, PINSET, TestCluster, type TestPeer, until } from '../test/end-to-end/harness.ts'
-import { cpuSecondsOf } from './support/usage.ts'
+import { inlineCidOf, type TestCluster, until } from '../test/end-to-end/harness.ts'
+import { count, median, spreadText, takeTurns } from './support/comparison.ts'
+import { inParallel, startCluster } from './support/content-systems.ts'
+import { pin, storeBlocks } from './support/http-content.ts'
+import { countPinned, pinsetSystem } from './support/pin-systems.ts'
+import { findPrograms, printTable, say, withCleanUp } from './support/script.ts'
+import { measureCost } from './support/usage.ts'
+
+const CALLERS = 256
+/** Work that follows the status, such as writing the sizes, counts too. */
+const SETTLE_MS = 2000
+const TITLES = { identity: 'an identity CID', block: 'one small block that another member has' } as const
 
 const { values } = parseArgs({
-  options: { pins: { type: 'string', default: '8000' }, program: { type: 'string', default: PINSET } },
+  options: {
+    baseline: { type: 'string' },
+    pins: { type: 'string' },
+    runs: { type: 'string' },
+    quick: { type: 'boolean', default: false },
+  },
 })
-const count = Number(values.pins)
+const pins = count('--pins', values.pins ?? (values.quick ? '100' : '4000'), 100_000)
+const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
 
-await using cluster = new TestCluster()
-cluster.program = values.program
-const first = await cluster.add()
-const list = join(cluster.directory, 'pins.ndjson')
-const present = await store(first, count)
-await measure('a pin of stored content', first, count, () => setPins(present, first))
-await measure('an unpin', first, count - 1, () => setPins(present.slice(0, 1), first))
-const second = await cluster.add()
-await cluster.allVoters(2)
-const absent = present.slice(0, count / 4)
-await measure('a pin of absent content', second, absent.length, () => setPins(absent, second))
+const programs = findPrograms(values.baseline)
+const results = await takeTurns([...programs.keys()], runs, (side) =>
+  withCleanUp(async (stack) => {
+    say(side)
+    const cluster = await startCluster(stack, programs.get(side) ?? '')
+    const holder = await cluster.follower()
+    const inline = (length: number): string[] => Array.from({ length }, () => inlineCidOf(randomUUID()))
+    await measure('warm-up', cluster, [...inline(pins / 10), ...(await storeBlocks(holder, pins / 10))])
+    const identity = await measure(TITLES.identity, cluster, inline(pins))
+    return { identity, block: await measure(TITLES.block, cluster, await storeBlocks(holder, pins)) }
+  }),
+)
+printTable([
+  ['CPU µs for each pin', ...programs.keys(), programs.size > 1 ? 'ratio' : ''],
+  ...(['identity', 'block'] as const).map((kind) => {
+    const figures = Array.from(programs.keys(), (side) => results(side).map((run) => run[kind]))
+    const [baseline = 0, now] = figures.map(median)
+    return [TITLES[kind], ...figures.map(spreadText), now === undefined ? '' : (now / baseline).toFixed(2)]
+  }),
+])
 
-async function measure(what: string, peer: TestPeer, pins: number, work: () => Promise<void>): Promise<void> {
-  const before = cpuSecondsOf(peer)
-  await work()
-  const [ofPeer = 0, ofNode = 0] = cpuSecondsOf(peer).map((now, at) => (1000 * (now - (before[at] ?? 0))) / pins)
-  process.stdout.write(
-    `${what}: ${(ofPeer + ofNode).toFixed(2)} ms (peer ${ofPeer.toFixed(2)}, node ${ofNode.toFixed(2)})\n`,
-  )
-}
-
-/** Replaces the pinset, and waits until the peer has followed. */
-async function setPins(cids: readonly string[], peer: TestPeer): Promise<void> {
-  writeFileSync(list, cids.map((cid) => `{"cid":"${cid}"}\n`).join(''))
-  await first.must('state', 'import', '--replace', '--yes', list)
-  const hasFollowed = async (): Promise<boolean> => {
-    const { pins } = (await (await peer.fetch('/id')).json()) as { readonly pins: Record<string, number> }
-    return pins['pinned'] === cids.length && Object.keys(pins).length === 1
-  }
-  await until('the peer has followed', hasFollowed, { timeoutMs: 150_000, pauseMs: 250 })
-}
-
-/** Stores small blocks without a pin. */
-async function store(peer: TestPeer, blocks: number): Promise<string[]> {
-  const texts = Array.from({ length: blocks }, (_, number) => `block ${number}`)
-  const cids = texts.map((each) => CID.parse(cidOf(each)))
-  const sections = texts.flatMap((each) => carSection({ cid: CID.parse(cidOf(each)), bytes: Buffer.from(each) }))
-  const body = new FormData()
-  body.append('file', new Blob([Buffer.concat([carHeader([]), ...sections])]))
-  const call = `${peer.runFile.ipfsProxy}/api/v0/dag/import?pin-roots=false`
-  const response = await fetch(call, { method: 'POST', body, headers: login(peer) })
-  const result = await response.text()
-  if (!response.ok) throw new Error(result)
-  return cids.map(String)
+/** @returns µs for each pin. */
+async function measure(title: string, cluster: TestCluster, cids: readonly string[]): Promise<number> {
+  const leader = await cluster.leader()
+  const wanted = (await countPinned(leader)) + cids.length
+  const pids = (await pinsetSystem(cluster).machines()).flatMap((machine) => machine.pids)
+  const { cpuSeconds, cpuParts } = await measureCost(pids, async () => {
+    await inParallel(cids, CALLERS, (cid) => pin(leader, cid))
+    for (const peer of cluster.peers)
+      await until(`${peer.name} has all pins`, async () => (await countPinned(peer)) >= wanted, { timeoutMs: 600_000 })
+    await delay(SETTLE_MS)
+  })
+  const parts = cpuParts.slice(1).map((part) => Math.round((part * 1e6) / cids.length))
+  say(`  ${title}: µs of each peer and node, the leader first: ${parts.join(' ')}`)
+  return (cpuSeconds * 1e6) / cids.length
 }

@@ -76,7 +76,7 @@ export function ipfsClusterSystem(peers: readonly IpfsClusterPeer[]): PinSystem 
   }
 }
 
-async function countPinned(peer: TestPeer): Promise<number> {
+export async function countPinned(peer: TestPeer): Promise<number> {
   const { pins } = (await (await peer.fetch('/id')).json()) as { readonly pins: { readonly pinned?: number } }
   return pins.pinned ?? 0
 }

@@ -64,13 +64,19 @@ export function memoryText(peer: TestPeer): string {
   return texts.join(', ')
 }
 
-/** Resident memory without mapped files, with them, and the peak with them. See proc_pid_status(5). */
-type MemoryField = 'RssAnon' | 'VmRSS' | 'VmHWM'
+/** Resident memory without mapped files, with them, the peak with them, and the mapped files alone. See proc_pid_status(5). */
+type MemoryField = 'RssAnon' | 'VmRSS' | 'VmHWM' | 'RssFile'
 
 /** The sum for these processes. */
 export function mebibytesOf(pids: readonly number[], field: MemoryField): number {
   const line = new RegExp(`^${field}:\\s+(\\d+)`, 'mu')
   return pids.reduce((sum, pid) => sum + Number(line.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024, 0)
+}
+
+/** The memory of the processes of one machine. They map the same program, so it counts once. */
+export function machineMebibytes(pids: readonly number[], field: 'VmRSS' | 'VmHWM'): number {
+  const mapped = Math.max(...pids.map((pid) => mebibytesOf([pid], 'RssFile')))
+  return mebibytesOf(pids, field) - mebibytesOf(pids, 'RssFile') + mapped
 }
 
 export interface Cost {
