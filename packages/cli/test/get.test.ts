@@ -61,7 +61,7 @@ function oddFolder(...entries: readonly (readonly [string, Built])[]): Built {
 async function stored({ cid }: Built): Promise<string> {
   const content = Buffer.concat([carHeader([cid]), ...unsent.flatMap((block) => carSection(block))])
   unsent = []
-  await fixture.node.lines('dag/import?pin-roots=false', { files: [{ path: 'car', content }] })
+  await fixture.node.importCar(content)
   return cid.toString()
 }
 
