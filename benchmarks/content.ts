@@ -156,7 +156,7 @@ async function measureLargeFile({ system, directory, measure }: Bench): Promise<
 }
 
 async function measureUploads({ system, directory, measure }: Bench): Promise<void> {
-  const [file, car] = [join(directory, 'file'), join(directory, 'file.car')]
+  const [file, car] = [join(directory, 'file'), join(directory, 'archive.car')]
   for (const [row, api] of [
     ['multipart', 'rest'],
     ['rpc-add', 'rpc'],

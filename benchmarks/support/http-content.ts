@@ -11,7 +11,7 @@ import { cidOf, type TestPeer } from '../../test/end-to-end/harness.ts'
 /** @param url - of `/add` in the API of a peer, or in Kubo's RPC API. @returns the CID. */
 export async function upload(url: string, file: Blob): Promise<string> {
   const body = new FormData()
-  body.append('file', file, 'file')
+  body.append('file', file, 'upload')
   const text = await post(url, { body })
   const [, cid] = /"(?:cid|Hash)":"(\w+)"/u.exec(text) ?? []
   if (cid === undefined) throw new Error(`${url} has refused an upload: ${text}`)
