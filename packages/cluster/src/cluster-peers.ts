@@ -5,6 +5,7 @@ import {
   type ClusterPeers,
   type Consensus,
   type Member,
+  messageOf,
   NoLeaderError,
   type PeerId,
   type PeerInfo,
@@ -16,9 +17,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { movePinsAway } from './allocator/move-pins-away.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
-import { askMembers, failureText } from './rpc/ask-members.ts'
 import { describePeer } from './rpc/handlers.ts'
-import { INFO, LINKS, type PeerResponse, REBALANCE, TRANSFER } from './rpc/methods.ts'
+import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 import type { PinStatusReader } from './status/pin-status.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
@@ -29,7 +29,7 @@ export function clusterPeers(
   init: ClusterInit,
   statuses: PinStatusReader,
 ): ClusterPeers {
-  const { consensus, rpc } = components
+  const { consensus, reports, rpc } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
   return {
     id: async (options) => infoOf(consensus, init.peerId, await describePeer(components, init, options)),
@@ -38,9 +38,11 @@ export function clusterPeers(
       for (const response of responses) yield await response
     },
     async links(options) {
-      const responses = await askMembers(rpc, members(), LINKS, null, options)
-      const unknown = { ipfsId: '', members: [], ipfsNodes: [] }
-      return responses.map(({ peerId, peerName: name, response }) => ({ ...(response ?? unknown), peerId, name }))
+      const responses = await Promise.all(members().map((each) => reports.ask(each, { ...options, withLinks: true })))
+      return responses.map(({ peerId, peerName: name, response }) => {
+        const { ipfs, linkedMembers = [], ipfsNeighbours = [] } = response ?? {}
+        return { peerId, name, ipfsId: ipfs?.id ?? '', members: linkedMembers, ipfsNodes: ipfsNeighbours }
+      })
     },
     async identify(address, options) {
       parseMultiaddr(address)
@@ -55,7 +57,7 @@ export function clusterPeers(
     },
     async *rmPeer(peerId, options = {}) {
       const id = parsePeerId(peerId)
-      if (options.force !== true) yield* movePinsAway({ consensus, rpc, statuses }, id, options)
+      if (options.force !== true) yield* movePinsAway({ consensus, reports, rpc, statuses }, id, options)
       await consensus.rmPeer(id, options)
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parsePeerId(peerId), settings, options),
@@ -75,22 +77,18 @@ function leaderOf(consensus: Consensus): PeerId {
 }
 
 /** What a peer tells about itself, or what is known without its response. */
-type Description = Omit<PeerResponse, Internal | 'pins'> &
-  Pick<PeerInfo, 'pins'> &
-  Partial<Pick<PeerResponse, Internal>>
-type Internal = 'ipfsDisconnected' | 'revision' | 'addedPins' | 'queuedBytes'
+type Description = Pick<
+  PeerInfo,
+  'name' | 'addresses' | 'version' | 'ipfs' | 'ipfsError' | 'storage' | 'tags' | 'gateway' | 'pins'
+>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
-  const {
-    revision: _revision,
-    addedPins: _added,
-    queuedBytes: _queued,
-    ipfsDisconnected: _disconnected,
-    ...description
-  } = described
+  const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins } = described
+  const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins }
   const { members } = consensus.peers().membership
   return {
     ...description,
+    ...(gateway !== undefined && { gateway }),
     id,
     error,
     rpcProtocol: PROTOCOLS.rpc,
@@ -101,14 +99,17 @@ function infoOf(consensus: Consensus, id: PeerId, described: Description, error 
 
 type Contact = Pick<Member, 'peerId' | 'name' | 'addresses'>
 
-async function ask({ consensus, rpc }: ClusterComponents, member: Contact, options: AbortOptions): Promise<PeerInfo> {
-  const { peerId, name, addresses } = member
-  try {
-    return infoOf(consensus, peerId, await rpc.call(peerId, INFO, null, options))
-  } catch (error) {
-    const unknown = { version: '', ipfs: null, ipfsError: '', storage: null, tags: {}, pins: null }
-    return infoOf(consensus, peerId, { name, addresses, ...unknown }, failureText(error, member))
-  }
+/** Never throws, because `peers` asks all members before it waits for the first one. */
+async function ask(
+  { consensus, reports }: ClusterComponents,
+  member: Contact,
+  options: AbortOptions,
+): Promise<PeerInfo> {
+  const { response, error } = await reports
+    .ask(member, options)
+    .catch((reason: unknown) => ({ response: null, error: messageOf(reason) }))
+  const unknown = { ...member, version: '', ipfs: null, ipfsError: '', storage: null, tags: {}, pins: null }
+  return infoOf(consensus, member.peerId, response ?? unknown, error)
 }
 
 /** A new peer refuses requests until it knows its cluster, so this asks several times. The peer is a member even if it never answers. */

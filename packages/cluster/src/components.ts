@@ -1,4 +1,3 @@
-/** The parts that the `Cluster` of a peer needs. */
 import type {
   AbortOptions,
   BackupStatus,
@@ -16,8 +15,9 @@ import type {
 import type { Transport } from '@pinset/transport'
 
 import type { Allocator } from './allocator/allocator.ts'
+/** The parts that the `Cluster` of a peer needs. */
+import type { MemberReports } from './members/member-reports.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
-import type { IpfsProblems } from './monitor/ipfs-problems.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'
 import type { PrivateContent } from './privacy/private-content.ts'
 import type { PublicContent } from './privacy/public-content.ts'
@@ -36,7 +36,7 @@ export interface ClusterComponents {
   readonly publicContent: Pick<PublicContent, 'parentOf'>
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
-  readonly ipfsProblems: IpfsProblems
+  readonly reports: MemberReports
   readonly counters: {
     /** Counts the result of a write when it is known, and passes it on. */
     write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>

@@ -1,7 +1,3 @@
-/**
- * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
- * runs, it also answers the requests of other members.
- */
 import type { Cluster, Startable } from '@pinset/interface'
 
 import { clusterPeers } from './cluster-peers.ts'
@@ -10,6 +6,11 @@ import { clusterDomains } from './domains/cluster-domains.ts'
 import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { Alerts } from './monitor/alerts.ts'
+/**
+ * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
+ * runs, it also answers the requests of other members.
+ */
+import { findIpfsProblems, type Problem } from './monitor/ipfs-problems.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterPins } from './pins/cluster-pins.ts'
 import { clusterVisibility, handlePublicParents } from './privacy/content-visibility.ts'
@@ -22,13 +23,18 @@ import { clusterVersions } from './versions/cluster-versions.ts'
  * members with data of the tracker.
  */
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
-  const { backups, consensus, dialer, invitations, ipfsConnections, ipfsProblems, secret, users } = components
+  const { backups, consensus, dialer, invitations, ipfsConnections, reports, secret, tracker, users, watch } =
+    components
   const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
   const pins = clusterPins(components, init, statuses)
   const feed = new EventFeed(components)
   const served = new ServedVersions(components)
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
   const alerts = new Alerts()
+  const findProblems = (): readonly Problem[] => {
+    const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
+    return findIpfsProblems([own, ...reports.current.filter(({ peerId }) => peerId !== init.peerId)])
+  }
   const ends: (() => void)[] = []
   return {
     async start() {
@@ -37,7 +43,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
       ends.push(ipfsConnections.onAlert((alert) => alerts.add(alert)))
-      ends.push(ipfsProblems.onAlert((alert) => alerts.add(alert)))
+      const observeProblems = (): void => alerts.observeProblems(findProblems(), Date.now())
+      ends.push(reports.onReport(observeProblems), watch.onCheck(observeProblems))
     },
     async stop() {
       await feed.stop()
@@ -54,12 +61,15 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
     alerts: () => alerts.list(),
     traffic: () => dialer.traffic(),
     newSecret: (options) => secret.renew(options),
-    clusterStatus: () => ({
-      ...withLinks(consensus.status(), dialer),
-      ...(backups.status && { backup: backups.status }),
-      ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
-      ...(ipfsProblems.all.length > 0 && { ipfsProblems: ipfsProblems.all }),
-    }),
+    clusterStatus() {
+      const ipfsProblems = findProblems().map(({ peerId, message }) => ({ peerId, message }))
+      return {
+        ...withLinks(consensus.status(), dialer),
+        ...(backups.status && { backup: backups.status }),
+        ...(ipfsConnections.all.length > 0 && { ipfsDisconnections: ipfsConnections.all }),
+        ...(ipfsProblems.length > 0 && { ipfsProblems }),
+      }
+    },
     metrics: components.metrics,
     watch: (options) => feed.watch(options),
     ready: (options) => consensus.ready(options),

@@ -7,7 +7,7 @@ import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { cidOf, memberOf, pinOf, toResponse } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 
 const GB = 1e9
 const idOf = (name: string): PeerId => memberOf(name).peerId
@@ -30,7 +30,9 @@ async function leaderOf(disks: Readonly<Record<string, Disk>>) {
       return toResponse({ storage: { usedBytes: used * GB, freeBytes: free * GB }, queuedBytes: queued * GB })
     })
   }
-  const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+  const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+    repinAfterMs: 60_000,
+  })
   const leadership = new AbortController()
   const leading = allocator.leaderTask({ term: 1, signal: leadership.signal }).catch(() => {})
   onTestFinished(async () => {

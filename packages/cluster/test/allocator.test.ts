@@ -15,7 +15,7 @@ import { Allocator } from '../src/allocator/allocator.ts'
 import { INFO, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, memberOf, pinOf } from './fakes/samples.ts'
+import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 
 const member = memberOf('a')
 
@@ -48,7 +48,9 @@ describe('Allocator', () => {
     consensus.state = () => Promise.reject(new OverloadedError('too many views'))
     const rpc = new FakeRpc()
     rpc.respond(member.peerId, INFO, () => toResponse({}))
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     const { signal } = new AbortController()
     const failure = allocator.leaderTask({ term: 1, signal }).catch((error: unknown) => error)
     await turn()
@@ -64,7 +66,9 @@ describe('Allocator', () => {
     consensus.peers = () => ({ index: 10 - members.length, membership: { ...NO_MEMBERS, members } })
     const rpc = new FakeRpc()
     for (const { peerId } of members) rpc.respond(peerId, INFO, () => toResponse({}))
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     lead(allocator, onTestFinished)
     await turn()
     const request = { cid: pinOf('one').cid, min: 1, max: 2, userAllocations: [], present: [] }
@@ -86,7 +90,9 @@ describe('Allocator', () => {
     for (const { peerId } of [...others, next]) rpc.respond(peerId, INFO, () => toResponse({}))
     const options = { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [old] }
     for (let n = 0; n < 8; n++) consensus.put(pinOf(`pin ${n}`, { ...options, userAllocations: n < 4 ? [old] : [] }))
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     lead(allocator, onTestFinished)
     const namedSoon = async (): Promise<readonly PeerId[]> => {
       for (let second = 0; second < 5; second++) {
@@ -110,7 +116,9 @@ describe('Allocator', () => {
     rpc.respond(member.peerId, INFO, () => toResponse({}))
     const removed = 'peer-removed' as PeerId
     consensus.put(pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [removed] }))
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     lead(allocator, onTestFinished)
     for (let second = 0; second < 5; second++) {
       await turn()
@@ -132,7 +140,9 @@ describe('Allocator', () => {
     rpc.respond(member.peerId, INFO, () => toResponse({}))
     const pin = pinOf('one', { replicationFactorMin: 1, replicationFactorMax: 1, allocations: [gone.peerId] })
     consensus.put(pin)
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 3_950 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 3_950,
+    })
     lead(allocator, onTestFinished)
     const pass = async (ms: number): Promise<void> => {
       clock.advance(ms)
@@ -159,7 +169,9 @@ describe('Allocator', () => {
     consensus.put(pinOf('x', { replicationFactorMin: 2, replicationFactorMax: 2, allocations }))
     const rpc = new FakeRpc()
     for (const { peerId } of [member, leaving, added]) rpc.respond(peerId, INFO, () => toResponse())
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     lead(allocator, onTestFinished)
     const leave = async (): Promise<{ readonly pins: number; readonly problem: string }> => {
       for (let second = 0; second < 5; second++) {
@@ -214,7 +226,9 @@ describe('Allocator: a peer that cannot complete a pin', () => {
       rpc.respond(peerId, UNFINISHED, () => (infoOf(peerId).status === 'pinned' ? [] : [pin.cid]))
       rpc.respond(peerId, STATUS, () => [{ ...empty, ...(allocations.includes(peerId) && infoOf(peerId)) }])
     }
-    const allocator = new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs: 60_000 })
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
+      repinAfterMs: 60_000,
+    })
     lead(allocator, onTestFinished)
     const pass = async (seconds: number): Promise<void> => {
       for (let count = 0; count < seconds; count++) {

@@ -2,12 +2,13 @@ import type { PinStatus } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
+import type { MemberReports } from '../src/members/member-reports.ts'
 import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { countCopies } from '../src/status/count-copies.ts'
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, memberOf, pinOf } from './fakes/samples.ts'
+import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const worlds = fc.record({
@@ -45,7 +46,12 @@ function statusesOf(
   })
 }
 
-function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; reader: PinStatusReader } {
+function clusterOf(world: World): {
+  consensus: FakeConsensus
+  rpc: FakeRpc
+  reports: MemberReports
+  reader: PinStatusReader
+} {
   const [consensus, rpc] = [new FakeConsensus(), new FakeRpc()]
   const pins = world.pins.map((pin, at) => ({
     pin: pinOf(String(at), { allocations: pin.allocations.map((name) => memberOf(name).peerId) }),
@@ -71,7 +77,8 @@ function clusterOf(world: World): { consensus: FakeConsensus; rpc: FakeRpc; read
       }),
     )
   }
-  return { consensus, rpc, reader: new PinStatusReader({ consensus, rpc }, { ownPeerId: memberOf('a').peerId }) }
+  const components = withReports({ consensus, rpc })
+  return { ...components, reader: new PinStatusReader(components, { ownPeerId: memberOf('a').peerId }) }
 }
 
 describe('countCopies', () => {

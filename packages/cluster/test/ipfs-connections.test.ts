@@ -38,12 +38,9 @@ describe('IpfsConnections', () => {
   afterEach(() => void vi.useRealTimers())
 
   async function check(rounds: number, replies: Record<string, PeerResponse | null>): Promise<void> {
-    const responses = Object.entries(replies).map(([peerName, response]) => ({
-      peerId: peerName as PeerId,
-      peerName,
-      response,
-      error: '',
-    }))
+    const responses = Object.entries(replies).flatMap(([name, response]) =>
+      response === null ? [] : { ...response, peerId: name as PeerId, name },
+    )
     for (let round = 0; round < rounds; round += 1) {
       await connections.check(responses, new AbortController().signal)
       vi.advanceTimersByTime(ROUND_MS)

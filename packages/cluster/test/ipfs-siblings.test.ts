@@ -1,12 +1,14 @@
-import { silentLogger, NO_MEMBERS, type PeerId } from '@pinset/interface'
+import { NO_MEMBERS, type PeerId, silentLogger, type Startable } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
-import { followSiblings, type IpfsSiblings } from '../src/monitor/ipfs-siblings.ts'
+import { followMembers } from '../src/members/follow-members.ts'
+import { followSiblings } from '../src/monitor/ipfs-siblings.ts'
+import type { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, memberOf } from './fakes/samples.ts'
+import { memberOf, toResponse, withReports } from './fakes/samples.ts'
 
 const [a, b, c] = [memberOf('a'), memberOf('b'), memberOf('c')]
 const SETTLED_MS = 10_000
@@ -27,13 +29,15 @@ describe('followSiblings', () => {
   let consensus: FakeConsensus
   let rpc: FakeRpc
   let ipfs: FakeIpfs
-  let siblings: IpfsSiblings
+  let parts: readonly Startable[]
+  let memberNodes: readonly string[]
+  let restartNode: () => void
   let absent: Set<PeerId>
   let onRouteChange: (peer: PeerId) => void
   let onTunnelClose: (peer: PeerId) => void
 
   beforeEach(() => {
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
     consensus = new FakeConsensus()
     consensus.members.push(a, b, c)
     rpc = new FakeRpc()
@@ -44,25 +48,46 @@ describe('followSiblings', () => {
   })
 
   afterEach(async () => {
-    await siblings.stop()
+    await stop()
     vi.useRealTimers()
     expect(consensus.listenerCount(), 'every listener is gone').toBe(0)
   })
 
   function start(): void {
-    const ipfsConnections = { check: async () => {} }
-    const links = {
-      route: (peer: PeerId) => (absent.has(peer) ? null : ({ kind: 'relayed', relay: a.peerId } as const)),
-      onRouteChange: (listener: typeof onRouteChange) => void (onRouteChange = listener),
+    const listeners = { route: [] as (typeof onRouteChange)[], tunnel: [] as (typeof onTunnelClose)[] }
+    onRouteChange = (peer) => listeners.route.forEach((listener) => listener(peer))
+    onTunnelClose = (peer) => listeners.tunnel.forEach((listener) => listener(peer))
+    const store = { instance: '' } as { instance: string } & NonNullable<IpfsWatch['store']>
+    const onCheck = (listener: () => void): (() => void) => {
+      restartNode = () => {
+        store.instance += '+'
+        listener()
+      }
+      return () => {}
     }
-    const tunnels = {
-      entrance: async (peer: PeerId) => `/tunnel/${peer}`,
-      onClose: (listener: typeof onTunnelClose) => void (onTunnelClose = listener),
-    }
-    siblings = followSiblings(
-      { consensus, rpc, links, tunnels, ipfs, ipfsConnections, logger: silentLogger },
-      { ownPeerId: a.peerId },
-    )
+    const components = withReports({
+      consensus,
+      rpc,
+      ipfs,
+      links: {
+        route: (peer: PeerId) => (absent.has(peer) ? null : ({ kind: 'relayed', relay: a.peerId } as const)),
+        onRouteChange: (listener: typeof onRouteChange) => void listeners.route.push(listener),
+      },
+      tunnels: {
+        entrance: async (peer: PeerId) => `/tunnel/${peer}`,
+        onClose: (listener: typeof onTunnelClose) => void listeners.tunnel.push(listener),
+      },
+      access: { setMembers: async (ids: readonly string[]) => void (memberNodes = ids) },
+      watch: { store, onCheck, health: async () => ({ identity: await ipfs.id() }) },
+      ipfsConnections: { check: async () => {} },
+      logger: silentLogger,
+    })
+    parts = [followSiblings(components, a.peerId), followMembers(components, a.peerId)]
+    for (const part of parts) void part.start()
+  }
+
+  async function stop(): Promise<void> {
+    await Promise.all(parts.map((part) => part.stop()))
   }
 
   function changeMembers(...members: (typeof a)[]): void {
@@ -83,13 +108,22 @@ describe('followSiblings', () => {
     expect(rpc.calls).toEqual([`${b.peerId} ${INFO.name}`, `${c.peerId} ${INFO.name}`])
   })
 
+  it('lets the members ask for its report after its start, and when it has another IPFS node', async () => {
+    start()
+    await vi.advanceTimersByTimeAsync(SETTLED_MS)
+    ipfs.id = async () => ({ id: 'new', addresses: [] })
+    await vi.advanceTimersByTimeAsync(SEARCHING_MS)
+
+    expect(rpc.requests).toMatchObject([true, true, false, false, true, true].map((askBack) => ({ askBack })))
+  })
+
   it('adds the addresses of a node if it is a Kubo, or if the own node is one', async () => {
     rpc.respond(b.peerId, INFO, () => toResponse({ ipfs: { id: 'b', addresses: ['/own/p2p/b'], isKubo: true } }))
     start()
     await settle()
     const before = ipfs.siblings
     ipfs.id = async () => ({ id: 'a', addresses: [], isKubo: true })
-    siblings.refresh()
+    restartNode()
     await settle()
 
     expect(before).toEqual([...tunnelsTo('b'), '/own/p2p/b', ...tunnelsTo('c')])
@@ -163,7 +197,7 @@ describe('followSiblings', () => {
     start()
     await settle()
     await ipfs.setSiblings([])
-    siblings.refresh()
+    restartNode()
     await settle()
 
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
@@ -190,6 +224,7 @@ describe('followSiblings', () => {
     await settle()
 
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'd'))
+    expect(memberNodes).toEqual(['b', 'd'])
   })
 
   it('a change of the membership during a round is not lost', async () => {
@@ -210,7 +245,7 @@ describe('followSiblings', () => {
     rpc.respond(b.peerId, INFO, async () => await new Promise<never>(() => undefined))
     start()
     await settle()
-    await siblings.stop()
+    await stop()
     await ipfs.setSiblings(['/before'])
     await vi.advanceTimersByTimeAsync(SETTLED_MS)
 

@@ -6,7 +6,7 @@ import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISH
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, requestOf, toResponse, withReports } from './fakes/samples.ts'
 
 const [leader, leaving] = [memberOf('leader'), memberOf('leaving')]
 
@@ -34,9 +34,10 @@ describe('movePinsAway', () => {
   })
 
   async function move(): Promise<readonly RemovalProgress[]> {
-    const statuses = new PinStatusReader({ consensus, rpc }, { ownPeerId: leader.peerId })
+    const statuses = new PinStatusReader(withReports({ consensus, rpc }), { ownPeerId: leader.peerId })
     const progress: RemovalProgress[] = []
-    for await (const left of movePinsAway({ consensus, rpc, statuses }, leaving.peerId, {})) progress.push(left)
+    for await (const left of movePinsAway(withReports({ consensus, rpc, statuses }), leaving.peerId, {}))
+      progress.push(left)
     return progress
   }
 

@@ -14,7 +14,7 @@ import {
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse as infoOf, cidOf, memberOf, pinOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from './fakes/samples.ts'
 
 const [a, b, c] = [memberOf('a'), memberOf('b'), memberOf('c')]
 
@@ -52,7 +52,7 @@ describe('PinStatusReader', () => {
       // This revision means that the member may have missed changes. So it is asked about all pins.
       rpc.respond(peerId, INFO, () => infoOf({ pins: { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }, revision: 0 }))
     }
-    reader = new PinStatusReader({ consensus, rpc }, { ownPeerId: a.peerId })
+    reader = new PinStatusReader(withReports({ consensus, rpc }), { ownPeerId: a.peerId })
   })
 
   afterEach(() => {

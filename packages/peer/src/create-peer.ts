@@ -5,13 +5,13 @@
 import {
   Allocator,
   createCluster,
-  followMemberNodes,
+  followMembers,
   followPublicRoots,
   followSiblings,
   IpfsConnections,
-  IpfsProblems,
   IpfsWatch,
   LastSeen,
+  MemberReports,
   PinTracker,
   PrivateContent,
   PublicContent,
@@ -165,8 +165,9 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
         limits: config.log,
       },
     )
+    const reports = new MemberReports({ consensus, rpc: transport, clock })
     const allocator = new Allocator(
-      { consensus, rpc: transport, clock, logger },
+      { consensus, reports, rpc: transport, clock, logger },
       { repinAfterMs: parseDuration(config.cluster.repinAfter) },
     )
     consensus.events.on('database:abandon', () => ended.resolve('damaged'))
@@ -182,7 +183,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
 
     const { tracker, ...parts } = await startAboveConsensus(
       options,
-      { transport, consensus, allocator, counters, ipfsNode: await ipfsNode },
+      { transport, consensus, reports, allocator, counters, ipfsNode: await ipfsNode },
       owned,
     )
     owned.push(async () => endJournal())
@@ -229,12 +230,14 @@ async function startAboveConsensus(
   {
     transport,
     consensus,
+    reports,
     allocator,
     counters,
     ipfsNode: { api: ipfsApi, node },
   }: {
     readonly transport: Transport
     readonly consensus: PinsetConsensus
+    readonly reports: MemberReports
     readonly allocator: Allocator
     readonly counters: Counters
     readonly ipfsNode: Awaited<ReturnType<typeof startIpfsNode>>
@@ -274,7 +277,6 @@ async function startAboveConsensus(
       scrub: scrubSettings(config),
     },
   )
-  const ipfsProblems = new IpfsProblems({ watch, tracker }, { peerId, name: config.name })
   const removal = new RemovalMarker({ consensus, directory, logger })
   const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
   const clusterSecret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
@@ -302,7 +304,7 @@ async function startAboveConsensus(
       publicContent,
       watch,
       ipfsConnections,
-      ipfsProblems,
+      reports,
       counters,
       metrics: (options) =>
         metricsText(
@@ -317,30 +319,27 @@ async function startAboveConsensus(
     },
     { peerId, name: config.name, tags: config.tags, version: VERSION, gateway },
   )
-  const siblings = followSiblings(
-    {
-      consensus,
-      rpc: transport,
-      links: transport,
-      tunnels: transport.tunnels,
-      ipfs,
-      ipfsConnections,
-      ipfsProblems,
-      logger,
-    },
-    { ownPeerId: peerId },
-  )
-  owned.push(() => siblings.stop())
-  watch.onChange(() => siblings.refresh())
+  const members = { ...privacy, reports, links: transport, tunnels: transport.tunnels, ipfs, ipfsConnections }
   const environment = new LevelEnvironment(directory.path)
   const lastSeen = new LastSeen({ consensus, dialer: transport, rpc: transport, environment, logger })
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
-  for (const part of [lastSeen, removal, clusterSecret, watch, tracker, privateContent, publicContent, cluster]) {
+  const parts = [
+    lastSeen,
+    removal,
+    clusterSecret,
+    watch,
+    followSiblings(members, peerId),
+    tracker,
+    privateContent,
+    publicContent,
+    cluster,
+    followMembers(members, peerId),
+  ]
+  for (const part of parts) {
     owned.push(() => part.stop())
     await part.start()
   }
-  for (const { stop } of [followMemberNodes(privacy, peerId), followPublicRoots({ ...privacy, privateContent })])
-    owned.push(stop)
+  owned.push(followPublicRoots({ ...privacy, privateContent }).stop)
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))

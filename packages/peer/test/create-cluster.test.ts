@@ -19,12 +19,11 @@ import { Allocator } from '../../cluster/src/allocator/allocator.ts'
 import type { ClusterComponents } from '../../cluster/src/components.ts'
 import { createCluster } from '../../cluster/src/create-cluster.ts'
 import { IpfsConnections } from '../../cluster/src/monitor/ipfs-connections.ts'
-import { IpfsProblems } from '../../cluster/src/monitor/ipfs-problems.ts'
 import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
-import { toResponse } from '../../cluster/test/fakes/samples.ts'
+import { toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
 import { ClusterInvitations } from '../src/auth/invitations.ts'
 import { createToken } from '../src/auth/tokens.ts'
@@ -63,8 +62,9 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
     { consensus, ipfs, watch, rpc, environment: new MemoryDisk().mount(), logger: silentLogger },
     { concurrency: 1, isAllocatedHere: () => true },
   )
+  const { reports } = withReports({ consensus, rpc })
   const allocator = new Allocator(
-    { consensus, rpc, clock: new VirtualClock(), logger: silentLogger },
+    { consensus, reports, rpc, clock: new VirtualClock(), logger: silentLogger },
     { repinAfterMs: 1 },
   )
   const secret = { renew: () => Promise.reject(new Error('not asked')), save: async () => {} }
@@ -86,7 +86,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         publicContent: { parentOf: async () => undefined },
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
-        ipfsProblems: new IpfsProblems({ watch, tracker }, init),
+        reports,
         counters: new Counters(),
         metrics: async () => '',
         backups: { status: undefined },

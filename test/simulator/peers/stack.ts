@@ -1,9 +1,10 @@
-/** The production code of one process of a peer: consensus, and the allocation of pins above it. Only the ports are simulated. */
 import type { Clock } from '@pinset/consensus'
 import { type Logger, type Rpc, silentLogger } from '@pinset/interface'
 import type { Raft, RaftBoot, RaftInit } from '@pinset/raft'
 
 import { Allocator } from '../../../packages/cluster/src/allocator/allocator.ts'
+/** The production code of one process of a peer: consensus, and the allocation of pins above it. Only the ports are simulated. */
+import { MemberReports } from '../../../packages/cluster/src/members/member-reports.ts'
 import { INFO, LEAVE, type PeerResponse, REBALANCE } from '../../../packages/cluster/src/rpc/methods.ts'
 import { checkAllocations } from '../invariants/pin-holders.ts'
 import { TICKET } from './memberships.ts'
@@ -75,7 +76,8 @@ export function createStack(
 }
 
 function createAllocator(consensus: WatchedConsensus, rpc: Rpc, clock: Clock, repinAfterMs: number): Allocator {
-  return new Allocator({ consensus, rpc, clock, logger: silentLogger }, { repinAfterMs })
+  const reports = new MemberReports({ consensus, rpc, clock })
+  return new Allocator({ consensus, reports, rpc, clock, logger: silentLogger }, { repinAfterMs })
 }
 
 /** As `handleMemberRequests` does it. */
@@ -108,6 +110,9 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     pins: { byStatus: {}, arrivingBytes: 0 },
     addedPins: 0,
     queuedBytes: 0,
+    logFreeBytes: null,
+    linkedMembers: [],
+    ipfsNeighbours: [],
     revision: consensus?.status().appliedIndex ?? 0,
   }
 }

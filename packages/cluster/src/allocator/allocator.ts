@@ -3,7 +3,7 @@
  *
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
-import { type AllocationRequest, type Clock, delay, pinsetPages } from '@pinset/consensus'
+import { type AllocationRequest, delay, pinsetPages } from '@pinset/consensus'
 import {
   CommitOutcomeUnknownError,
   type Consensus,
@@ -23,15 +23,14 @@ import { cidKey, countText } from '@pinset/model'
 
 import type { PinsLeft } from '../rpc/methods.ts'
 import { allocate, type Candidate } from './allocate.ts'
-import { PeerReports } from './peer-reports.ts'
+import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { type Move, reallocate, Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
 import { Successors } from './successors.ts'
 
-export interface AllocatorComponents {
+export interface AllocatorComponents extends CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
   readonly rpc: Pick<Rpc, 'call'>
-  readonly clock: Clock
   readonly logger: Logger
 }
 
@@ -84,7 +83,7 @@ interface RecentCandidates {
 export class Allocator {
   readonly #components: AllocatorComponents
   readonly #repinAfterMs: number
-  readonly #reports: PeerReports
+  readonly #members: Candidates
   readonly #successors: Successors
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
@@ -101,7 +100,7 @@ export class Allocator {
     this.#repinAfterMs = repinAfterMs
     this.#stuck = new StuckPins(components)
     this.#successors = new Successors(components, repinAfterMs)
-    this.#reports = new PeerReports(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
+    this.#members = new Candidates(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
   /** Chooses the allocations of a pin, for consensus. */
@@ -122,7 +121,7 @@ export class Allocator {
     this.#recent = NO_CANDIDATES
     this.#leadership = signal
     const ending = new AbortController()
-    const following = this.#reports.follow(AbortSignal.any([signal, ending.signal]))
+    const following = this.#members.follow(AbortSignal.any([signal, ending.signal]))
     try {
       await this.#watchAllocatedPeers(signal)
     } finally {
@@ -153,7 +152,7 @@ export class Allocator {
    */
   async rebalance(dryRun: boolean, signal: AbortSignal): Promise<RebalancePlan> {
     const { clock, consensus } = this.#components
-    while (!this.#reports.isReady) {
+    while (!this.#members.isReady) {
       if (this.#leadership === null) throw new NoLeaderError('the leader has changed; try again in a moment')
       await delay(clock, RECENT_MS, signal)
     }
@@ -181,7 +180,7 @@ export class Allocator {
     const candidates = this.#recentCandidates()
     const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
     if (request.bytes === undefined) return peers
-    for (const peerId of peers) if (!asked.present.includes(peerId)) this.#reports.reserve(peerId, request.bytes)
+    for (const peerId of peers) if (!asked.present.includes(peerId)) this.#members.reserve(peerId, request.bytes)
     this.#recent = NO_CANDIDATES
     return peers
   }
@@ -192,14 +191,14 @@ export class Allocator {
     const nowMs = clock.nowMs()
     const membershipIndex = consensus.peers().index
     if (nowMs >= this.#recent.untilMs || membershipIndex !== this.#recent.membershipIndex) {
-      if (!this.#reports.isReady) throw new OverloadedError('the leader does not know yet which peers can hold pins')
+      if (!this.#members.isReady) throw new OverloadedError('the leader does not know yet which peers can hold pins')
       this.#recent = { candidates: this.#candidates(), membershipIndex, untilMs: nowMs + RECENT_MS }
     }
     return this.#recent.candidates
   }
 
   #candidates(): readonly Candidate[] {
-    return this.#reports.candidates(this.#components.clock.nowMs()).map((candidate) => {
+    return this.#members.list(this.#components.clock.nowMs()).map((candidate) => {
       const { peerId } = candidate
       if (this.#isLeaving(peerId)) return { ...candidate, problem: 'it is being removed', isLost: true }
       return { ...candidate, isLost: this.#isGone(peerId) }
@@ -211,14 +210,14 @@ export class Allocator {
   }
 
   #isGone(peerId: PeerId): boolean {
-    return this.#reports.goneMs(peerId, this.#components.clock.nowMs()) > this.#repinAfterMs
+    return this.#members.goneMs(peerId, this.#components.clock.nowMs()) > this.#repinAfterMs
   }
 
   async #watchAllocatedPeers(signal: AbortSignal): Promise<void> {
     const { clock } = this.#components
     for (;;) {
       await delay(clock, CHECK_MS, signal)
-      if (!this.#reports.isReady) continue
+      if (!this.#members.isReady) continue
       const lost = await this.#lostPeers()
       for (const peerId of this.#attempts.keys()) {
         if (!lost.some((allocatedPeer) => allocatedPeer.peerId === peerId)) this.#attempts.delete(peerId)
@@ -281,7 +280,7 @@ export class Allocator {
 
   /** By CID. */
   async #survey(signal: AbortSignal): Promise<ReadonlyMap<string, readonly StuckPin[]>> {
-    const stuck = await this.#stuck.survey(this.#reports.peersWith(STUCK_STATUSES), signal)
+    const stuck = await this.#stuck.survey(this.#members.peersWith(STUCK_STATUSES), signal)
     return Map.groupBy(stuck, ({ record }) => cidKey(record.pin.cid))
   }
 

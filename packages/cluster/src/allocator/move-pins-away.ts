@@ -1,4 +1,3 @@
-/** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
 import {
   type AbortOptions,
   type Consensus,
@@ -14,10 +13,12 @@ import {
 import { cidKey, hasCopy, nameOf } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+/** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
+import type { MemberReports } from '../members/member-reports.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
-import { INFO, LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
+import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
@@ -28,6 +29,7 @@ const MAX_NAMES = 20
 
 export interface MovePinsAwayComponents {
   readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'state'>
+  readonly reports: Pick<MemberReports, 'ask'>
   readonly rpc: Pick<Rpc, 'call'>
   readonly statuses: Pick<PinStatusReader, 'all'>
 }
@@ -41,7 +43,7 @@ export async function* movePinsAway(
   peerId: PeerId,
   { signal }: AbortOptions,
 ): AsyncGenerator<RemovalProgress, void> {
-  const { consensus, rpc } = components
+  const { consensus, reports, rpc } = components
   const member = consensus.peers().membership.members.find((each) => each.peerId === peerId)
   if (member === undefined) throw new NotFoundError(`${peerId} is not a member of this cluster`)
   const name = nameOf(member)
@@ -49,8 +51,7 @@ export async function* movePinsAway(
   const running = new RemovalCheck(components, peerId, { isDead: false })
   for (; ; await sleep(PAUSE_MS, undefined, { signal })) {
     await consensus.find([], { consistency: 'linearizable', signal })
-    const response = await rpc.call(peerId, INFO, null, { signal }).catch(() => null)
-    signal?.throwIfAborted()
+    const { response } = await reports.ask(member, { signal })
     failures = response === null ? failures + 1 : 0
     // The leader gives its pins to others after the removal.
     if (failures === MAX_FAILURES) break

@@ -1,8 +1,3 @@
-/**
- * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the results of the other members.
- *
- * A member that does not respond, or whose IPFS node is down, is a different problem and is not reported here.
- */
 import {
   type Alert,
   type Dialer,
@@ -15,8 +10,12 @@ import {
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 
-import type { MemberResponse } from '../rpc/ask-members.ts'
-import type { PeerResponse } from '../rpc/methods.ts'
+/**
+ * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the results of the other members.
+ *
+ * A member that does not respond, or whose IPFS node is down, is a different problem and is not reported here.
+ */
+import type { MemberReports } from '../members/member-reports.ts'
 
 /** After a start or a change of address, two nodes connect within this time. */
 const GRACE_MS = 15_000
@@ -65,25 +64,14 @@ export class IpfsConnections {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Updates the list of disconnected pairs. @param responses - the latest of all other members. */
-  async check(responses: readonly MemberResponse<PeerResponse>[], signal: AbortSignal): Promise<void> {
-    const others = responses.flatMap(({ peerId, peerName: name, response }) =>
-      response?.ipfs
-        ? [
-            {
-              peerId,
-              name,
-              addresses: response.addresses,
-              ipfs: response.ipfs,
-              disconnected: response.ipfsDisconnected,
-            },
-          ]
-        : [],
-    )
+  /** Updates the list of disconnected pairs. @param reports - of all other members that respond. */
+  async check(reports: MemberReports['current'], signal: AbortSignal): Promise<void> {
+    const others = reports.flatMap(({ ipfs, ...report }) => (ipfs === null ? [] : { ...report, ipfs }))
     const pairs = await this.#ownPairs(others, signal)
     for (const [at, one] of others.entries())
       for (const other of others.slice(at + 1))
-        if (one.disconnected.includes(other.peerId) || other.disconnected.includes(one.peerId)) pairs.push([one, other])
+        if (one.ipfsDisconnected.includes(other.peerId) || other.ipfsDisconnected.includes(one.peerId))
+          pairs.push([one, other])
     const known = new Set(this.#disconnections.map(({ peerIds }) => peerIds.toSorted().join()))
     this.#disconnections = pairs.map((pair) => ({ peerIds: pair.map(({ peerId }) => peerId), message: explain(pair) }))
     for (const [at, { peerIds, message }] of this.#disconnections.entries()) {

@@ -9,7 +9,8 @@ import {
   messageOf,
   type Startable,
 } from '@pinset/interface'
-import { setTimeout as delay } from 'node:timers/promises'
+
+import { Worker } from '../worker.ts'
 
 export interface IpfsWatchInit {
   /** The pause between two checks. @default 5000 */
@@ -37,10 +38,10 @@ export class IpfsWatch implements Startable {
   readonly #ipfs: IpfsWatchComponents['ipfs']
   readonly #node: IpfsWatchComponents['node']
   readonly #logger: Logger
-  readonly #intervalMs: number
   readonly #responseTimeoutMs: number
   readonly #storageMs: number
   readonly #stopped = new AbortController()
+  readonly #worker: Worker
   readonly #listeners = new Set<() => void>()
   readonly #checkListeners = new Set<() => void>()
   #health: IpfsHealth | null = null
@@ -49,7 +50,6 @@ export class IpfsWatch implements Startable {
   #earlierDamage = 0
   #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
   #checking: Promise<IpfsHealth> | null = null
-  #rounds: Promise<void> | null = null
 
   constructor(
     { ipfs, node, logger }: IpfsWatchComponents,
@@ -58,18 +58,21 @@ export class IpfsWatch implements Startable {
     this.#ipfs = ipfs
     this.#node = node
     this.#logger = logger
-    this.#intervalMs = intervalMs
     this.#responseTimeoutMs = responseTimeoutMs
     this.#storageMs = storageMs
+    this.#worker = new Worker({ task: 'check the IPFS node', logger }, async () => {
+      await Promise.all([this.check(), this.#measure()])
+      return intervalMs
+    })
   }
 
   async start(): Promise<void> {
-    this.#rounds ??= this.#run()
+    await this.#worker.start()
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the peer is stopping'))
-    await this.#rounds
+    await this.#worker.stop()
   }
 
   /** The reason why the node cannot be used now. Null if the node answers, and before the first check. */
@@ -114,14 +117,6 @@ export class IpfsWatch implements Startable {
   onCheck(listener: () => void): () => void {
     this.#checkListeners.add(listener)
     return () => this.#checkListeners.delete(listener)
-  }
-
-  async #run(): Promise<void> {
-    const { signal } = this.#stopped
-    while (!signal.aborted) {
-      await Promise.all([this.check(), this.#measure()])
-      await delay(this.#intervalMs, undefined, { signal, ref: false }).catch(() => {})
-    }
   }
 
   async #ask(): Promise<IpfsHealth> {

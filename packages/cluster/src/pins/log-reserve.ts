@@ -3,10 +3,11 @@
  *
  * Content leaves 64 MiB free, and new pins may use the first part of it. A minority of full disks does not stop the cluster.
  */
-import { type AbortOptions, type Consensus, NoSpaceError, type PeerId, type Rpc } from '@pinset/interface'
+import { type AbortOptions, type Consensus, type Member, NoSpaceError, type PeerId } from '@pinset/interface'
 import { bytesText, nameOf } from '@pinset/model'
+import { setTimeout as delay } from 'node:timers/promises'
 
-import { FREE_SPACE } from '../rpc/methods.ts'
+import type { MemberReports } from '../members/member-reports.ts'
 
 /** LevelDB merges up to about 25 MB of tables at a time. */
 const MIN_FREE_BYTES = 48 << 20
@@ -18,20 +19,16 @@ const WAIT_MS = 50
 
 export interface LogReserveComponents {
   readonly consensus: Pick<Consensus, 'peers'>
-  readonly rpc: Pick<Rpc, 'call'>
-}
-
-interface Measurement {
-  /** Infinity: not known. */
-  freeBytes: number
-  untilMs: number
-  ready: Promise<void>
+  readonly reports: Pick<MemberReports, 'get' | 'refresh'>
+  /** The own report may wait for the IPFS node, so this peer measures its own disk. */
+  readonly freeLogBytes: () => Promise<number>
 }
 
 export class LogReserve {
   readonly #components: LogReserveComponents
   readonly #peerId: PeerId
-  readonly #measurements = new Map<PeerId, Measurement>()
+  readonly #waits = new Map<PeerId, Promise<void>>()
+  #own = { freeBytes: Promise.resolve(Infinity), untilMs: 0 }
 
   constructor(components: LogReserveComponents, peerId: PeerId) {
     this.#components = components
@@ -43,9 +40,11 @@ export class LogReserve {
     const { members } = this.#components.consensus.peers().membership
     const voters = members.filter(({ suffrage }) => suffrage === 'voter')
     const asked = members.filter(({ peerId, suffrage }) => suffrage === 'voter' || peerId === this.#peerId)
-    await Promise.all(asked.map(({ peerId }) => this.#measure(peerId).ready))
+    const free = await Promise.all(
+      asked.map((each) => (each.peerId === this.#peerId ? this.#measure() : this.#ask(each))),
+    )
     signal?.throwIfAborted()
-    const full = asked.filter(({ peerId }) => (this.#measurements.get(peerId)?.freeBytes ?? Infinity) < MIN_FREE_BYTES)
+    const full = asked.filter((_, at) => (free[at] ?? Infinity) < MIN_FREE_BYTES)
     const fullVoters = voters.filter((voter) => full.includes(voter))
     if (full.length === 0) return
     if (2 * fullVoters.length < voters.length && !full.some(({ peerId }) => peerId === this.#peerId)) return
@@ -55,20 +54,28 @@ export class LogReserve {
     )
   }
 
-  #measure(peerId: PeerId): Measurement {
-    const known = this.#measurements.get(peerId)
-    if (known !== undefined && performance.now() < known.untilMs) return known
-    const { promise: ready, resolve } = Promise.withResolvers<void>()
-    const measurement = { freeBytes: known?.freeBytes ?? Infinity, untilMs: Infinity, ready }
-    this.#measurements.set(peerId, measurement)
-    const timer = peerId === this.#peerId ? undefined : setTimeout(resolve, WAIT_MS)
-    void (async () => {
-      const freeBytes = await this.#components.rpc.call(peerId, FREE_SPACE, null).catch(() => Infinity)
-      measurement.freeBytes = freeBytes
-      measurement.untilMs = performance.now() + Math.min((freeBytes - MIN_FREE_BYTES) / MAX_BYTES_PER_MS, MAX_VALID_MS)
-      clearTimeout(timer)
-      resolve()
-    })()
-    return measurement
+  /** The free bytes of this peer. Infinity: not known. */
+  #measure(): Promise<number> {
+    if (performance.now() < this.#own.untilMs) return this.#own.freeBytes
+    const own = { freeBytes: this.#components.freeLogBytes().catch(() => Infinity), untilMs: Infinity }
+    void own.freeBytes.then((freeBytes) => (own.untilMs = performance.now() + validMs(freeBytes)))
+    return (this.#own = own).freeBytes
   }
+
+  /** The free bytes of another member. Infinity: not known. */
+  async #ask(member: Member): Promise<number> {
+    const { reports } = this.#components
+    const reported = (): number => {
+      const { response, failures } = reports.get(member.peerId)
+      return failures > 0 ? Infinity : (response?.logFreeBytes ?? Infinity)
+    }
+    const refreshing = reports.refresh(member, validMs(reported()))
+    if (refreshing !== null) this.#waits.set(member.peerId, Promise.race([refreshing, delay(WAIT_MS)]))
+    await this.#waits.get(member.peerId)
+    return reported()
+  }
+}
+
+function validMs(freeBytes: number): number {
+  return Math.min((freeBytes - MIN_FREE_BYTES) / MAX_BYTES_PER_MS, MAX_VALID_MS)
 }

@@ -7,14 +7,10 @@ import { call } from '../rpc/methods.ts'
 export const MAX_PROVENANCES = 1024
 
 const PROVENANCES: readonly Provenance[] = ['unknown', 'private', 'foreign']
-const nodeId = createCodec('ipfs.node-id', pb.IpfsNodeId, field.single('id', field.text({ max: 128 })))
 const provenances = field.mapped(field.bytes({ max: MAX_PROVENANCES }), {
   decode: (bytes): readonly Provenance[] => Array.from(bytes, (code) => PROVENANCES[code] ?? 'private'),
   encode: (values: readonly Provenance[]) => Uint8Array.from(values, (value) => PROVENANCES.indexOf(value)),
 })
-
-/** Sends the id of this peer's IPFS node, and returns that of the member. Empty: the node does not respond. */
-export const NODE_ID = call('ipfs.node-id', nodeId, nodeId)
 
 const oneCid = createCodec('ipfs.public-parent', pb.CidList, field.single('cids', field.list(field.cid, 1)))
 

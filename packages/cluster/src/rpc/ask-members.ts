@@ -16,19 +16,26 @@ export async function askMembers<Request, Reply>(
   members: readonly Member[],
   method: RpcMethod<Request, Reply>,
   request: Request,
-  { signal }: AbortOptions = {},
+  options?: AbortOptions,
 ): Promise<readonly MemberResponse<Reply>[]> {
-  return await Promise.all(
-    members.map(async (member) => {
-      const { peerId, name: peerName } = member
-      try {
-        return { peerId, peerName, response: await rpc.call(peerId, method, request, { signal }), error: '' }
-      } catch (error) {
-        signal?.throwIfAborted()
-        return { peerId, peerName, response: null, error: failureText(error, member) }
-      }
-    }),
-  )
+  return await Promise.all(members.map((member) => askMember(rpc, member, method, request, options)))
+}
+
+/** Throws only when the signal is aborted. */
+export async function askMember<Request, Reply>(
+  rpc: Pick<Rpc, 'call'>,
+  member: Pick<Member, 'peerId' | 'name'>,
+  method: RpcMethod<Request, Reply>,
+  request: Request,
+  { signal }: AbortOptions = {},
+): Promise<MemberResponse<Reply>> {
+  const { peerId, name: peerName } = member
+  try {
+    return { peerId, peerName, response: await rpc.call(peerId, method, request, { signal }), error: '' }
+  } catch (error) {
+    signal?.throwIfAborted()
+    return { peerId, peerName, response: null, error: failureText(error, member) }
+  }
 }
 
 /** Why a call has failed. People know the peer by its name, but the error has its id. The id stays in addresses. */

@@ -10,11 +10,8 @@ import {
   CHECK,
   COLLECT_GARBAGE,
   COMPLETE,
-  FREE_SPACE,
   INFO,
   LEAVE,
-  LINKS,
-  type LinksResponse,
   MAX_UNFINISHED,
   type PeerResponse,
   NEVER_FOUND,
@@ -28,15 +25,18 @@ import {
 } from './methods.ts'
 
 const KUBO_WAIT_MS = 2_000
+/** The caller still waits for its own response. */
+const ASK_BACK_MS = 2_000
 
 /** @returns a function that stops answering. */
 export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): () => void {
-  const { allocator, consensus, ipfs, rpc, tracker } = components
+  const { allocator, consensus, ipfs, reports, rpc, tracker } = components
   const ends = [
     ...handleAdoption(components),
-    rpc.handle(INFO, (_, { signal }) => describePeer(components, init, { signal })),
-    rpc.handle(FREE_SPACE, () => components.freeLogBytes()),
-    rpc.handle(LINKS, (_, { signal }) => linksOf(components, { signal })),
+    rpc.handle(INFO, async ({ withLinks, askBack }, { from, signal }) => {
+      if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
+      return await describePeer(components, init, { withLinks, signal })
+    }),
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
     rpc.handle(CHECK, (items, { signal }) =>
       statusesOf(
@@ -70,13 +70,18 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
 
 /** What this peer tells about itself. */
 export async function describePeer(
-  { consensus, dialer, ipfsConnections, tracker, watch }: ClusterComponents,
+  components: ClusterComponents,
   { peerId, name, tags, version, gateway }: ClusterInit,
-  options?: AbortOptions,
+  { withLinks = false, signal }: AbortOptions & { readonly withLinks?: boolean } = {},
 ): Promise<PeerResponse> {
+  const { consensus, dialer, ipfsConnections, tracker, watch } = components
   const { identity: ipfs, error: ipfsError } = await watch.health()
-  const revision = tracker.isBehind ? 0 : consensus.status().appliedIndex
-  const { here: pins } = await countPins({ consensus, tracker }, peerId, options)
+  const logFreeBytes = await components.freeLogBytes().catch(() => null)
+  const ipfsNeighbours = withLinks && ipfs !== null ? await components.ipfs.neighbours({ signal }) : []
+  const { appliedIndex, members } = consensus.status()
+  const linked = withLinks ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
+  const revision = tracker.isBehind ? 0 : appliedIndex
+  const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
   const { addedPins, queuedBytes } = tracker
   const { storage } = watch
   const addresses = dialer.listenAddresses()
@@ -95,16 +100,9 @@ export async function describePeer(
     addedPins,
     queuedBytes,
     revision,
-  }
-}
-
-async function linksOf({ consensus, ipfs, watch }: ClusterComponents, options: AbortOptions): Promise<LinksResponse> {
-  const { identity } = await watch.health()
-  const { members, peerId: self } = consensus.status()
-  return {
-    ipfsId: identity?.id ?? '',
-    members: members.flatMap(({ peerId, reachable }) => (reachable && peerId !== self ? peerId : [])),
-    ipfsNodes: identity === null ? [] : await ipfs.neighbours(options),
+    logFreeBytes,
+    linkedMembers: linked.map((member) => member.peerId),
+    ipfsNeighbours,
   }
 }
 

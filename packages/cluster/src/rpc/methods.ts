@@ -48,6 +48,18 @@ export interface PeerResponse {
   readonly queuedBytes: number
   /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
   readonly revision: number
+  /** The free space on the disk of the log. Null: not known. */
+  readonly logFreeBytes: number | null
+  /** The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has `withLinks`. */
+  readonly linkedMembers: readonly PeerId[]
+  readonly ipfsNeighbours: readonly string[]
+}
+
+export interface InfoRequest {
+  /** The links cost a call to the IPFS node, and may be a long list. */
+  readonly withLinks: boolean
+  /** The member first asks the caller for its report. A peer uses this when its own report has news. */
+  readonly askBack: boolean
 }
 
 /** Compares CIDs by their bytes. The pinset and the lists of unfinished CIDs have this order. */
@@ -107,6 +119,9 @@ const infoMessage = createCodec(
     addedPins: count,
     queuedBytes: count,
     ipfsDisconnected: field.list(peerId, MAX_ADDRESSES),
+    logFreeBytes: count.nullable(),
+    linkedMembers: field.list(peerId, MAX_ADDRESSES),
+    ipfsNeighbours: field.list(text, MAX_NEIGHBOURS_LISTED),
   }),
 )
 
@@ -257,28 +272,14 @@ export function call<Request, Response>(
 
 const DAY_MS = 24 * 3_600_000
 
-export const INFO = call('peer.info', empty, peerResponse)
-
-/** The free bytes on the disk of the log. */
-export const FREE_SPACE = call(
-  'peer.free-space',
-  empty,
-  createCodec('peer.free-space', pb.FreeSpaceResponse, field.single('bytes', count)),
+const infoRequest: Codec<InfoRequest> = createCodec(
+  'peer.info',
+  pb.InfoRequest,
+  z.object({ withLinks: z.boolean(), askBack: z.boolean() }),
 )
 
-const linksResponse = createCodec(
-  'peer.links',
-  pb.LinksResponse,
-  z.object({
-    ipfsId: text,
-    members: field.list(peerId, MAX_ADDRESSES),
-    ipfsNodes: field.list(text, MAX_NEIGHBOURS_LISTED),
-  }),
-)
-export type LinksResponse = ValueOf<typeof linksResponse>
-
-/** The connections of a member. */
-export const LINKS = call('peer.links', empty, linksResponse)
+/** The report of a member. Only `MemberReports` calls this. */
+export const INFO = call('peer.info', infoRequest, peerResponse)
 
 const infos = createCodec(
   'tracker.status',

@@ -1,13 +1,13 @@
+import type { AbortOptions, Consensus, CopyCounts, Member, PeerId, PinsetView, PinStatus } from '@pinset/interface'
+import { hasCopy } from '@pinset/model'
+
 /**
  * Counts the pins that lack copies, for summaries. While every pin is complete and every allocated peer responds, it reads no pin.
  *
  * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated peers responds.
  */
-import type { AbortOptions, Consensus, CopyCounts, Member, PeerId, PinsetView, PinStatus, Rpc } from '@pinset/interface'
-import { hasCopy } from '@pinset/model'
-
-import { askMembers } from '../rpc/ask-members.ts'
-import { INFO, type PeerResponse } from '../rpc/methods.ts'
+import type { MemberReports } from '../members/member-reports.ts'
+import type { PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from './pin-status.ts'
 
 /** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
@@ -17,7 +17,7 @@ const FETCHING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
 export async function countCopies(
-  { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Rpc },
+  { consensus, reports: store }: { readonly consensus: Consensus; readonly reports: Pick<MemberReports, 'ask'> },
   statuses: PinStatusReader,
   { signal }: AbortOptions = {},
   { maxUnfinishedPins, maxScannedPins } = LIMITS,
@@ -25,7 +25,7 @@ export async function countCopies(
   const { members } = consensus.peers().membership
   const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
   const asked = members.filter(({ peerId }) => reachable.has(peerId))
-  const responses = await askMembers(rpc, asked, INFO, null, { signal })
+  const responses = await Promise.all(asked.map((member) => store.ask(member, { signal })))
   const reports = new Map(responses.flatMap(({ peerId, response }) => (response?.ipfs ? [[peerId, response]] : [])))
   const isSilent = (peerId: PeerId): boolean => !reports.has(peerId)
   const isOneMissing = members.some(({ peerId, mayBeAway }) => isSilent(peerId) && !mayBeAway)

@@ -1,12 +1,3 @@
-/**
- * The status of pins on every peer.
- *
- * - It reads the pinset in pages, so memory does not grow with the pinset.
- * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
- * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
- *   is left out instead, unless the pin is allocated to it.
- */
 import { pinsetPages } from '@pinset/consensus'
 import type {
   Consensus,
@@ -24,11 +15,20 @@ import type {
 import { cidKey, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { askMembers } from '../rpc/ask-members.ts'
+/**
+ * The status of pins on every peer.
+ *
+ * - It reads the pinset in pages, so memory does not grow with the pinset.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
+ * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
+ *   is left out instead, unless the pin is allocated to it.
+ */
+import type { MemberReports } from '../members/member-reports.ts'
+import { askMember } from '../rpc/ask-members.ts'
 import {
   responseToPinInfo,
   byBytes,
-  INFO,
   MAX_CIDS_PER_REQUEST,
   type PeerResponse,
   type PinInfoResponse,
@@ -45,6 +45,7 @@ const UNFINISHED_STATUSES: readonly PinStatus[] = [...UNPINNING, 'pin_queued', '
 
 export interface PinStatusReaderComponents {
   readonly consensus: Consensus
+  readonly reports: Pick<MemberReports, 'ask'>
   readonly rpc: Rpc
 }
 
@@ -96,14 +97,20 @@ export class PinStatusReader {
 
 class Listing {
   readonly #consensus: Consensus
+  readonly #reports: Pick<MemberReports, 'ask'>
   readonly #rpc: Rpc
   readonly #members: readonly Member[]
   readonly #filter: StatusFilter
   /** Members that have not answered, and why. */
   readonly #failed = new Map<PeerId, string>()
 
-  constructor({ consensus, rpc }: PinStatusReaderComponents, members: readonly Member[], filter: StatusFilter) {
+  constructor(
+    { consensus, reports, rpc }: PinStatusReaderComponents,
+    members: readonly Member[],
+    filter: StatusFilter,
+  ) {
     this.#consensus = consensus
+    this.#reports = reports
     this.#rpc = rpc
     this.#members = members
     this.#filter = filter
@@ -124,7 +131,7 @@ class Listing {
     if (cids !== undefined) return yield* this.#lookUp(cids)
     if (statuses?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
       return yield* this.#unfinished(statuses)
-    const infos = await this.#ask(INFO, null)
+    const infos = await this.#askForReports()
     const isPresent = (status: PinStatus): boolean =>
       status === 'cluster_error'
         ? this.#failed.size > 0
@@ -182,14 +189,11 @@ class Listing {
   }
 
   #unfinishedOn(peerId: PeerId, statuses: readonly PinStatus[]): UnfinishedPins {
-    const members = this.#members.filter((member) => member.peerId === peerId)
-    return new UnfinishedPins(
-      async (after) => (await this.#ask(UNFINISHED, { statuses, after }, members)).get(peerId) ?? [],
-    )
+    return new UnfinishedPins(async (after) => (await this.#ask(peerId, UNFINISHED, { statuses, after })) ?? [])
   }
 
   async #infosOf({ subjects, members }: Page): Promise<readonly GlobalPinInfo[]> {
-    const responses = await Promise.all(this.#members.map((member) => this.#responses(member, subjects, members)))
+    const responses = await Promise.all(this.#members.map(({ peerId }) => this.#responses(peerId, subjects, members)))
     const nowMs = Date.now()
     return subjects.map(({ cid, revision, record }, row) => ({
       cid,
@@ -216,17 +220,16 @@ class Listing {
 
   /** The status of each pin on this member. Undefined: no response. */
   async #responses(
-    member: Member,
+    peerId: PeerId,
     subjects: readonly Subject[],
     pages: Page['members'],
   ): Promise<readonly (PinInfoResponse | undefined)[]> {
-    const { peerId } = member
     const page = this.#failed.has(peerId) ? undefined : pages?.get(peerId)
     const responses = subjects.map(({ record }) => page && completeResponse(record, peerId, page))
     const open = [...responses.keys()].filter((row) => responses[row] === undefined)
     const ask = async (rows: readonly number[]): Promise<void> => {
       const cids = rows.map((row) => (subjects[row] as Subject).cid)
-      const found = (await this.#ask(STATUS, cids, [member])).get(peerId)
+      const found = await this.#ask(peerId, STATUS, cids)
       for (const [at, row] of rows.entries()) responses[row] = found?.[at]
     }
     const parts: Promise<void>[] = []
@@ -236,17 +239,25 @@ class Listing {
     return responses
   }
 
-  /** Leaves out members that have failed before. */
-  async #ask<Request, Reply>(
-    method: RpcMethod<Request, Reply>,
-    request: Request,
-    members = this.#members,
-  ): Promise<ReadonlyMap<PeerId, Reply>> {
-    const present = members.filter(({ peerId }) => !this.#failed.has(peerId))
-    const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
-    const responses = await askMembers(this.#rpc, present, { ...method, timeoutMs }, request, this.#filter)
+  async #askForReports(): Promise<ReadonlyMap<PeerId, PeerResponse>> {
+    const options = { timeoutMs: this.#filter.peerTimeoutMs, signal: this.#filter.signal }
+    const responses = await Promise.all(this.#members.map((member) => this.#reports.ask(member, options)))
     for (const { peerId, response, error } of responses) if (response === null) this.#failed.set(peerId, error)
     return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
+  }
+
+  /** Null if the member fails, or has failed before. */
+  async #ask<Request, Reply>(
+    peerId: PeerId,
+    method: RpcMethod<Request, Reply>,
+    request: Request,
+  ): Promise<Reply | null> {
+    const member = this.#members.find((each) => each.peerId === peerId)
+    if (member === undefined || this.#failed.has(peerId)) return null
+    const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
+    const { response, error } = await askMember(this.#rpc, member, { ...method, timeoutMs }, request, this.#filter)
+    if (response === null) this.#failed.set(peerId, error)
+    return response
   }
 }
 

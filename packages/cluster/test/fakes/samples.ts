@@ -1,9 +1,10 @@
-/** CIDs, pins and members for tests. */
 import { DEFAULT_PIN_OPTIONS, type Member, type PeerId, type Pin, type StoredRequest } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
 
+/** CIDs, pins and members for tests. */
+import { MemberReports, type MemberReportsComponents } from '../../src/members/member-reports.ts'
 import type { PeerResponse } from '../../src/rpc/methods.ts'
 
 export function cidOf(text: string): CID {
@@ -51,6 +52,16 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     addedPins: 0,
     queuedBytes: 0,
     revision: 1,
+    logFreeBytes: null,
+    linkedMembers: [],
+    ipfsNeighbours: [],
     ...changes,
   }
+}
+
+/** Adds the store of reports to the components of a test. */
+export function withReports<
+  Components extends Omit<MemberReportsComponents, 'clock'> & Partial<MemberReportsComponents>,
+>(components: Components): Components & { readonly reports: MemberReports } {
+  return { ...components, reports: new MemberReports({ clock: { nowMs: () => performance.now() }, ...components }) }
 }

@@ -2,25 +2,25 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
-import { PeerReports } from '../src/allocator/peer-reports.ts'
+import { Candidates } from '../src/allocator/candidates.ts'
 import { INFO, type PeerResponse } from '../src/rpc/methods.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
-import { toResponse, memberOf } from './fakes/samples.ts'
+import { memberOf, toResponse, withReports } from './fakes/samples.ts'
 
 const [a, b] = [memberOf('a'), memberOf('b')]
 
-describe('PeerReports', () => {
+describe('Candidates', () => {
   let clock: VirtualClock
   let consensus: FakeConsensus
   let rpc: FakeRpc
-  let reports: PeerReports
+  let candidates: Candidates
   let leadership: AbortController
   let following: Promise<void>
 
   function lead(): void {
     leadership = new AbortController()
-    following = reports.follow(leadership.signal)
+    following = candidates.follow(leadership.signal)
   }
 
   async function stopLeading(): Promise<void> {
@@ -45,11 +45,11 @@ describe('PeerReports', () => {
   }
 
   function problemOfB(): string | null | undefined {
-    return reports.candidates(clock.nowMs())[1]?.problem
+    return candidates.list(clock.nowMs())[1]?.problem
   }
 
   function goneB(): number {
-    return reports.goneMs(b.peerId, clock.nowMs())
+    return candidates.goneMs(b.peerId, clock.nowMs())
   }
 
   beforeEach(() => {
@@ -59,7 +59,7 @@ describe('PeerReports', () => {
     rpc = new FakeRpc()
     rpc.respond(a.peerId, INFO, () => toResponse())
     responseB(toResponse({ tags: { site: 'berlin' }, storage: { usedBytes: 5, freeBytes: 10 ** 9 } }))
-    reports = new PeerReports({ consensus, rpc, clock }, { maxIdleMs: 30_000 })
+    candidates = new Candidates(withReports({ consensus, rpc, clock }), { maxIdleMs: 30_000 })
   })
 
   afterEach(async () => {
@@ -67,13 +67,13 @@ describe('PeerReports', () => {
     expect(clock.timerCount, 'no timer is left').toBe(0)
   })
 
-  it('candidates() returns the tags and the free space of every member, once they have answered', async () => {
+  it('list() returns the tags and the free space of every member, once they have answered', async () => {
     lead()
-    expect(reports.isReady).toBe(false)
-    expect(reports.candidates(clock.nowMs())[1]).toMatchObject({ name: 'b', tags: {}, freeBytes: null, problem: null })
+    expect(candidates.isReady).toBe(false)
+    expect(candidates.list(clock.nowMs())[1]).toMatchObject({ name: 'b', tags: {}, freeBytes: null, problem: null })
     await pass(0)
-    expect(reports.isReady).toBe(true)
-    expect(reports.candidates(clock.nowMs())).toEqual([
+    expect(candidates.isReady).toBe(true)
+    expect(candidates.list(clock.nowMs())).toEqual([
       { peerId: a.peerId, name: 'a', tags: {}, freeBytes: 10 ** 11, capacityBytes: 101e9, problem: null },
       {
         peerId: b.peerId,
@@ -94,7 +94,7 @@ describe('PeerReports', () => {
     consensus.members.push(b)
     await pass(1)
     expect(rpc.calls.slice(1)).toEqual([`${a.peerId} ${INFO.name}`, `${b.peerId} ${INFO.name}`])
-    expect(reports.isReady).toBe(true)
+    expect(candidates.isReady).toBe(true)
   })
 
   it.each([
@@ -103,14 +103,14 @@ describe('PeerReports', () => {
     ['its disk is full', { storage: { usedBytes: 99_100_000_000, freeBytes: 900_000_000 } }],
     [null, { storage: { usedBytes: 98_900_000_000, freeBytes: 1_100_000_000 } }],
     [null, { storage: null }],
-  ])('candidates() says %j for a peer with %j', async (problem, changes) => {
+  ])('list() says %j for a peer with %j', async (problem, changes) => {
     responseB(toResponse(changes))
     lead()
     await pass(0)
     expect(problemOfB()).toBe(problem)
   })
 
-  it('candidates() has a problem for a peer that may be away, so that its pins do not move when it is switched off and on', async () => {
+  it('list() has a problem for a peer that may be away, so that its pins do not move when it is switched off and on', async () => {
     consensus.members[1] = { ...b, suffrage: 'learner', mayBeAway: true }
     lead()
     await pass(0)
@@ -119,7 +119,7 @@ describe('PeerReports', () => {
     expect(problemOfB(), 'a peer without a vote stores like all others').toBeNull()
   })
 
-  it('a peer may be silent for 30 s, then candidates() and goneMs() say for how long, until it answers again', async () => {
+  it('a peer may be silent for 30 s, then list() and goneMs() say for how long, until it answers again', async () => {
     lead()
     await pass(0)
     silenceB()
@@ -146,9 +146,9 @@ describe('PeerReports', () => {
     rpc.respond(b.peerId, INFO, () => new Promise(() => {}))
     lead()
     await pass(0)
-    expect([reports.isReady, problemOfB()]).toEqual([false, null])
+    expect([candidates.isReady, problemOfB()]).toEqual([false, null])
     await pass(1)
-    expect([reports.isReady, problemOfB(), goneB()]).toEqual([true, 'no answer for 1 s', 1_000])
+    expect([candidates.isReady, problemOfB(), goneB()]).toEqual([true, 'no answer for 1 s', 1_000])
   })
 
   it('does not blame a member when this process was suspended', async () => {
@@ -167,10 +167,11 @@ describe('PeerReports', () => {
     lead()
     await pass(0)
     await stopLeading()
-    expect(reports.isReady).toBe(false)
+    await pass(1)
+    expect(candidates.isReady).toBe(false)
     silenceB()
     lead()
     await pass(0)
-    expect([reports.isReady, problemOfB()]).toEqual([true, 'no answer for 1 s'])
+    expect([candidates.isReady, problemOfB()]).toEqual([true, 'no answer for 1 s'])
   })
 })

@@ -1,0 +1,164 @@
+import { type Clock, delay } from '@pinset/consensus'
+import type { Consensus, IpfsStorage, PeerId, PinStatus } from '@pinset/interface'
+
+/** Runs on the leader: knows at any time which members can hold pins, from their reports. */
+import type { MemberReports, Report } from '../members/member-reports.ts'
+import type { Candidate } from './allocate.ts'
+
+/** The pause before a member is asked again that has not answered. */
+const RETRY_MS = 1_000
+/** A new leader waits this long for the first response of a member. */
+const FIRST_ANSWER_MS = 1_000
+
+const MIN_FREE_BYTES = 100_000_000
+const MIN_FREE_SHARE = 0.01
+
+export interface CandidatesComponents {
+  readonly consensus: Pick<Consensus, 'peers'>
+  readonly reports: Pick<MemberReports, 'get' | 'refresh'>
+  readonly clock: Clock
+}
+
+/** What this leader adds to the report of a member. All times are those of `clock.nowMs()`. */
+interface Followed {
+  /** Earlier responses and failures do not count, because this peer may have been cut off before it led. */
+  readonly sinceMs: number
+  /** Bytes that this leader has allocated to the member, by the second from which its reports know them. */
+  readonly reserved: Map<number, number>
+}
+
+export class Candidates {
+  readonly #components: CandidatesComponents
+  readonly #maxIdleMs: number
+  /** Empty while this peer does not lead. */
+  #followed = new Map<PeerId, Followed>()
+
+  /** @param maxIdleMs - a peer may be silent for this time, for example to restart. It is asked three times as often. */
+  constructor(components: CandidatesComponents, { maxIdleMs }: { readonly maxIdleMs: number }) {
+    this.#components = components
+    this.#maxIdleMs = maxIdleMs
+  }
+
+  /** Keeps the reports fresh until this peer stops to lead. */
+  async follow(signal: AbortSignal): Promise<void> {
+    const { consensus, clock, reports } = this.#components
+    const followed = new Map<PeerId, Followed>()
+    this.#followed = followed
+    while (!signal.aborted) {
+      for (const member of consensus.peers().membership.members) {
+        const { peerId } = member
+        if (!followed.has(peerId)) followed.set(peerId, { sinceMs: clock.nowMs(), reserved: new Map() })
+        const { response, failures = 0 } = this.#report(peerId) ?? {}
+        void reports.refresh(member, failures > 0 ? RETRY_MS : response ? this.#maxIdleMs / 3 : 0, { signal })
+      }
+      await delay(clock, RETRY_MS, signal).catch(() => {}) // It fails only when the signal is aborted.
+    }
+    followed.clear()
+  }
+
+  /** False in the first moments of a leadership: some members have neither answered nor failed to answer within a second. */
+  get isReady(): boolean {
+    const nowMs = this.#components.clock.nowMs()
+    return this.#components.consensus.peers().membership.members.every(({ peerId }) => {
+      const report = this.#report(peerId)
+      return report !== undefined && (report.response !== null || this.#isSilent(report, nowMs))
+    })
+  }
+
+  /** These bytes are not free any more. The member needs some time to learn of the pin, so its next report may not know them. */
+  reserve(peerId: PeerId, bytes: number): void {
+    const reserved = this.#followed.get(peerId)?.reserved
+    const second = Math.ceil((this.#components.clock.nowMs() + this.#maxIdleMs / 3) / 1000)
+    reserved?.set(second, (reserved.get(second) ?? 0) + bytes)
+  }
+
+  /** The members with a working IPFS node that have pins with one of these statuses. */
+  peersWith(statuses: readonly PinStatus[]): readonly PeerId[] {
+    return [...this.#followed.keys()].filter((peerId) => {
+      const { response, failures } = this.#report(peerId) ?? {}
+      return failures === 0 && response?.ipfs && statuses.some((status) => response.pins.byStatus[status])
+    })
+  }
+
+  /** One candidate for each member, without `isLost`. Answers from memory. */
+  list(nowMs: number): readonly Omit<Candidate, 'isLost'>[] {
+    return this.#components.consensus.peers().membership.members.map((member) => {
+      const { peerId, name } = member
+      const report = this.#report(peerId)
+      const problem = report === undefined ? null : this.#problemOf(report, nowMs)
+      return {
+        peerId,
+        name,
+        tags: report?.response?.tags ?? {},
+        ...this.#space(peerId, report),
+        // Otherwise its pins would move each time it is switched off.
+        problem: problem ?? (member.mayBeAway ? 'it may be away for long' : null),
+      }
+    })
+  }
+
+  /**
+   * How long the content of this peer has been out of reach, because the peer or its IPFS node does not answer. 0: it is within reach. A peer that
+   * has not answered this leader yet counts from the beginning of the leadership.
+   */
+  goneMs(peerId: PeerId, nowMs: number): number {
+    const report = this.#report(peerId)
+    if (report === undefined) return 0
+    const isGone = this.#isSilent(report, nowMs) || report.response?.ipfs === null
+    return isGone ? nowMs - report.workingMs : 0
+  }
+
+  /** The report as far as it is from this leadership. Undefined: this leader does not follow the member yet. */
+  #report(peerId: PeerId): Report | undefined {
+    const sinceMs = this.#followed.get(peerId)?.sinceMs
+    if (sinceMs === undefined) return undefined
+    const report = this.#components.reports.get(peerId)
+    return {
+      ...report,
+      response: report.respondedMs < sinceMs ? null : report.response,
+      respondedMs: Math.max(sinceMs, report.respondedMs),
+      workingMs: Math.max(sinceMs, report.workingMs),
+      failures: report.failedMs < sinceMs ? 0 : report.failures,
+    }
+  }
+
+  #isSilent({ response, respondedMs, failures }: Report, nowMs: number): boolean {
+    if (response === null) return failures > 0 || nowMs - respondedMs >= FIRST_ANSWER_MS
+    // One failure proves nothing: this process itself may have been suspended.
+    return failures > 1 && nowMs - respondedMs > this.#maxIdleMs
+  }
+
+  #problemOf(report: Report, nowMs: number): string | null {
+    const { response, respondedMs } = report
+    if (this.#isSilent(report, nowMs)) return `no answer for ${ageText(nowMs - respondedMs)}`
+    if (response === null) return null
+    if (response.ipfs === null) return 'its IPFS node does not answer'
+    const { storage } = response
+    if (storage === null || !isFull(storage)) return null
+    return storage.limit === undefined ? 'its disk is full' : `it has reached ${storage.limit}`
+  }
+
+  #space(peerId: PeerId, report: Report | undefined): Pick<Candidate, 'freeBytes' | 'capacityBytes'> {
+    const reserved = this.#followed.get(peerId)?.reserved ?? new Map<number, number>()
+    for (const second of reserved.keys()) if (second * 1000 <= (report?.askedMs ?? 0)) reserved.delete(second)
+    if (!report?.response?.storage) return { freeBytes: null }
+    const { storage, queuedBytes } = report.response
+    const comingBytes = [...reserved.values()].reduce((sum, bytes) => sum + bytes, queuedBytes)
+    return {
+      freeBytes: Math.max(0, storage.freeBytes - comingBytes),
+      capacityBytes: storage.usedBytes + storage.freeBytes,
+    }
+  }
+}
+
+/** The free space of a disk includes the reserve that content must not use.  */
+function isFull({ usedBytes, freeBytes, limit }: IpfsStorage): boolean {
+  return freeBytes < Math.max(limit === undefined ? MIN_FREE_BYTES : 1, MIN_FREE_SHARE * (usedBytes + freeBytes))
+}
+
+/** `45 s`, `3 min`, `5 h` */
+function ageText(ms: number): string {
+  const seconds = Math.max(1, Math.round(ms / 1000))
+  if (seconds < 60) return `${seconds} s`
+  return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`
+}

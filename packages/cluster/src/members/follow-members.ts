@@ -1,0 +1,71 @@
+/** Keeps the reports of the other members fresh on every peer, and lets the members know when this peer has another IPFS node. */
+import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
+import type { Transport, Tunnels } from '@pinset/transport'
+
+import { Worker } from '../worker.ts'
+import type { MemberReports } from './member-reports.ts'
+
+/** How old a report may get: while nothing changes, and while this peer waits for a change. */
+const MAX_AGE_MS = { settled: 10_000, searching: 500 }
+const ROUND_MS = 1_000
+
+export interface FollowMembersComponents {
+  readonly consensus: Pick<Consensus, 'events' | 'peers'>
+  readonly reports: MemberReports
+  readonly links: Pick<Transport, 'route' | 'onRouteChange'>
+  readonly tunnels: Pick<Tunnels, 'onClose'>
+  readonly watch: { health(): Promise<{ readonly identity: { readonly id: string } | null }> }
+  readonly logger: Logger
+}
+
+/** Each member has its own request, so a slow or absent member neither delays nor repeats the requests to the others. */
+export function followMembers(components: FollowMembersComponents, self: PeerId): Startable {
+  const { consensus, reports, links, tunnels, watch, logger } = components
+  const others = (): readonly Member[] => consensus.peers().membership.members.filter(({ peerId }) => peerId !== self)
+  /** Members whose link or tunnel has changed since the last request. */
+  const outdated = new Set<PeerId>()
+  /** The id of this peer's IPFS node that each member has got, or is getting. */
+  const told = new Map<PeerId, string | undefined>()
+  const ends: (() => void)[] = []
+
+  const maxAgeMs = ({ peerId }: Member, hasNews: boolean): number => {
+    const { response, failures } = reports.get(peerId)
+    if (outdated.has(peerId) || (hasNews && failures === 0)) return 0
+    // A new link makes the report of an absent member outdated.
+    const isSettled = (failures === 0 && response?.ipfs) || links.route(peerId) === null
+    return isSettled ? MAX_AGE_MS.settled : MAX_AGE_MS.searching
+  }
+  const worker = new Worker({ task: 'ask the members for their reports', logger }, async (signal) => {
+    const node = (await watch.health()).identity?.id
+    for (const member of others()) {
+      const askBack = node !== undefined && told.get(member.peerId) !== node
+      if (reports.refresh(member, maxAgeMs(member, askBack), { askBack, signal }) === null) continue
+      outdated.delete(member.peerId)
+      told.set(member.peerId, node)
+    }
+    return ROUND_MS
+  })
+  const outdate = (peerId: PeerId): void => {
+    if (others().some((member) => member.peerId === peerId)) outdated.add(peerId)
+    worker.wake()
+  }
+  return {
+    async start() {
+      links.onRouteChange(outdate)
+      tunnels.onClose(outdate)
+      ends.push(
+        reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
+        consensus.events.on('membership:change', () => {
+          reports.forgetRemoved()
+          for (const peerId of told.keys()) if (reports.get(peerId).response === null) told.delete(peerId)
+          worker.wake()
+        }),
+      )
+      await worker.start()
+    },
+    async stop() {
+      for (const end of ends.splice(0)) end()
+      await worker.stop()
+    },
+  }
+}
