@@ -11,7 +11,7 @@ import { ping } from '@libp2p/ping'
 import { isPrivate as isPrivateAddress } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
-import { createNode } from '@pinset/libp2p'
+import { createNode, type Endpoint } from '@pinset/libp2p'
 import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,6 +20,7 @@ import { Access } from './access.ts'
 import { Bitswap } from './bitswap/bitswap.ts'
 import { BlockStore } from './blockstore/block-store.ts'
 import { collectGarbage } from './blockstore/collect-garbage.ts'
+import { ChannelListener } from './dag-transfer/block-channel.ts'
 import { DagTransfer } from './dag-transfer/dag-transfer.ts'
 import { NodeError } from './errors.ts'
 import { GarbageCollector } from './pins/garbage-collector.ts'
@@ -96,6 +97,7 @@ export async function openNode(
     // A full disk must not keep the node from collecting garbage. The next start writes the marker.
     if (marker !== undefined)
       await writeStoreMarker(marker, directory).catch((err: unknown) => logger.debug('Cannot write a marker', { err }))
+    const listener = new ChannelListener()
     const libp2p = await createNode({
       privateKey,
       listen,
@@ -103,10 +105,8 @@ export async function openNode(
       maxStreamBytes: MAX_STREAM_BYTES,
       idleTimeoutMs: IDLE_TIMEOUT_MS,
       dialsAllTransports: true,
-      onData: (id, bytes) => {
-        bitswap.heard(id)
-        dagTransfer.heard(id, bytes)
-      },
+      sharedProtocol: listener,
+      onData: (id) => bitswap.heard(id),
       connectionManager: { maxConnections: MAX_CONNECTIONS, inboundConnectionThreshold: MAX_CONNECTIONS },
       services: { identify: identify(), ping: ping(), ...(await dhtService(dht)) },
     })
@@ -134,8 +134,10 @@ export async function openNode(
     const bootstrap = dht.map(parsePeerAddress)
     const isMember = (peer: string): boolean =>
       isPrivate ? access.isMember(peer) : peering.has(peer) && !bootstrap.some(({ id }) => id.equals(peer))
-    const dagTransfer = new DagTransfer({ libp2p, store, logger, isMember })
+    const findEndpoint = (member: string): Endpoint | undefined => peering.tcpEndpoint(member)
+    const dagTransfer = new DagTransfer({ libp2p, store, listener, logger, isMember, findEndpoint })
     await dagTransfer.start()
+    closers.push(() => dagTransfer.stop(new Error('the IPFS node is stopping')))
     await Promise.resolve(libp2p.start()).catch(explainListenError)
     for (const { id, address } of bootstrap) peering.add(id, [address])
     const origins = new Origins({ libp2p, bitswap })

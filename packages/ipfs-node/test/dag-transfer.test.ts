@@ -1,72 +1,90 @@
-import type { Connection } from '@libp2p/interface'
-import type { Socket } from 'node:net'
-import { afterEach, describe, expect, it } from 'vitest'
+import type { Block } from '@pinset/dag'
+import { multiaddrToEndpoint } from '@pinset/libp2p'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { describe, expect, it, onTestFinished } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
-import { type FormFile, type TestNode, TestNodes } from './test-nodes.ts'
+import { CHANNEL_PREFIX } from '../src/dag-transfer/block-channel.ts'
+import { PROTOCOL } from '../src/dag-transfer/messages.ts'
+import type { IpfsNode } from '../src/node.ts'
+import { joinNodes, nodeAddress, nodeId, openTestNode, parentBlock, putBlocks, rawBlock, toPin } from './open-nodes.ts'
 
-const nodes = new TestNodes()
-afterEach(() => nodes.close())
+const BLOCK_BYTES = 250_000
 
-/** Makes `node` a member for `other`, and connects them. */
-async function admit(other: TestNode, node: TestNode): Promise<void> {
-  await other.lines(`swarm/peering/add?arg=${encodeURIComponent(await node.address())}`)
-  await other.connect(node)
-}
+/** Forwards the connections between nodes, as tunnels do, and counts their bytes. */
+class Tunnels {
+  readonly sent = new Map<IpfsNode, number>()
+  /** The bytes of responses on channels. */
+  channelBytes = 0
+  onChannelBytes = (): void => {}
 
-/** Counts the bytes that a node receives, by the protocol of the stream. */
-function receivedBy({ running }: TestNode, onBytes = (): void => {}): (protocol: RegExp) => number {
-  const { libp2p } = must(running)
-  const streams = new Map<{ readonly protocol: string }, number>()
-  const watch = (connection: Connection): void => {
-    const newStream = connection.newStream.bind(connection)
-    connection.newStream = async (...args) => {
-      const stream = await newStream(...args)
-      stream.addEventListener('message', ({ data }) => {
-        streams.set(stream, (streams.get(stream) ?? 0) + data.length)
-        queueMicrotask(onBytes)
+  readonly findAddress = async (from: IpfsNode, to: IpfsNode): Promise<string> => {
+    const count = (node: IpfsNode, { length }: Buffer): void =>
+      void this.sent.set(node, (this.sent.get(node) ?? 0) + length)
+    const server = createServer((near) => {
+      const far = connect(must(multiaddrToEndpoint(nodeAddress(to))))
+      let isChannel: boolean | undefined
+      near.on('data', (bytes: Buffer) => {
+        isChannel ??= bytes[0] === CHANNEL_PREFIX[0]
+        count(from, bytes)
       })
-      return stream
-    }
+      far.on('data', (bytes: Buffer) => {
+        count(to, bytes)
+        if (isChannel === true) this.channelBytes += bytes.length
+        this.onChannelBytes()
+      })
+      near.pipe(far).pipe(near)
+      for (const socket of [near, far]) socket.on('error', () => {}).on('close', () => [near.destroy(), far.destroy()])
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}/p2p/${nodeId(to)}`
   }
-  for (const connection of libp2p.getConnections()) watch(connection)
-  libp2p.addEventListener('connection:open', ({ detail }) => watch(detail))
-  return (protocol) =>
-    [...streams].reduce((sum, [stream, bytes]) => sum + (protocol.test(stream.protocol) ? bytes : 0), 0)
 }
 
-const tree = (changed: number): FormFile[] =>
-  Array.from({ length: 60 }, (_, n) => ({
-    path: `top/only/${n % 6}/${n}`,
-    content: bytesOf(n === 0 ? 3_000_000 : 5_000, n === 7 ? changed : n),
-  }))
-const cidsOf = (node: TestNode): string[] =>
+async function members(count: number, isApart = (_a: number, _b: number) => false) {
+  const nodes = await Promise.all(Array.from({ length: count }, () => openTestNode()))
+  const tunnels = new Tunnels()
+  await joinNodes(nodes, { isApart, findAddress: tunnels.findAddress })
+  return { nodes: nodes as [IpfsNode, IpfsNode, IpfsNode], tunnels }
+}
+
+/** The blocks of a file. The last one is the root. */
+function file(bytes: number, seed: number): Block[] {
+  const leaves = Array.from({ length: Math.ceil(bytes / BLOCK_BYTES) }, (_, n) =>
+    rawBlock(bytesOf(Math.min(bytes, BLOCK_BYTES), seed + 1000 * n)),
+  )
+  return leaves.length === 1 ? leaves : [...leaves, parentBlock(leaves)]
+}
+
+/** One large file and 59 small ones, in folders. */
+function tree(changed: number): Block[] {
+  const files = Array.from({ length: 60 }, (_, n) => file(n === 0 ? 3_000_000 : 5_000, n === 7 ? changed : n))
+  const folders = Array.from({ length: 6 }, (_, n) => parentBlock(files.slice(10 * n, 10 * n + 10).map(rootBlock)))
+  const only = parentBlock(folders)
+  return [...files.flat(), ...folders, only, parentBlock([only])]
+}
+
+const rootBlock = (blocks: readonly Block[]): Block => must(blocks.at(-1))
+
+async function add(node: IpfsNode, blocks: readonly Block[]): Promise<Block> {
+  await putBlocks(node, blocks)
+  return rootBlock(blocks)
+}
+
+async function pin(node: IpfsNode, root: Block, sources: readonly IpfsNode[] = []): Promise<void> {
+  const options = { signal: AbortSignal.timeout(15_000), sources: sources.map(nodeId) }
+  expect(await node.pins.addMany([toPin(root)], options)).toEqual([
+    expect.not.objectContaining({ code: expect.anything() as unknown }),
+  ])
+}
+
+const cidsOf = (node: IpfsNode): string[] =>
   packedBlocks(node.directory)
     .flatMap(({ cid, isSound }) => (isSound ? cid.toString() : []))
     .sort()
-
-/** Starts nodes that are all members, and connected unless `isApart` says otherwise. */
-async function members(count: number, isApart = (_a: number, _b: number) => false): Promise<TestNode[]> {
-  const all = await Promise.all(Array.from({ length: count }, () => nodes.start()))
-  for (const [a, node] of all.entries())
-    for (const [b, other] of all.entries()) if (a !== b && !isApart(a, b)) await admit(node, other)
-  return all
-}
-
-/** Counts the encrypted bytes that a node sends on all its connections. */
-function sentBy({ running }: TestNode): () => number {
-  let bytes = 0
-  for (const connection of must(running).libp2p.getConnections()) {
-    const { maConn } = connection as unknown as { maConn: { socket: Socket } }
-    const write = maConn.socket.write.bind(maConn.socket)
-    maConn.socket.write = (data: Uint8Array) => ((bytes += data.byteLength), write(data))
-  }
-  return () => bytes
-}
-
-const pinAll = (receivers: readonly TestNode[], cids: readonly string[]): Promise<unknown> =>
-  Promise.all(cids.flatMap((cid) => receivers.map((node) => node.one(`pin/add?arg=${cid}`))))
 
 describe('the source of new content', () => {
   it.each([
@@ -74,94 +92,90 @@ describe('the source of new content', () => {
     ['a single block', [200_000]],
     ['many small pins', Array.from({ length: 30 }, () => 30_000)],
   ])('sends %s about once for two copies', async (_name, sizes) => {
-    const [source, ...receivers] = (await members(3)) as [TestNode, ...TestNode[]]
-    const cids = await Promise.all(sizes.map((size, n) => source.add(bytesOf(size, n))))
-    const sent = sentBy(source)
-    await pinAll(receivers, cids)
+    const { nodes, tunnels } = await members(3)
+    const [source, ...receivers] = nodes
+    const roots = await Promise.all(sizes.map((size, n) => add(source, file(size, n))))
+    await Promise.all(roots.flatMap((root) => receivers.map((node) => pin(node, root))))
     for (const node of receivers) expect(cidsOf(node)).toEqual(cidsOf(source))
-    expect(sent() / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.3)
+    expect(must(tunnels.sent.get(source)) / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.3)
   })
 
   it.each(['cannot be reached', 'has deleted them', 'has a damaged one', 'closes each stream'])(
     'sends blocks again if the first receiver %s',
     async (fault) => {
-      const isApart = (a: number, b: number): boolean => fault === 'cannot be reached' && a + b === 3
-      const [source, first, second] = (await members(3, isApart)) as [TestNode, TestNode, TestNode]
-      const cid = await source.addFiles(tree(100))
-      await first.one(`pin/add?arg=${cid}`)
-      const { libp2p } = must(first.running)
-      if (fault === 'has deleted them') for (const call of [`pin/rm?arg=${cid}`, 'repo/gc']) await first.lines(call)
+      const { nodes } = await members(3, (a, b) => fault === 'cannot be reached' && a + b === 3)
+      const [source, first, second] = nodes
+      const root = await add(source, tree(100))
+      await pin(first, root)
+      if (fault === 'has deleted them') {
+        first.pins.remove(root.cid, true)
+        for await (const _ of first.garbage.collect({ signal: AbortSignal.timeout(15_000) }));
+      }
       if (fault === 'has a damaged one') rot(must(packedBlocks(first.directory)[20]))
       if (fault === 'closes each stream')
-        await libp2p.handle('/pinset/dag/1.0.0', (stream) => stream.abort(new Error('no')), { force: true })
-      await second.one(`pin/add?arg=${cid}`)
+        await first.libp2p.handle(PROTOCOL, (stream) => stream.abort(new Error('no')), { force: true })
+      await pin(second, root, [source])
       expect(cidsOf(second)).toEqual(cidsOf(source))
     },
   )
 })
 
 describe('the transfer of a DAG', () => {
-  it('brings all blocks of a member on one stream, and for a new version only the new blocks', async () => {
-    const [node, source] = [await nodes.start(), await nodes.start()]
-    await admit(node, source)
-    await admit(source, node)
-    const received = receivedBy(node)
-    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`)
+  it('brings all blocks of a member on a channel, and for a new version only the new blocks', async () => {
+    const { nodes, tunnels } = await members(2)
+    const [node, source] = nodes
+    await pin(node, await add(source, tree(100)))
     expect(cidsOf(node)).toEqual(cidsOf(source))
-    const first = received(/pinset/u)
+    const first = tunnels.channelBytes
     expect(first).toBeGreaterThan(3_295_000)
 
-    await node.one(`pin/add?arg=${await source.addFiles(tree(101))}`)
+    await pin(node, await add(source, tree(101)))
     expect(cidsOf(node)).toEqual(cidsOf(source))
-    expect(received(/pinset/u) - first).toBeLessThan(10_000)
+    expect(tunnels.channelBytes - first).toBeLessThan(10_000)
   })
 
-  it('continues on a stream when the source is back after a lost connection', async () => {
-    const [node, source] = (await members(2)) as [TestNode, TestNode]
-    const cid = await source.addFiles(tree(100))
-    const [first, ...others] = must(node.running).libp2p.getConnections()
-    const received = receivedBy(node, () => {
-      if (received(/pinset/u) > 1_500_000) for (const each of [first, ...others]) each?.abort(new Error('lost'))
-    })
-    await node.one(`pin/add?arg=${cid}`)
+  it('continues on a channel when the source is back after a lost connection', async () => {
+    const { nodes, tunnels } = await members(2)
+    const [node, source] = nodes
+    const first = must(node.libp2p.getConnections()[0])
+    tunnels.onChannelBytes = () => tunnels.channelBytes > 1_500_000 && first.abort(new Error('lost'))
+    await pin(node, await add(source, tree(100)), [source])
     expect(cidsOf(node)).toEqual(cidsOf(source))
-    expect(first?.status).not.toBe('open')
-    expect(received(/pinset/u)).toBeGreaterThan(2_900_000)
+    expect(first.status).not.toBe('open')
+    expect(tunnels.channelBytes).toBeGreaterThan(3_200_000)
   })
 
   it('gives nothing to a non-member, which uses Bitswap instead', async () => {
-    const [node, source] = [await nodes.start(), await nodes.start()]
-    await admit(node, source)
-    const received = receivedBy(node)
-    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`)
+    const { nodes, tunnels } = await members(2)
+    const [node, source] = nodes
+    const root = await add(source, tree(100))
+    source.access.isMember = () => false
+    source.access.changeRoots([{ cid: root.cid, state: 'public', isRecursive: true }], true)
+    await pin(node, root, [source])
     expect(cidsOf(node)).toEqual(cidsOf(source))
-    expect(received(/pinset/u)).toBe(0)
+    expect(tunnels.channelBytes).toBe(0)
   })
 
   it('makes a whole copy from two damaged ones, and stores no damaged block', async () => {
-    const [node, ...sources] = [await nodes.start(), await nodes.start(), await nodes.start()] as const
-    let cid = ''
-    let all: string[] = []
+    const { nodes } = await members(3)
+    const [node, ...sources] = nodes
+    const blocks = tree(100)
     for (const [at, source] of sources.entries()) {
-      cid = await source.addFiles(tree(100))
-      all = cidsOf(source)
+      await add(source, blocks)
       rot(must(packedBlocks(source.directory)[at]))
-      await admit(node, source)
-      await admit(source, node)
     }
-    await node.one(`pin/add?arg=${cid}`)
-    expect(cidsOf(node)).toEqual(all)
-    expect(packedBlocks(node.directory)).toHaveLength(all.length)
+    await pin(node, rootBlock(blocks))
+    expect(cidsOf(node)).toEqual(blocks.map(({ cid }) => cid.toString()).sort())
+    expect(packedBlocks(node.directory)).toHaveLength(blocks.length)
   })
 
   it('gives up a member that connects again and again, and sends nothing', async () => {
-    const [node, source] = [await nodes.start(), await nodes.start()]
-    await admit(node, source)
-    const { libp2p } = must(source.running)
-    const address = must(node.running).libp2p.getMultiaddrs()
-    await libp2p.unhandle('/pinset/dag/1.0.0')
-    await libp2p.handle('/pinset/dag/1.0.0', async () => void (await libp2p.dial(address, { force: true })))
-    await node.one(`pin/add?arg=${await source.addFiles(tree(100))}`, { signal: AbortSignal.timeout(10_000) })
+    const { nodes } = await members(2)
+    const [node, source] = nodes
+    const address = must(source.peering.list()[0]).addresses
+    const dial = async (): Promise<void> => void (await source.libp2p.dial([...address], { force: true }))
+    await source.libp2p.handle(PROTOCOL, dial, { force: true })
+    await pin(node, await add(source, tree(100)))
     expect(cidsOf(node)).toEqual(cidsOf(source))
   })
 })

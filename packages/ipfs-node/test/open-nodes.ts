@@ -1,11 +1,12 @@
 /** Opens real nodes on loopback, without their API. They are closed when the test ends. */
 import * as dagCbor from '@ipld/dag-cbor'
+import { multiaddr } from '@multiformats/multiaddr'
 import { type Block, cidOf } from '@pinset/dag'
 import { type Logger, silentLogger } from '@pinset/interface'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 
 import { must } from '../../ipfs-connector/test/samples.ts'
 import { type IpfsNode, openNode } from '../src/node.ts'
@@ -28,19 +29,25 @@ export async function openTestNode(
 export const nodeId = ({ libp2p }: IpfsNode): string => libp2p.peerId.toString()
 export const nodeAddress = ({ libp2p }: IpfsNode): string => must(libp2p.getMultiaddrs()[0]).toString()
 
-/** Makes all nodes members, and connects each pair unless `isApart` says otherwise. */
-export async function joinNodes(
-  nodes: readonly IpfsNode[],
-  isApart = (_a: number, _b: number) => false,
-): Promise<void> {
+export interface JoinOptions {
+  readonly isApart?: (a: number, b: number) => boolean
+  /** Where `from` dials `to`. @default the port of `to` */
+  readonly findAddress?: (from: IpfsNode, to: IpfsNode) => Promise<string>
+}
+
+/** Makes all nodes members, and connects each pair once. */
+export async function joinNodes(nodes: readonly IpfsNode[], options: JoinOptions = {}): Promise<void> {
+  const { isApart = () => false, findAddress = async (_from, to) => nodeAddress(to) } = options
   for (const node of nodes) node.access.setMembers(nodes.filter((other) => other !== node).map(nodeId))
-  for (const [a, node] of nodes.entries())
-    for (const [b, other] of nodes.entries())
-      if (a < b && !isApart(a, b)) await node.origins.connect(nodeAddress(other))
-  for (const [a, node] of nodes.entries()) {
-    const count = nodes.filter((_, b) => a !== b && !isApart(a, b)).length
-    while (node.libp2p.getPeers().length < count) await new Promise(setImmediate)
-  }
+  for (const [a, one] of nodes.entries())
+    for (const [b, other] of nodes.entries()) {
+      if (a >= b || isApart(a, b)) continue
+      const [there, back] = [await findAddress(one, other), await findAddress(other, one)]
+      await one.origins.connect(there)
+      await expect.poll(() => other.libp2p.getConnections(one.libp2p.peerId), { timeout: 20_000 }).toHaveLength(1)
+      one.peering.add(other.libp2p.peerId, [multiaddr(there)])
+      other.peering.add(one.libp2p.peerId, [multiaddr(back)])
+    }
 }
 
 export function rawBlock(content: Uint8Array | string): Block {

@@ -30,7 +30,7 @@ export interface NodeInit<Services extends ServiceMap = ServiceMap>
   /** Called when an inbound connection has ended before it was encrypted. */
   readonly onHandshakeFailed?: (remote: { readonly host: string; readonly address: string }) => void
   /** Called whenever bytes arrive from a connected node, even if they are only a part of a message. */
-  readonly onData?: (peer: PeerId, bytes: number) => void
+  readonly onData?: (peer: PeerId) => void
   /** Called when a dial has made its TCP connection, before the handshake. */
   readonly onDialed?: (address: Multiaddr) => void
 }
@@ -58,7 +58,7 @@ export async function createNode<Services extends ServiceMap>(init: NodeInit<Ser
     // QUIC has its own idle timeout, and its pings are not visible here.
     const isQuic = multiaddrToEndpoint(connection.remoteAddr)?.kind === 'quic'
     if (idleTimeoutMs !== undefined && !isQuic) abortWhenIdle(connection, idleTimeoutMs)
-    if (onData !== undefined) connection.addEventListener('message', ({ data }) => onData(peer, data.byteLength))
+    if (onData !== undefined) connection.addEventListener('message', () => onData(peer))
     return false
   }
   const node: Node = await createLibp2p({

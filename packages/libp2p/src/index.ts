@@ -2,3 +2,4 @@
 export { createNode, type Node, type NodeInit } from './create-node.ts'
 export { type Endpoint, endpointToRequestOptions, multiaddrToEndpoint } from './outbound/endpoint.ts'
 export { QuicUnavailableError } from './outbound/outbound.ts'
+export type { SharedProtocol } from './patches/shared-listener.ts'

@@ -142,6 +142,7 @@ export class RemotePeer {
 
   /** Call this when a new block has arrived at this node. */
   offer(cid: CID): void {
+    if (this.#missing.size === 0) return
     const key = blockKey(cid)
     const request = this.#missing.get(key)
     if (request === undefined || !this.#mayGet(cid)) return

@@ -1,83 +1,95 @@
-/** Sends the requests of all pins to one member, on one stream of one connection. After a failure it stays closed. */
-import type { Connection, Stream } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
-import * as lengthPrefixed from 'it-length-prefixed'
+/** Sends the requests of all pins to one member, on one channel. Once closed, it stays closed. */
+import type { Connection } from '@libp2p/interface'
+import { CorruptError } from '@pinset/interface'
+import type { Endpoint } from '@pinset/libp2p'
 
 import { toError } from '../errors.ts'
-import { MAX_RESPONSE_BYTES, PROTOCOL, REQUEST, type Request } from './messages.ts'
+import { BlockChannel, type Frame } from './block-channel.ts'
+import { PROTOCOL, REQUEST, type Request } from './messages.ts'
 import { RequestWindow } from './request-window.ts'
 
-/** The stream fails if no byte comes from the member for this time while a response is due. */
-const IDLE_MS = 12_000
-/** It also fails if only other streams get bytes for this time. */
-const STARVED_MS = 120_000
-const MAX_BUFFER_BYTES = 16 << 20
+const CHECK_MS = 3_000
+/** The channel fails if no byte comes for this time while a response is due. */
+const SILENT_MS = 12_000
+/** An unused channel is closed before its tunnel does that. */
+const UNUSED_MS = 60_000
 
 /** The other node has failed. Errors of this node's disk end the pin instead. */
-export class StreamError extends Error {}
+export class ChannelError extends Error {
+  override readonly name = 'ChannelError'
+}
 
 export class DagClient {
   readonly window = new RequestWindow()
   readonly connection: Connection
-  /** As in `performance.now()`. */
-  closedAtMs: number | undefined
+  /** When a request has failed, as in `performance.now()`. */
+  failedAtMs: number | undefined
   readonly #closed = new AbortController()
-  readonly #stream: Promise<Stream>
+  readonly #opened: Promise<BlockChannel>
+  #channel: BlockChannel | undefined
   /** Responses come in the order of the requests. */
-  readonly #due: PromiseWithResolvers<Uint8Array>[] = []
-  #timers: readonly [idle: NodeJS.Timeout, starved: NodeJS.Timeout] | undefined
+  readonly #due: PromiseWithResolvers<Frame>[] = []
+  readonly #timer = setInterval(() => this.#checkSilence(), CHECK_MS).unref()
+  #receivedBytes = 0
+  #silentMs = 0
 
-  constructor(connection: Connection) {
+  /** @param endpoint - where the port of the member's node is. */
+  constructor(connection: Connection, endpoint: Endpoint) {
     this.connection = connection
-    this.#stream = connection.newStream(PROTOCOL, { signal: this.#closed.signal })
-    this.#stream.then((stream) => this.#read(stream)).catch((err: unknown) => this.close(err))
+    this.#opened = this.#open(endpoint)
+    this.#opened.then((channel) => this.#read(channel)).catch((err: unknown) => this.close(err))
   }
 
-  /** @throws {StreamError} */
-  async request<Response>(request: Request, decode: (bytes: Uint8Array) => Response): Promise<Response> {
+  get isClosed(): boolean {
+    return this.#closed.signal.aborted
+  }
+
+  /** @throws {ChannelError} */
+  async request<Response>(request: Request, decode: (frame: Frame) => Response): Promise<Response> {
     try {
       this.#closed.signal.throwIfAborted()
-      const frame = lengthPrefixed.encode.single(REQUEST.encode(request))
-      const response = Promise.withResolvers<Uint8Array>()
-      const fail = (): void => this.close(new Error('the other node sends nothing'))
-      this.#due.push(response)
-      this.#timers ??= [setTimeout(fail, IDLE_MS), setTimeout(fail, STARVED_MS)]
-      this.#stream.then((stream) => stream.send(frame)).catch((err: unknown) => this.close(err))
+      const message = REQUEST.encode(request)
+      const response = Promise.withResolvers<Frame>()
+      if (this.#due.push(response) === 1) this.#silentMs = 0
+      this.#opened.then((channel) => channel.write(message)).catch((err: unknown) => this.close(err))
       return decode(await response.promise)
     } catch (cause) {
+      this.failedAtMs ??= performance.now()
       this.close(cause)
-      throw new StreamError(toError(cause).message, { cause })
+      throw new ChannelError(toError(cause).message, { cause })
     }
-  }
-
-  /** Call this when any bytes from the member arrive. On a slow line, a response may wait behind other streams. */
-  heard(): void {
-    this.#timers?.[0].refresh()
   }
 
   close(reason: unknown): void {
-    if (this.closedAtMs !== undefined) return
-    this.closedAtMs = performance.now()
+    if (this.isClosed) return
     this.#closed.abort(reason)
-    this.#stopTimers()
+    clearInterval(this.#timer)
     for (const { reject } of this.#due.splice(0)) reject(reason)
-    this.#stream.then((stream) => stream.abort(toError(reason))).catch(() => {})
+    this.#channel?.close(reason)
   }
 
-  async #read(stream: Stream): Promise<never> {
-    const messages = lpStream(stream, { maxDataLength: MAX_RESPONSE_BYTES, maxBufferSize: MAX_BUFFER_BYTES })
-    stream.addEventListener('message', () => this.#timers?.[1].refresh())
+  async #open(endpoint: Endpoint): Promise<BlockChannel> {
+    const { signal } = this.#closed
+    const channel = (this.#channel = new BlockChannel(await this.connection.newStream(PROTOCOL, { signal })))
+    if (signal.aborted) channel.close(signal.reason)
+    await channel.dial(endpoint)
+    return channel
+  }
+
+  async #read(channel: BlockChannel): Promise<never> {
     for (;;) {
-      const bytes = (await messages.read()).subarray()
+      const frame = await channel.read()
       const response = this.#due.shift()
-      if (response === undefined) throw new Error('the other node sends a response without a request')
-      if (this.#due.length === 0) this.#stopTimers()
-      response.resolve(bytes)
+      if (response === undefined) throw new CorruptError('the other node sends a response without a request')
+      response.resolve(frame)
     }
   }
 
-  #stopTimers(): void {
-    for (const timer of this.#timers ?? []) clearTimeout(timer)
-    this.#timers = undefined
+  #checkSilence(): void {
+    const before = this.#receivedBytes
+    this.#receivedBytes = this.#channel?.receivedBytes ?? 0
+    this.#silentMs = this.#receivedBytes === before ? this.#silentMs + CHECK_MS : 0
+    if (this.#silentMs > (this.#due.length > 0 ? SILENT_MS : UNUSED_MS))
+      this.close(new Error('the other node sends nothing'))
   }
 }

@@ -5,20 +5,22 @@
  * uplink of its source about once.
  */
 import type { Stream } from '@libp2p/interface'
-import { lpStream } from '@libp2p/utils'
 import { MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
+import { CorruptError, type Logger, NotAdmittedError } from '@pinset/interface'
 
 import { cidOfRow } from '../blockstore/block-index.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
-import { toError } from '../errors.ts'
-import { type Blocks, encodeBlocks, MANIFEST, MAX_CIDS, MAX_LIST_BYTES, REQUEST, type Request } from './messages.ts'
+import type { Location } from '../blockstore/pack-files.ts'
+import { BlockChannel, type ChannelListener } from './block-channel.ts'
+import { BLOCKS, MANIFEST, MAX_CIDS, REQUEST, type Request } from './messages.ts'
 
 /** The server remembers at least this many sent blocks, and at most twice as many. */
 const REMEMBERED_BLOCKS = 16_384
-const NOTHING = new Uint8Array()
 
 export interface DagServerComponents {
   readonly store: BlockStore
+  readonly listener: ChannelListener
+  readonly logger: Logger
   readonly isMember: (peer: string) => boolean
   /** Whether this node is fetching the block with this multihash. */
   readonly isPending: (key: string) => boolean
@@ -34,21 +36,21 @@ export class DagServer {
     this.#components = components
   }
 
-  /** Responds until the stream or its connection ends. It has no time limit, because responses may wait on a slow line. */
+  /** Responds until the channel ends. It has no time limit, because responses may wait on a slow line. */
   async serve(stream: Stream, peer: string): Promise<void> {
-    const { isMember } = this.#components
-    const messages = lpStream(stream, { maxDataLength: MAX_LIST_BYTES })
+    const { isMember, listener, logger } = this.#components
+    const channel = new BlockChannel(stream)
     try {
+      if (isMember(peer)) await channel.accept(listener)
       while (isMember(peer)) {
-        const request = REQUEST.decode((await messages.read()).subarray())
+        const request = REQUEST.decode((await channel.read()).message)
         if (!isMember(peer)) break
-        await messages.write(
-          request.wantsBlocks ? encodeBlocks(await this.#blocks(request, peer)) : this.#manifest(request),
-        )
+        await (request.wantsBlocks ? this.#sendBlocks(channel, request, peer) : channel.write(this.#manifest(request)))
       }
       throw new Error('the other node is not a member')
     } catch (err) {
-      stream.abort(toError(err))
+      channel.close(err)
+      logChannelEnd(logger, peer, err)
     }
   }
 
@@ -58,7 +60,7 @@ export class DagServer {
   }
 
   /** Does not check the hashes, because the receiver does. */
-  async #blocks({ cids, acceptsReferrals }: Request, peer: string): Promise<Blocks> {
+  async #sendBlocks(channel: BlockChannel, { cids, acceptsReferrals }: Request, peer: string): Promise<void> {
     const { store, isMember, isPending } = this.#components
     const referrals = new Map<string, number[]>()
     const pending: number[] = []
@@ -75,13 +77,23 @@ export class DagServer {
       } else this.#remember(key, peer)
       return row
     })
-    if (rows.reduce((sum, row) => sum + (row?.length ?? 0), 0) > MAX_BLOCK_BYTES)
-      throw new RangeError('the request is too large')
-    return {
-      blocks: await Promise.all(rows.map(async (row) => (row ? store.disk.read(row).catch(() => NOTHING) : NOTHING))),
-      referrals: [...referrals].map(([member, positions]) => ({ member, positions })),
-      pending,
-    }
+    const sizes = rows.map((row) => row?.length ?? 0)
+    const bytes = sizes.reduce((sum, size) => sum + size, 0)
+    if (bytes > MAX_BLOCK_BYTES) throw new CorruptError(`a request for ${bytes} bytes of blocks is too large`)
+    const message = { sizes, referrals: [...referrals].map(([member, positions]) => ({ member, positions })), pending }
+    const locations = rows.filter((row) => row !== undefined)
+    await channel.write(BLOCKS.encode(message), { bytes, fill: (body) => this.#readInto(body, locations) })
+  }
+
+  /** A block that cannot be read is sent as zeros, so the receiver finds that its hash is wrong. */
+  async #readInto(body: Uint8Array, locations: readonly Location[]): Promise<void> {
+    let end = 0
+    const reads = locations.map(async (location) => {
+      const part = body.subarray(end, (end += location.length))
+      const read = await this.#components.store.disk.read(location, part).catch(() => undefined)
+      part.fill(0, read?.length ?? 0)
+    })
+    await Promise.all(reads)
   }
 
   #remember(key: string, peer: string): void {
@@ -89,4 +101,14 @@ export class DagServer {
     this.#olderReceivers = this.#receivers
     this.#receivers = new Map()
   }
+}
+
+/** Channels end all the time. Only a wrong key or a malformed frame is worth a warning. */
+export function logChannelEnd(logger: Logger, ipfsPeer: string, err: unknown): void {
+  if (err instanceof CorruptError || err instanceof NotAdmittedError)
+    logger.warn('A channel for blocks was refused; check the version of the other peer, and the network', {
+      ipfsPeer,
+      err,
+    })
+  else logger.debug('A channel for blocks has ended', { ipfsPeer, err })
 }

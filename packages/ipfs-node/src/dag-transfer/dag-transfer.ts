@@ -7,20 +7,19 @@
  * The source refers blocks that it has sent before to their receiver. So receivers fetch different parts and swap them.
  * If a receiver fails or is slow, the source sends these blocks again.
  */
-import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
-import type { Logger } from '@pinset/interface'
+import { isBlockOf, multihashKey, release as releaseBuffer } from '@pinset/dag'
+import type { Endpoint } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
-import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
-import { DagClient, StreamError } from './dag-client.ts'
-import { DagServer } from './dag-server.ts'
+import type { Transfer } from '../blockstore/block-store.ts'
+import { ChannelError, DagClient } from './dag-client.ts'
+import { DagServer, type DagServerComponents, logChannelEnd } from './dag-server.ts'
 import { BLOCKS, type Listed, MANIFEST, MAX_CIDS, PROTOCOL } from './messages.ts'
-import { RateMeter } from './rate-meter.ts'
 import type { Release } from './request-window.ts'
 
 /** The length of the first manifest. The next ones are longer if most of their blocks are new. */
@@ -28,8 +27,8 @@ const MIN_CIDS = 256
 const GROWTH = 16
 /** A response has at most this many bytes of blocks and a quarter of the window, or one block. */
 const BATCH_BYTES = 1 << 20
-const MAX_STREAMS = 8
-/** Streams to one member for one DAG. Each new connection of the member ends a stream. */
+const MAX_CHANNELS = 8
+/** Channels to one member for one DAG. Each new connection of the member ends a channel. */
 const MAX_ATTEMPTS = 3
 /** Referred blocks wait this long for the window of the other receiver. Then the source may send them too. */
 const PATIENCE_MS = 2000
@@ -37,17 +36,14 @@ const PATIENCE_MS = 2000
 const MIN_POLL_MS = 4
 const MAX_POLL_MS = 250
 const MAX_PENDING_MS = 120_000
-/** Referrals to a member are ignored for this time after its stream has failed. */
+/** Referrals to a member are ignored for this time after its channel has failed. */
 const FAILED_MS = 30_000
-/** From a member that has been faster than this, Bitswap fetches the first block. That needs half the CPU time. */
-const FAST_BYTES_PER_SECOND = 2_000_000
 const ENDED = new Error('the transfer has ended')
 
-export interface DagTransferComponents {
+export interface DagTransferComponents extends Omit<DagServerComponents, 'isPending'> {
   readonly libp2p: Libp2p
-  readonly store: BlockStore
-  readonly logger: Logger
-  readonly isMember: (peer: string) => boolean
+  /** Where this node dials a member. In a peer, this is the entrance of a tunnel. */
+  readonly findEndpoint: (member: string) => Endpoint | undefined
 }
 
 export interface PullOptions {
@@ -70,8 +66,6 @@ interface Rest {
 
 export class DagTransfer {
   readonly #components: DagTransferComponents
-  /** The connected nodes that have this protocol, and how fast they send. Kubo lacks the protocol. */
-  readonly #peers = new Map<string, RateMeter>()
   readonly #clients = new Map<string, DagClient>()
   /** The requests to sources, by multihash, until their blocks are in the index. */
   readonly #pending = new Map<string, Promise<unknown>>()
@@ -84,12 +78,8 @@ export class DagTransfer {
     const { libp2p } = this.#components
     const server = new DagServer({ ...this.#components, isPending: (key) => this.#pending.has(key) })
     await libp2p.handle(PROTOCOL, (stream, { remotePeer }) => server.serve(stream, remotePeer.toString()), {
-      maxInboundStreams: MAX_STREAMS,
-      maxOutboundStreams: MAX_STREAMS,
-    })
-    await libp2p.register(PROTOCOL, {
-      onConnect: (id) => void this.#peers.set(id.toString(), new RateMeter()),
-      onDisconnect: (id) => void this.#peers.delete(id.toString()),
+      maxInboundStreams: MAX_CHANNELS,
+      maxOutboundStreams: MAX_CHANNELS,
     })
     // After a change of address, the older connections are dead.
     libp2p.addEventListener('connection:open', ({ detail }) => this.#drop(detail.remotePeer.toString()))
@@ -99,17 +89,15 @@ export class DagTransfer {
     })
   }
 
-  /** Whether to pull even the first block from this node: it is a member, and its line may be slow. */
-  sparesUplinkOf(peer: string): boolean {
-    const peak = this.#peers.get(peer)?.peakBytesPerSecond ?? Infinity
-    return peak < FAST_BYTES_PER_SECOND && this.#components.isMember(peer)
+  /** Closes all channels, by their streams. */
+  stop(reason: Error): void {
+    for (const { streams } of this.#components.libp2p.getConnections())
+      for (const stream of streams.filter(({ protocol }) => protocol === PROTOCOL)) stream.abort(reason)
   }
 
-  /** Call this when bytes from a node arrive. */
-  heard(id: PeerId, bytes: number): void {
-    const name = id.toString()
-    this.#peers.get(name)?.add(bytes)
-    this.#clients.get(name)?.heard()
+  /** Whether the node is a connected member whose channel has not failed lately. A Kubo has no channel. */
+  canPullFrom(peer: string): boolean {
+    return this.#client(peer, FAILED_MS) !== undefined
   }
 
   /**
@@ -156,8 +144,8 @@ export class DagTransfer {
       }
     } catch (err) {
       options.signal.throwIfAborted()
-      if (!(err instanceof StreamError)) throw err
-      this.#components.logger.debug('A member does not send a DAG', { ipfsPeer: member, err })
+      if (!(err instanceof ChannelError)) throw err
+      logChannelEnd(this.#components.logger, member, err.cause)
       await options.transfer.flush()
       return this.#newestConnection(member) === source.connection ? 'ended' : 'interrupted'
     } finally {
@@ -179,7 +167,7 @@ export class DagTransfer {
   async #round(absent: readonly CID[], limit: number, source: DagClient, options: PullOptions): Promise<number> {
     const { store } = this.#components
     const request = { wantsBlocks: false, cids: absent, limit, acceptsReferrals: false }
-    const wanted = this.#notStored(await source.request(request, MANIFEST.decode))
+    const wanted = this.#notStored(await source.request(request, ({ message }) => MANIFEST.decode(message)))
     // If everything is new, a long manifest saves the pause between two rounds.
     if (limit === MIN_CIDS && wanted.length >= limit) return await this.#round(absent, MAX_CIDS, source, options)
     const fetches: Promise<void>[] = []
@@ -239,7 +227,7 @@ export class DagTransfer {
         if (client === holder) failed.push(...rest.failed)
         pending = rest.pending
       } catch (err) {
-        if (client === holder && err instanceof StreamError) break
+        if (client === holder && err instanceof ChannelError) break
         throw err
       }
       if (pending.length === 0) break
@@ -260,26 +248,31 @@ export class DagTransfer {
     const rest: Rest = { referred: new Map(), pending: [], failed: [] }
     if (wanted.length === 0) return rest
     const request = { wantsBlocks: true, cids: wanted.map(({ cid }) => cid), limit: 0, acceptsReferrals }
-    const { blocks, referrals, pending } = await client.request(request, BLOCKS.decode)
+    const { body, sizes, referrals, pending } = await client.request(request, (frame) => ({
+      ...BLOCKS.decode(frame.message),
+      body: frame.body,
+    }))
     const lists = new Map(pending.map((position) => [position, rest.pending]))
     for (const { member, positions } of acceptsReferrals ? referrals : []) {
       const list: Listed[] = []
       rest.referred.set(member, list)
       for (const position of positions) lists.set(position, list)
     }
+    let end = 0
     for (const [position, block] of wanted.entries()) {
-      const bytes = blocks[position]
+      const bytes = body.subarray(end, (end += sizes[position] ?? 0))
       const list = lists.get(position)
       if (list !== rest.pending) client.window.answered(block.size)
       if (list !== undefined) list.push(block)
       // Bitswap asks for a wrong block again. Then the sender checks its hash, and learns of the damage.
-      else if (bytes === undefined || bytes.byteLength > MAX_BLOCK_BYTES || !isBlockOf(block.cid, bytes))
-        rest.failed.push(block)
+      else if (!isBlockOf(block.cid, bytes)) rest.failed.push(block)
       else {
         await transfer.put(block.cid, bytes)
         onBlock(bytes.byteLength)
       }
     }
+    const reuseBody = (): void => releaseBuffer(body)
+    transfer.flush().then(reuseBody, reuseBody)
     return rest
   }
 
@@ -287,15 +280,16 @@ export class DagTransfer {
     return blocks.filter(({ cid }) => this.#components.store.size(cid) === undefined)
   }
 
-  /** Undefined if the node is no connected member, or if its stream has failed in the last `failedMs`. */
+  /** Undefined if the node is no connected member, or if its channel has failed in the last `failedMs`. */
   #client(member: string, failedMs: number): DagClient | undefined {
     if (!this.#components.isMember(member)) return undefined
     const known = this.#clients.get(member)
-    if (known !== undefined && known.closedAtMs === undefined) return known
-    if (performance.now() - (known?.closedAtMs ?? -Infinity) < failedMs) return undefined
+    if (known !== undefined && !known.isClosed) return known
+    if (performance.now() - (known?.failedAtMs ?? -Infinity) < failedMs) return undefined
     const connection = this.#newestConnection(member)
-    if (connection === undefined) return undefined
-    const client = new DagClient(connection)
+    const endpoint = this.#components.findEndpoint(member)
+    if (connection === undefined || endpoint === undefined) return undefined
+    const client = new DagClient(connection, endpoint)
     this.#clients.set(member, client)
     return client
   }

@@ -1,17 +1,11 @@
 /** The messages of the DAG transfer. dag_transfer.proto explains them. */
-import { MAX_BLOCK_BYTES } from '@pinset/dag'
 import { cidFromBytes } from '@pinset/model'
 import { createPlainCodec, pb, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 
-import { varints } from '../bitswap/keys.ts'
-
 export const PROTOCOL = '/pinset/dag/1.0.0'
 export const MAX_CIDS = 4096
 export const MAX_LIST_BYTES = 1 << 20
-export const MAX_RESPONSE_BYTES = MAX_BLOCK_BYTES + MAX_LIST_BYTES
-/** Field 1 of `DagBlocks`, with a length. */
-const TAG_BLOCK = 0x0a
 
 /** A block in a manifest. */
 export interface Listed {
@@ -20,12 +14,6 @@ export interface Listed {
 }
 
 export type Request = ValueOf<typeof REQUEST>
-
-export interface Blocks {
-  readonly blocks: Uint8Array[]
-  readonly referrals: pb.DagReferral[]
-  readonly pending: number[]
-}
 
 export const REQUEST = createPlainCodec(
   'a request for a DAG',
@@ -53,15 +41,9 @@ export const MANIFEST = createPlainCodec(
 )
 
 export const BLOCKS = createPlainCodec('blocks of a DAG', pb.DagBlocks, {
-  decode: ({ blocks, referrals, pending }): Blocks => ({ blocks, referrals, pending }),
+  decode: ({ sizes, referrals, pending }) => ({ sizes, referrals, pending }),
   encode: (response) => response,
 })
-
-/** Does the same as `BLOCKS.encode`, which copies each block three times. */
-export function encodeBlocks(response: Blocks): Uint8Array {
-  const blocks = response.blocks.flatMap((bytes) => [varints(TAG_BLOCK, bytes.byteLength), bytes])
-  return Buffer.concat([...blocks, BLOCKS.encode({ ...response, blocks: [] })])
-}
 
 function toCids(list: readonly Uint8Array[]): readonly CID[] {
   if (list.length > MAX_CIDS) throw new RangeError(`more than ${MAX_CIDS} CIDs`)

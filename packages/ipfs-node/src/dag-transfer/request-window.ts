@@ -4,7 +4,6 @@
  * The window is about what the member has sent in the last second. So it fills a fast line, and on a slow line a
  * new request waits only for about one second and one block.
  */
-import { RateMeter } from './rate-meter.ts'
 
 const MIN_WINDOW_BYTES = 128 << 10
 /** This limits the memory of both nodes, and allows 60 MB/s at a round trip of 100 ms. */
@@ -16,10 +15,11 @@ export type Release = () => void
 export class RequestWindow {
   readonly #queue = new Set<() => void>()
   #usedBytes = 0
-  readonly #answered = new RateMeter()
+  /** The answered bytes, with exponential decay. */
+  #recent = { bytes: 0, atMs: 0 }
 
   get bytes(): number {
-    return Math.min(MAX_WINDOW_BYTES, MIN_WINDOW_BYTES + this.#answered.bytesPerSecond)
+    return Math.min(MAX_WINDOW_BYTES, MIN_WINDOW_BYTES + this.#bytesPerSecond())
   }
 
   /** Waits in a queue until the window is not full. The last request may exceed the window. */
@@ -39,7 +39,11 @@ export class RequestWindow {
 
   /** Call this when the member has sent requested blocks, or has referred them. */
   answered(bytes: number): void {
-    this.#answered.add(bytes)
+    this.#recent = { bytes: this.#bytesPerSecond() + bytes, atMs: performance.now() }
+  }
+
+  #bytesPerSecond(): number {
+    return this.#recent.bytes * Math.exp((this.#recent.atMs - performance.now()) / 1000)
   }
 
   #take(bytes: number): Release {

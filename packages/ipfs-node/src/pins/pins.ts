@@ -63,7 +63,7 @@ export type Added = Copy | NoSpaceError | NotArrivedError | IpfsError
 export interface PinsComponents {
   readonly store: BlockStore
   readonly bitswap: Pick<Bitswap, 'get'> & Partial<Pick<Bitswap, 'askHas'>>
-  readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'sparesUplinkOf'>
+  readonly dagTransfer?: Pick<DagTransfer, 'pull' | 'canPullFrom'>
   readonly gateways?: Pick<Gateways, 'pull'>
   readonly origins?: Pick<Origins, 'connect'>
 }
@@ -315,7 +315,7 @@ export class Pins {
     const found = new AbortController()
     session.havers.clear()
     session.takeOver = (peer) => {
-      if (this.#components.dagTransfer?.sparesUplinkOf(peer) === true) found.abort(FOUND)
+      if (this.#components.dagTransfer?.canPullFrom(peer) === true) found.abort(FOUND)
       return found.signal.aborted
     }
     try {

@@ -11,6 +11,7 @@ import { isLoopback } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
+import { type Endpoint, multiaddrToEndpoint } from '@pinset/libp2p'
 
 import { NodeError } from '../errors.ts'
 
@@ -69,6 +70,12 @@ export class Peering {
 
   has(name: string): boolean {
     return this.#targets.has(name)
+  }
+
+  /** The first address of a node that is plain TCP. */
+  tcpEndpoint(name: string): Endpoint | undefined {
+    const addresses = this.#targets.get(name)?.addresses ?? []
+    return addresses.map((address) => multiaddrToEndpoint(address)).find((endpoint) => endpoint?.kind === 'tcp')
   }
 
   list(): readonly { readonly id: PeerId; readonly addresses: readonly Multiaddr[] }[] {

@@ -15,8 +15,11 @@ export interface SharedProtocol {
   readonly headerBytes: number
   /** Time limit for the first bytes of every inbound connection. */
   readonly timeoutMs: number
-  /** The listener owns the socket. It is paused, and the bytes after the header are in its read buffer. */
-  onConnection(socket: Socket, header: Uint8Array): void
+  /**
+   * The listener owns the socket. It is paused, and the bytes after the header are in its read buffer.
+   * Until a returned promise resolves, the time limit and the limit of pending connections still apply.
+   */
+  onConnection(socket: Socket, header: Uint8Array): Promise<void> | undefined
 }
 
 export function shareListeners(transport: Transport, protocol: SharedProtocol, pending: PendingConnections): Transport {
@@ -42,23 +45,24 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
       clearTimeout(timer)
       undecided.delete(socket)
     }
-    const decide = (rest: Buffer): void => {
+    const passOn = (): void => {
       forget()
       pending.succeeded(remoteAddr.toString())
-      socket.pause().off('data', onData).unshift(rest)
     }
+    const decide = (rest: Buffer): void => socket.pause().off('data', onData).unshift(rest)
     let received: Buffer = Buffer.alloc(0)
     const onData = (chunk: Buffer): void => {
       received = Buffer.concat([received, chunk])
       const end = prefix.length + headerBytes
       if (received[0] !== prefix[0]) {
         decide(received)
+        passOn()
         toLibp2p(socket)
         socket.resume()
       } else if (received.length >= end) {
         if (!received.subarray(0, prefix.length).equals(prefix)) return void socket.destroy()
         decide(received.subarray(end))
-        protocol.onConnection(socket, received.subarray(prefix.length, end))
+        void Promise.resolve(protocol.onConnection(socket, received.subarray(prefix.length, end))).then(passOn)
       }
     }
     undecided.add(socket.on('data', onData).once('close', forget))
