@@ -49,9 +49,10 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-removed-member-stays',
-    file: `${cluster}/privacy/member-nodes.ts`,
-    find: 'if (!others.includes(peerId)) known.delete(peerId)',
-    replace: 'void peerId',
+    file: `${cluster}/monitor/ipfs-siblings.ts`,
+    find: 'nodes.map(({ id }) => id)',
+    replace:
+      "Object.assign(components, { ever: [...(Reflect.get(components, 'ever') ?? []), ...nodes.map(({ id }) => id)] }).ever",
     harm: 'The node of a removed member still gets private content.',
     test: { file: 'test/end-to-end/privacy.test.ts', name: 'does not reach a removed member' },
   },

@@ -34,7 +34,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-counts-a-shared-node-twice',
     file: `${cluster}/release/verify-copies.ts`,
-    find: 'nodesOf(copies).size >=',
+    find: 'countNodes(copies) >=',
     replace: 'copies.length >=',
     harm: 'Two peers that use one Kubo count as two copies.',
     test: handOver,

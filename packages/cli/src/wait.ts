@@ -5,15 +5,15 @@
  * because that peer tries again.
  */
 import type { AddedRoot, PinsetClient } from '@pinset/client'
-import { DOES_NOT_FIT, type GlobalPinInfo, type PeerInfo, type Pin, type PinCounts } from '@pinset/interface'
-import { isAllocatedTo, isSpare } from '@pinset/model'
+import { DOES_NOT_FIT, type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
+import { countCopies, countProgress, isAllocatedTo, isSpare, nameOf, SAFE_COPIES, sharedNodeText } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { byName, commandText, pinCountsText } from './output/format.ts'
 import { lineReporter, type WaitProgress, waitReporter } from './output/progress.ts'
-import { fetchedOn, pinnedOn, problemsOf } from './output/status-list.ts'
+import { fetchedOn, problemsOf } from './output/status-list.ts'
 
 export interface WaitOptions {
   readonly target: 'pinned' | 'unpinned'
@@ -25,14 +25,9 @@ export interface WaitOptions {
   readonly retries?: boolean
   /** For a wait that is usually short: in its first seconds, show progress only on a terminal, and do not wait for slow peers. */
   readonly isQuiet?: boolean
-  /** Peers that share an IPFS node have one copy together, so they count once. */
-  readonly countsNodes?: boolean
   /** Called after each poll that has not reached the status. Throws to end the wait. */
   readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
 }
-
-/** Content on this many peers survives the loss of a disk. */
-export const SAFE_COPIES = 2
 
 /** Without a terminal, each report is a line. So only the first polls are all reported. */
 const REPORTED_POLLS = 3
@@ -160,15 +155,25 @@ export async function waitForSecondCopy(
       },
     )
   }
-  await waitForStatus(context, client, root, {
+  const { info } = await waitForStatus(context, client, root, {
     target: 'pinned',
     limit: SAFE_COPIES,
     timeoutMs,
     retries: root.wasPinned === true,
     isQuiet: true,
-    countsNodes: true,
     check,
   })
+  warnOfOneDisk(context, info, root.name)
+}
+
+/** A pin can be complete on one disk, if its other peers are away or use the same IPFS node. */
+export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: string): void {
+  const { onlyOn, sharing } = countCopies(info)
+  if (onlyOn.length === 0) return
+  const reasons = [...sharing.map(sharedNodeText), ...(info.away ?? []).map((peer) => `${nameOf(peer)} is away`)]
+  context.note(
+    `only one disk has ${name || info.cid.toString()}, because ${reasons.join(', and ')}; keep your own files until a second disk has it`,
+  )
 }
 
 /**
@@ -189,8 +194,8 @@ export async function waitForAll(context: Context, client: PinsetClient, idleMs 
       const peers: PeerInfo[] = []
       for await (const peer of client.peers({ signal }))
         if (peer.pins !== null || !mayMiss.has(peer.id)) peers.push(peer)
-      const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countOf(pins.byStatus))))
-      const isDone = peers.every(({ pins }) => pins !== null && finishedOf(pins.byStatus) === wanted)
+      const wanted = Math.max(...peers.map(({ pins }) => (pins === null ? 0 : countProgress(pins).all)))
+      const isDone = peers.every(({ pins }) => pins !== null && countProgress(pins).done === wanted)
       const isFirst = progress === ''
       progress = peers
         .toSorted(byName)
@@ -222,7 +227,7 @@ export async function waitForAll(context: Context, client: PinsetClient, idleMs 
 function arrivedOn(peers: readonly PeerInfo[]): { readonly pins: number; readonly bytes: number } {
   const counts = peers.flatMap(({ pins }) => pins ?? [])
   return {
-    pins: counts.reduce((sum, { byStatus }) => sum + finishedOf(byStatus), 0),
+    pins: counts.reduce((sum, each) => sum + countProgress(each).done, 0),
     bytes: counts.reduce((sum, { arrivingBytes }) => sum + arrivingBytes, 0),
   }
 }
@@ -232,8 +237,11 @@ async function missingPins(context: Context, client: PinsetClient): Promise<read
   const missing = new Map<string, string>()
   for (const filter of [['pin_error'], ['pin_queued', 'pinning']] as const) {
     for await (const info of client.statusAll({ filter, limit: MOST_MISSING + 1, signal: context.signal })) {
-      const { done, all } = pinnedOn(info)
-      const texts = [`${info.name || info.cid.toString()}: pinned on ${done} of ${all} peers`, ...problemsOf(info)]
+      const { complete, wanted } = countCopies(info)
+      const texts = [
+        `${info.name || info.cid.toString()}: pinned on ${complete} of ${wanted} peers`,
+        ...problemsOf(info),
+      ]
       missing.set(info.cid.toString(), texts.join('; '))
     }
   }
@@ -243,20 +251,10 @@ async function missingPins(context: Context, client: PinsetClient): Promise<read
     : texts
 }
 
-/** The number of pins that the peer knows. A peer that is behind knows fewer. */
-function countOf(counts: PinCounts['byStatus']): number {
-  const { pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = counts
-  return finishedOf(counts) + pinning + queued + failed
-}
-
-function finishedOf({ pinned = 0, remote = 0 }: PinCounts['byStatus']): number {
-  return pinned + remote
-}
-
 function progressOf(info: GlobalPinInfo, options: WaitOptions): WaitProgress {
   const gone = info.peers.filter(({ status }) => status === 'unpinned' || status === 'remote').length
-  const counted = options.countsNodes === true ? onePeerPerNode(info) : info
-  const { done, all } = options.target === 'pinned' ? pinnedOn(counted) : { done: gone, all: info.peers.length }
+  const { complete, wanted } = countCopies(info)
+  const [done, all] = options.target === 'pinned' ? [complete, wanted] : [gone, info.peers.length]
   return {
     done,
     all,
@@ -264,13 +262,6 @@ function progressOf(info: GlobalPinInfo, options: WaitOptions): WaitProgress {
     ...fetchedOn(info.peers),
     errors: problemsOf(info),
   }
-}
-
-function onePeerPerNode(info: GlobalPinInfo): GlobalPinInfo {
-  const allocated = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
-  const nodes = Map.groupBy(allocated, ({ ipfsPeerId, peerId }) => ipfsPeerId || peerId)
-  const peers = [...nodes.values()].flatMap((all) => all.find(({ status }) => status === 'pinned') ?? all.slice(0, 1))
-  return { ...info, peers }
 }
 
 function waitedTooLong(

@@ -15,6 +15,7 @@ import type {
 import type { Transport } from '@pinset/transport'
 
 import type { Allocator } from './allocator/allocator.ts'
+import type { AwayCopies } from './members/away-copies.ts'
 /** The parts that the `Cluster` of a peer needs. */
 import type { MemberReports } from './members/member-reports.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
@@ -37,6 +38,7 @@ export interface ClusterComponents {
   readonly watch: IpfsWatch
   readonly ipfsConnections: IpfsConnections
   readonly reports: MemberReports
+  readonly awayCopies: Pick<AwayCopies, 'describe'>
   readonly counters: {
     /** Counts the result of a write when it is known, and passes it on. */
     write<Value extends { readonly kind: string }>(write: Promise<Committed<Value>>): Promise<Committed<Value>>

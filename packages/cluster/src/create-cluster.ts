@@ -33,7 +33,8 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const alerts = new Alerts()
   const findProblems = (): readonly Problem[] => {
     const own = { ...init, ipfsError: watch.error ?? '', pins: tracker.damage }
-    return findIpfsProblems([own, ...reports.current.filter(({ peerId }) => peerId !== init.peerId)])
+    const states = [own, ...reports.current.filter(({ peerId }) => peerId !== init.peerId)]
+    return findIpfsProblems(states.map((each) => ({ ...each, ipfsPeerId: reports.get(each.peerId).node?.id })))
   }
   const ends: (() => void)[] = []
   return {

@@ -6,6 +6,7 @@
 export { Allocator } from './allocator/allocator.ts'
 export { inBackground, type Background } from './background.ts'
 export { createCluster } from './create-cluster.ts'
+export { AwayCopies } from './members/away-copies.ts'
 export { followMembers } from './members/follow-members.ts'
 export { MemberReports } from './members/member-reports.ts'
 export { IpfsConnections } from './monitor/ipfs-connections.ts'

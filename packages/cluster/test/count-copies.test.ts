@@ -2,9 +2,8 @@ import type { PinStatus } from '@pinset/interface'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
-import type { MemberReports } from '../src/members/member-reports.ts'
 import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
-import { countCopies } from '../src/status/count-copies.ts'
+import { summarizeCopies } from '../src/status/count-copies.ts'
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
@@ -46,12 +45,7 @@ function statusesOf(
   })
 }
 
-function clusterOf(world: World): {
-  consensus: FakeConsensus
-  rpc: FakeRpc
-  reports: MemberReports
-  reader: PinStatusReader
-} {
+function clusterOf(world: World) {
   const [consensus, rpc] = [new FakeConsensus(), new FakeRpc()]
   const pins = world.pins.map((pin, at) => ({
     pin: pinOf(String(at), { allocations: pin.allocations.map((name) => memberOf(name).peerId) }),
@@ -81,19 +75,18 @@ function clusterOf(world: World): {
   return { ...components, reader: new PinStatusReader(components, { ownPeerId: memberOf('a').peerId }) }
 }
 
-describe('countCopies', () => {
+describe('summarizeCopies', () => {
   it('agrees with a look at every copy of every pin, or says that it has stopped at a limit', async () => {
     await fc.assert(
       fc.asyncProperty(worlds, fc.constantFrom(2, 100), async (world, limit) => {
         const cluster = clusterOf(world)
         const all = world.pins.map((pin) => statusesOf(world, pin))
         const count = (test: (statuses: (PinStatus | null)[]) => boolean): number => all.filter(test).length
-        const { isExact, ...counts } = await countCopies(
-          cluster,
-          cluster.reader,
-          {},
-          { maxScannedPins: limit, maxUnfinishedPins: limit },
-        )
+        const {
+          isExact,
+          onOneDisk: _,
+          ...counts
+        } = await summarizeCopies(cluster, cluster.reader, {}, { maxScannedPins: limit, maxUnfinishedPins: limit })
         expect(isExact || limit < world.pins.length).toBe(true)
         const hasToHold = ({ allocations }: World['pins'][number], at: number): boolean =>
           allocations.includes(NAMES[at] ?? '') || (allocations.length === 0 && !world.members[at]?.mayBeAway)
@@ -131,7 +124,7 @@ describe('countCopies', () => {
     })
     const pins = { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }
     cluster.rpc.respond(memberOf('b').peerId, INFO, () => toResponse({ pins, revision: 0 }))
-    expect(await countCopies(cluster, cluster.reader)).toMatchObject({ total: 1, incomplete: 1, isExact: false })
+    expect(await summarizeCopies(cluster, cluster.reader)).toMatchObject({ total: 1, incomplete: 1, isExact: false })
   })
 })
 

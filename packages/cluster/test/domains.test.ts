@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { hostToDomain, parseDomain } from '../src/domains/host-name.ts'
 import { ServedVersions } from '../src/domains/served-versions.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
-import { cidOf, memberOf, pinOf, requestOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf, requestOf, withReports } from './fakes/samples.ts'
 
 describe('parseDomain', () => {
   it.each([
@@ -65,7 +65,7 @@ class Site {
     const call = (peerId: PeerId, _method: unknown, cids: readonly CID[]): Promise<unknown> =>
       this.#complete(peerId.slice(-1), cids)
     const tracker = { complete: (cids: readonly CID[]) => this.#complete('a', cids) }
-    this.#served = new ServedVersions({ consensus, tracker, rpc: { call: call as Rpc['call'] } })
+    this.#served = new ServedVersions(withReports({ consensus, tracker, rpc: { call: call as Rpc['call'] } }))
     this.#served.followPinset()
   }
 

@@ -43,6 +43,7 @@ describe('followSiblings', () => {
     rpc = new FakeRpc()
     ipfs = new FakeIpfs()
     absent = new Set()
+    rpc.respond(a.peerId, INFO, () => withIpfs('a'))
     rpc.respond(b.peerId, INFO, () => withIpfs('b'))
     rpc.respond(c.peerId, INFO, () => withIpfs('c'))
   })
@@ -100,12 +101,12 @@ describe('followSiblings', () => {
     await vi.advanceTimersByTimeAsync(0)
   }
 
-  it('sends only the tunnels to all other peers to the IPFS node, and does not ask its own peer', async () => {
+  it('sends only the tunnels to all other peers to the IPFS node, and asks each member once', async () => {
     start()
     await settle()
 
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
-    expect(rpc.calls).toEqual([`${b.peerId} ${INFO.name}`, `${c.peerId} ${INFO.name}`])
+    expect(rpc.calls).toEqual([a, b, c].map(({ peerId }) => `${peerId} ${INFO.name}`))
   })
 
   it('lets the members ask for its report after its start, and when it has another IPFS node', async () => {
@@ -114,7 +115,9 @@ describe('followSiblings', () => {
     ipfs.id = async () => ({ id: 'new', addresses: [] })
     await vi.advanceTimersByTimeAsync(SEARCHING_MS)
 
-    expect(rpc.requests).toMatchObject([true, true, false, false, true, true].map((askBack) => ({ askBack })))
+    expect(rpc.requests).toMatchObject(
+      [false, true, true, false, false, false, true, true].map((askBack) => ({ askBack })),
+    )
   })
 
   it('adds the addresses of a node if it is a Kubo, or if the own node is one', async () => {
@@ -140,7 +143,7 @@ describe('followSiblings', () => {
     onRouteChange(c.peerId)
     await settle()
 
-    expect([before, rpc.calls.length]).toEqual([2, 3])
+    expect([before, rpc.calls.length]).toEqual([3, 4])
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
@@ -189,7 +192,7 @@ describe('followSiblings', () => {
     const before = rpc.calls.length
     await vi.advanceTimersByTimeAsync(1)
 
-    expect(before).toBe(2)
+    expect(before).toBe(3)
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c2'))
   })
 
@@ -211,7 +214,7 @@ describe('followSiblings', () => {
     })
     await vi.advanceTimersByTimeAsync(SETTLED_MS)
 
-    expect(rpc.calls).toHaveLength(4)
+    expect(rpc.calls).toHaveLength(6)
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
@@ -249,7 +252,7 @@ describe('followSiblings', () => {
     await ipfs.setSiblings(['/before'])
     await vi.advanceTimersByTimeAsync(SETTLED_MS)
 
-    expect(rpc.calls).toHaveLength(2)
+    expect(rpc.calls).toHaveLength(3)
     expect(ipfs.siblings).toEqual(['/before'])
   })
 })

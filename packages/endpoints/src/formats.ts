@@ -183,6 +183,11 @@ const STATUS_ON_PEER = renamed(
   },
 )
 
+const AWAY_PEER = renamed(
+  { peername: text, ipfs_peer_id: omitEmpty(text, ''), seen_with_copy: optional(unixTime) },
+  { peername: 'peerName', ipfs_peer_id: 'ipfsPeerId', seen_with_copy: 'seenWithCopyMs' },
+)
+
 /** The status of a pin on each peer. */
 export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
   renamed(
@@ -196,6 +201,8 @@ export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
       created: unixTime,
       metadata,
       peer_map: byPeer(STATUS_ON_PEER),
+      /** Addition: the peers that may be away, and do not respond. */
+      away: optional(byPeer(AWAY_PEER)),
     },
     { created: 'createdMs', peer_map: 'peers' },
   ),

@@ -231,6 +231,7 @@ export const COPY_COUNTS = format<CopyCounts>(
     failed: integer,
     withoutCopy: integer,
     unreachable: integer,
+    onOneDisk: optional(integer),
     isExact: z.boolean(),
   }),
   'CopyCounts',

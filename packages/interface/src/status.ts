@@ -92,6 +92,11 @@ export interface CopyCounts {
   readonly withoutCopy: number
   /** Of the pins without a copy: those that are allocated only to peers that do not respond, or whose IPFS nodes do not respond. */
   readonly unreachable: number
+  /**
+   * Pins whose only known copy is on one disk, because the other members are away or use the same IPFS node. Missing if the members that respond
+   * have several nodes, or if there are too many pins to look at.
+   */
+  readonly onOneDisk?: number | undefined
   /** False if there were too many pins to look at, or if a member is behind. Then all numbers except `total` may be too low. */
   readonly isExact: boolean
 }
@@ -115,6 +120,12 @@ export interface PinInfo {
   readonly copy?: Copy
 }
 
+/** A member that has to hold a pin, may be away, and does not respond now. */
+export interface AwayPeer extends Pick<PinInfo, 'peerId' | 'peerName' | 'ipfsPeerId'> {
+  /** When it last reported a complete copy of the pin, in Unix milliseconds. Missing: it is not known to have one. */
+  readonly seenWithCopyMs?: number | undefined
+}
+
 /** The status of one pin on every peer. A peer that does not respond has the status `cluster_error`. */
 export interface GlobalPinInfo {
   readonly cid: CID
@@ -128,6 +139,8 @@ export interface GlobalPinInfo {
   readonly createdMs: number
   readonly metadata: Readonly<Record<string, string>>
   readonly peers: readonly PinInfo[]
+  /** Missing if there are none. They are in `peers` only if `allocations` names them. */
+  readonly away?: readonly AwayPeer[] | undefined
   /** The revision of the pinset that was read. Only known on the peer that has read it. */
   readonly revision?: number
 }

@@ -1,5 +1,5 @@
 /** Compares pins, and finds their peers. */
-import type { PeerId, Pin, PinInfo, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
+import type { PeerId, Pin, PinOptions, ReplicationFactors, Visibility } from '@pinset/interface'
 
 /** Whether this peer has to keep the content of the pin. */
 export function isAllocatedTo({ allocations }: Pick<Pin, 'allocations'>, peerId: PeerId): boolean {
@@ -47,16 +47,4 @@ export function haveSameOptions(a: PinOptions, b: PinOptions): boolean {
 
 function areEqual(a: readonly string[], b: readonly string[]): boolean {
   return a === b || (a.length === b.length && a.every((text, at) => text === b[at]))
-}
-
-/** Whether a peer has a complete copy: it has pinned the content, or it has found its old copy and waits to hand it over. */
-export function hasCopy({
-  status,
-  attemptCount,
-  error,
-  copy,
-}: Pick<PinInfo, 'status' | 'attemptCount' | 'error' | 'copy'>): boolean {
-  if (copy !== undefined) return copy.state === 'complete'
-  // Peers of IPFS Cluster send only the status.
-  return status === 'pinned' || (status === 'unpin_queued' && attemptCount > 0 && error === '')
 }

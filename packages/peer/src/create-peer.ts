@@ -4,6 +4,7 @@
  */
 import {
   Allocator,
+  AwayCopies,
   createCluster,
   followMembers,
   followPublicRoots,
@@ -289,6 +290,8 @@ async function startAboveConsensus(
   const privacy = { consensus, rpc: transport, access: ipfs.access, watch, logger }
   const privateContent = new PrivateContent(privacy, peerId)
   const publicContent = new PublicContent({ ...privacy, content: ipfs, removal })
+  const environment = new LevelEnvironment(directory.path)
+  const awayCopies = new AwayCopies({ consensus, reports, environment, logger })
   const gateway: Peer['gateway'] = {}
   const cluster = createCluster(
     {
@@ -305,6 +308,7 @@ async function startAboveConsensus(
       watch,
       ipfsConnections,
       reports,
+      awayCopies,
       counters,
       metrics: (options) =>
         metricsText(
@@ -320,11 +324,11 @@ async function startAboveConsensus(
     { peerId, name: config.name, tags: config.tags, version: VERSION, gateway },
   )
   const members = { ...privacy, reports, links: transport, tunnels: transport.tunnels, ipfs, ipfsConnections }
-  const environment = new LevelEnvironment(directory.path)
   const lastSeen = new LastSeen({ consensus, dialer: transport, rpc: transport, environment, logger })
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [
     lastSeen,
+    awayCopies,
     removal,
     clusterSecret,
     watch,

@@ -62,7 +62,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
     { consensus, ipfs, watch, rpc, environment: new MemoryDisk().mount(), logger: silentLogger },
     { concurrency: 1, isAllocatedHere: () => true },
   )
-  const { reports } = withReports({ consensus, rpc })
+  const { reports, awayCopies } = withReports({ consensus, rpc })
   const allocator = new Allocator(
     { consensus, reports, rpc, clock: new VirtualClock(), logger: silentLogger },
     { repinAfterMs: 1 },
@@ -87,6 +87,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
         watch,
         ipfsConnections: new IpfsConnections({ ipfs, dialer, logger: silentLogger }, init),
         reports,
+        awayCopies,
         counters: new Counters(),
         metrics: async () => '',
         backups: { status: undefined },

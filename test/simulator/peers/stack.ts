@@ -113,6 +113,8 @@ function infoOf(world: World, peer: SimulatedPeer): PeerResponse {
     logFreeBytes: null,
     linkedMembers: [],
     ipfsNeighbours: [],
+    hasOtherPins: false,
+    lackingPins: [],
     revision: consensus?.status().appliedIndex ?? 0,
   }
 }

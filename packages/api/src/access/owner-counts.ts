@@ -8,15 +8,13 @@ import type {
   PeerInfo,
   PinCounts,
   PinInfo,
-  PinStatus,
 } from '@pinset/interface'
-import { hasCopy, isAllocatedTo } from '@pinset/model'
+import { countCopies, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 import { addAbortListener } from 'node:events'
 
 import { ownStatuses } from './owner-status.ts'
 import type { Owned } from './owner-view.ts'
 
-const FETCHING: ReadonlySet<PinStatus> = new Set(['pin_queued', 'pinning', 'pin_error'])
 const COUNT_TIMEOUT_MS = 60_000
 
 type Mutable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
@@ -61,19 +59,21 @@ export function withOwnCounts(info: PeerInfo, { copies, byPeer }: OwnCounts): Pe
 }
 
 async function count(infos: AsyncIterable<GlobalPinInfo>): Promise<OwnCounts> {
-  const copies = { total: 0, incomplete: 0, unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0 }
+  const copies = { total: 0, incomplete: 0, unfinished: 0, failed: 0, withoutCopy: 0, unreachable: 0, onOneDisk: 0 }
   const silentPeers = new Set<PeerId>()
   const byPeer = new Map<PeerId, PinCounts>()
   for await (const info of infos) {
     const { peers } = info
     const holders = peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
     const silent = holders.filter(({ status }) => status === 'cluster_error')
-    const isUnfinished = peers.some(({ status }) => FETCHING.has(status))
+    const isUnfinished = peers.some(({ status }) => FETCHING_STATUSES.includes(status))
     copies.total += 1
     if (isUnfinished) copies.unfinished += 1
     if (isUnfinished || silent.length > 0) copies.incomplete += 1
     if (peers.some(({ status }) => status === 'pin_error')) copies.failed += 1
-    if (!peers.some(hasCopy)) {
+    const { isReachable, onlyOn } = countCopies(info)
+    if (onlyOn.length > 0) copies.onOneDisk += 1
+    if (!isReachable) {
       copies.withoutCopy += 1
       if (silent.length === holders.length) copies.unreachable += 1
     }

@@ -88,7 +88,8 @@ async function narrowed(
     if (pin === undefined) return undefined
     const { cid, name, allocations, origins, visibility, bytes, metadata, timestampMs: createdMs } = pin
     const known = { ...(visibility && { visibility }), ...(bytes !== undefined && { bytes }) }
-    return { cid, name, allocations, origins, metadata, createdMs, ...known, peers: info.peers, revision }
+    const peers = { peers: info.peers, ...(info.away && { away: info.away }) }
+    return { cid, name, allocations, origins, metadata, createdMs, ...known, ...peers, revision }
   })
 }
 

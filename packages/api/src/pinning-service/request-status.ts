@@ -1,16 +1,16 @@
+import type { RequestStatus } from '@pinset/endpoints'
+import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
 /**
  * The status of requests, from the status of their pins on the peers.
  *
  * A request is pinned as soon as one peer has the whole content, because the other peers then copy it from there. So it also stays pinned while a new
  * or repaired peer fetches its copy.
  */
-import type { RequestStatus } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
+import { countCopies, countStatuses, FETCHING_STATUSES } from '@pinset/model'
 
 const MAX_DELEGATES = 20
 const DELEGATES_PER_PEER = 5
 const MAX_UNFINISHED = 1000
-const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 
 /** The peers that have to hold the pin. */
 function allocatedPeersOf({ peers }: GlobalPinInfo): readonly PinInfo[] {
@@ -26,12 +26,11 @@ export function statusOf({ peers }: GlobalPinInfo): RequestStatus {
 
 /** A sentence for people. */
 export function detailsOf(info: GlobalPinInfo): string {
-  const allocatedPeers = allocatedPeersOf(info)
-  const pinned = allocatedPeers.filter(({ status }) => status === 'pinned').length
-  const problems = allocatedPeers
+  const { complete, wanted } = countCopies(info)
+  const problems = allocatedPeersOf(info)
     .filter(({ error }) => error !== '')
     .map(({ peerName, error }) => `; ${peerName}: ${error}`)
-  return `pinned on ${pinned} of ${allocatedPeers.length} peers${problems.join('')}`
+  return `pinned on ${complete} of ${wanted} peers${problems.join('')}`
 }
 
 /** Addresses of the IPFS nodes that will hold the pin. Only a client on the same machine can use the loopback addresses, so they come last. */
@@ -72,14 +71,14 @@ export async function unfinishedPins(cluster: Cluster, signal: AbortSignal): Pro
   let count = 0
   for await (const { id, pins } of cluster.peers({ signal })) {
     if (pins !== null) responding.add(id)
-    for (const status of UNFINISHED) count += pins?.byStatus[status] ?? 0
+    if (pins !== null) count += countStatuses(pins, FETCHING_STATUSES)
   }
   if (responding.size === 0 || count > MAX_UNFINISHED) return null
   const { members } = cluster.clusterStatus()
   const silent = members.filter(({ peerId, allocatedPins }) => !responding.has(peerId) && allocatedPins !== 0)
   const statuses = new Map<string, RequestStatus>()
   if (count > 0)
-    for await (const info of cluster.statusAll({ statuses: UNFINISHED, signal }))
+    for await (const info of cluster.statusAll({ statuses: FETCHING_STATUSES, signal }))
       statuses.set(info.cid.toString(), statusOf(info))
   return { statuses, silent: new Set(silent.map(({ peerId }) => peerId)) }
 }

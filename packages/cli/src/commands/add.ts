@@ -10,7 +10,7 @@ import {
   type ProfileName,
   type UnixfsOptions,
 } from '@pinset/interface'
-import { bytesText, visibilityOf } from '@pinset/model'
+import { bytesText, countCopies, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
@@ -33,10 +33,9 @@ import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { addedText, commandText, dateText, requestText, versionText, visibleJson } from '../output/format.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
-import { pinnedOn } from '../output/status-list.ts'
 import { checkPrivate } from '../output/still-public.ts'
 import { wrapped } from '../output/table.ts'
-import { SAFE_COPIES, waitForSecondCopy, waitForStatus } from '../wait.ts'
+import { waitForSecondCopy, waitForStatus, warnOfOneDisk } from '../wait.ts'
 import { limitOf } from './wait-flags.ts'
 
 interface AddFlags extends PinFlags, SafetyFlags {
@@ -313,13 +312,15 @@ async function waitForRoots(
     const { pin, revision } = await client.get(root.cid, { signal: context.signal })
     const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
-    ends.push(await waitForStatus(context, client, { ...pin, name }, { ...wait, retries: root.wasPinned === true }))
+    const end = await waitForStatus(context, client, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
+    warnOfOneDisk(context, end.info, name)
+    ends.push(end)
   }
   const [first] = ends
   if (first === undefined) return
   if (ends.length === 1) return context.note(first.summary)
-  const fewest = Math.min(...ends.map(({ info }) => pinnedOn(info).done))
-  context.note(`${ends.length} pins: pinned on ${fewest} of ${pinnedOn(first.info).all} peers`)
+  const fewest = Math.min(...ends.map(({ info }) => countCopies(info).complete))
+  context.note(`${ends.length} pins: pinned on ${fewest} of ${countCopies(first.info).wanted} peers`)
 }
 
 /**

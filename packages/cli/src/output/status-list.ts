@@ -1,7 +1,17 @@
 /** Prints the status of pins: a table of many pins, or all peers of one. */
 import { PIN_STATUS } from '@pinset/endpoints'
 import { type GlobalPinInfo, type PinInfo } from '@pinset/interface'
-import { bytesText, hasCopy, isAllocatedTo, nameOf, sizeText, visibilityOf } from '@pinset/model'
+import {
+  bytesText,
+  countCopies,
+  countText,
+  isAllocatedTo,
+  nameOf,
+  type PinCopies,
+  sharedNodeText,
+  sizeText,
+  visibilityOf,
+} from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
@@ -34,6 +44,7 @@ interface Row {
   readonly isPublic: boolean
   /** False if no peer that responds has a complete copy. */
   readonly hasCopy: boolean
+  readonly isOnOneDisk: boolean
   readonly state: (typeof STATES)[number]
   /** Names of the peers that do not respond. */
   readonly silent: readonly string[]
@@ -89,6 +100,7 @@ async function printRows(context: Context, rows: readonly Row[], removing: boole
 export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
   if (context.json || context.io.stdout.isTTY !== true) return await context.print(info, PIN_STATUS.write, statusText)
   const concerned = concernedPeers(info)
+  const copies = countCopies(info)
   const cid = info.cid.toString()
   await context.write(
     `${info.name === '' ? cid : `${visible(info.name)} (${cid})`}${isPublic(info) ? ', public' : ''}\n`,
@@ -101,7 +113,8 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   // Usually all peers have the same problem.
   for (const [error, peers] of Map.groupBy(rows, ({ peer }) => (peer.status === 'cluster_error' ? '' : peer.error)))
     if (error !== '') context.note(`${peers.map(({ name }) => name).join(', ')}: ${error}`)
-  if (!info.peers.some(hasCopy) && info.peers.some(({ copy }) => copy?.state === 'damaged'))
+  if (disksText(copies) !== '') context.note(disksText(copies))
+  if (!copies.isReachable && info.peers.some(({ copy }) => copy?.state === 'damaged'))
     context.note(
       'no peer that answers has a complete copy; if this does not change, add the same files again with `pinset add`',
     )
@@ -136,16 +149,14 @@ export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): 
     .filter((text) => text !== '')
 }
 
-/** The number of peers that have a pin, and of peers that should have it. */
-export function pinnedOn(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): {
-  readonly done: number
-  readonly all: number
-} {
-  const allocatedPeers = info.peers.filter(({ peerId }) => isAllocatedTo(info, peerId))
-  return {
-    done: allocatedPeers.filter(({ status }) => status === 'pinned').length,
-    all: Math.max(1, allocatedPeers.length),
-  }
+/** Where the copies are, if their number does not say it. For example `only on nas`. */
+function disksText({ sharing, away, known, onlyOn }: PinCopies): string {
+  const seen = away.map((peer) => `${nameOf(peer)} last seen ${dateText(peer.seenWithCopyMs)}`)
+  const texts = [
+    ...sharing.map(sharedNodeText),
+    ...(seen.length > 0 ? [countText(known, 'copy', 'copies'), ...seen] : []),
+  ]
+  return texts.join(', ') || onlyOn.map((peer) => `only on ${nameOf(peer)}`).join()
 }
 
 /** Why the pin is not complete on a peer. Empty if no problem is known. */
@@ -162,7 +173,8 @@ function isPublic(info: GlobalPinInfo): boolean {
 
 function rowOf(info: GlobalPinInfo): Row {
   const { name, cid, peers } = info
-  const { done, all } = pinnedOn(info)
+  const copies = countCopies(info)
+  const { complete, wanted } = copies
   const problems = problemsOf(info)
   const silent = concernedPeers(info).filter(({ status }) => status === 'cluster_error')
   const hasFailed = peers.some(({ status }) => FAILED.has(status))
@@ -171,11 +183,12 @@ function rowOf(info: GlobalPinInfo): Row {
     name,
     cid: cid.toString(),
     size: isRemoving ? '' : sizeText(info.bytes),
-    pinnedOn: isRemoving ? 'removed' : `${done} of ${all}`,
-    detail: problems.length > 0 ? problems.join('; ') : underWayText(concernedPeers(info)),
+    pinnedOn: isRemoving ? 'removed' : `${complete} of ${wanted}`,
+    detail: [problems.join('; ') || underWayText(concernedPeers(info)), disksText(copies)].filter(Boolean).join('; '),
     isPublic: isPublic(info),
-    state: hasFailed ? 'failed' : isRemoving ? 'being removed' : done >= all ? 'complete' : 'incomplete',
-    hasCopy: isRemoving || peers.some(hasCopy),
+    state: hasFailed ? 'failed' : isRemoving ? 'being removed' : complete >= wanted ? 'complete' : 'incomplete',
+    hasCopy: isRemoving || copies.isReachable,
+    isOnOneDisk: copies.onlyOn.length > 0,
     silent: silent.map(nameOf),
   }
 }
@@ -225,7 +238,12 @@ function summary(rows: readonly Row[], isLocal: boolean): string {
     `${rows.length === 1 ? '1 pin' : `${rows.length} pins`}: ${counts.join(', ')}`,
     // With --local, the other peers were not asked.
     ...(lacking > 0 && !isLocal ? [`${lacking === 1 ? '1 pin has' : `${lacking} pins have`} no reachable copy`] : []),
+    ...oneDiskText(rows.filter(({ isOnOneDisk }) => isOnOneDisk).length),
     ...silent.map((name) => `${name} does not answer`),
     ...(rows.some(({ state }) => state === 'failed') ? ['see `pinset status NAME`'] : []),
   ].join('; ')
+}
+
+export function oneDiskText(pins: number): readonly string[] {
+  return pins === 0 ? [] : [`${countText(pins, 'pin is', 'pins are')} on only one disk`]
 }

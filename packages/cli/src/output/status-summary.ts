@@ -4,7 +4,7 @@ import type { CopyCounts, GlobalPinInfo, MemberStatus } from '@pinset/interface'
 import { countText, nameOf, numberText, seesAllOwners } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import { printStatusTable } from './status-list.ts'
+import { oneDiskText, printStatusTable } from './status-list.ts'
 
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
@@ -58,6 +58,7 @@ function summary(counts: CopyCounts, members: readonly MemberStatus[], listed: n
   return [
     `${countText(total, 'pin')}: ${texts.join(', ')}`,
     ...(withoutCopy > 0 ? [`${atLeast}${countText(withoutCopy, 'pin has', 'pins have')} no reachable copy`] : []),
+    ...oneDiskText(counts.onOneDisk ?? 0),
     ...members
       .filter(({ peerId }) => silentPeers.includes(peerId))
       .map((member) => `${nameOf(member)}${member.reachable ? ' or its IPFS node' : ''} does not answer`),

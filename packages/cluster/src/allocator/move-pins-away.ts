@@ -10,13 +10,13 @@ import {
   type RemovalProgress,
   type Rpc,
 } from '@pinset/interface'
-import { cidKey, hasCopy, nameOf } from '@pinset/model'
+import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, nameOf, UNPINNING_STATUSES } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
 import type { MemberReports } from '../members/member-reports.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
-import { ARRIVING, RemovalCheck } from '../release/removal-check.ts'
+import { RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
@@ -86,8 +86,8 @@ function nullIfUnreachable(error: unknown): null {
 }
 
 /** The peer keeps its copy of a pin until the new peers have the content. Others may not have found yet what was just added there. */
-function waitingCopies({ addedPins, pins: { byStatus } }: PeerResponse): number {
-  return addedPins + (byStatus.unpin_queued ?? 0) + (byStatus.unpinning ?? 0) + (byStatus.unpin_error ?? 0)
+function waitingCopies({ addedPins, pins }: PeerResponse): number {
+  return addedPins + countStatuses(pins, UNPINNING_STATUSES)
 }
 
 /** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
@@ -136,7 +136,7 @@ async function* pinsWithoutOtherCopy(
   peerId: PeerId,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly GlobalPinInfo[], void> {
-  const listings = [{ infos: statuses.all({ statuses: ARRIVING, signal }), isAllocated: false }]
+  const listings = [{ infos: statuses.all({ statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
   // The other peers may not look for the content of pins that this peer has to hold.
   if (await holdsPins(consensus, peerId)) listings.push({ infos: statuses.all({ signal }), isAllocated: true })
   let page: GlobalPinInfo[] = []

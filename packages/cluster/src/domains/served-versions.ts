@@ -1,8 +1,3 @@
-/**
- * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
- *
- * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
- */
 import {
   type Consensus,
   DOMAIN_LIMITS,
@@ -12,8 +7,14 @@ import {
   type PeerId,
   type Rpc,
 } from '@pinset/interface'
-import { cidKey, listRequests, visibilityOf } from '@pinset/model'
+import { cidKey, countNodes, listRequests, SAFE_COPIES, visibilityOf } from '@pinset/model'
 
+/**
+ * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
+ *
+ * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
+ */
+import type { MemberReports } from '../members/member-reports.ts'
 import { COMPLETE, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
@@ -23,12 +24,11 @@ const CACHED_MS = { newest: 1_000, waiting: 100 }
 const MEMBER_WAIT_MS = 2_000
 /** After its start, a peer waits this long for a quorum. Then it serves what it knows. */
 const CATCH_UP_WAIT_MS = 5_000
-/** Without a copy of its own, a peer waits for this many. `pinset add` waits for the same number. */
-const SAFE_COPIES = 2
 
 export interface ServedVersionsComponents {
   readonly consensus: Pick<Consensus, 'events' | 'ready' | 'state' | 'status'>
   readonly tracker: Pick<PinTracker, 'complete'>
+  readonly reports: Pick<MemberReports, 'get'>
   readonly rpc: Pick<Rpc, 'call'>
 }
 
@@ -133,7 +133,7 @@ export class ServedVersions {
   }
 
   async #newestWithCopy(versions: readonly ListedRequest[], chosenMs: number): Promise<ListedRequest | undefined> {
-    const { consensus, rpc, tracker } = this.#components
+    const { consensus, reports, rpc, tracker } = this.#components
     const here = new Set((await tracker.complete(versions.map(({ cid }) => cid))).map(cidKey))
     const own = versions.find(({ cid }) => here.has(cidKey(cid)))
     const newer = own === undefined ? versions : versions.slice(0, versions.indexOf(own))
@@ -150,16 +150,18 @@ export class ServedVersions {
     await Promise.allSettled(
       asked.map(async (id) => copies.set(id, new Set((await rpc.call(id, COMPLETE, cids, { signal })).map(cidKey)))),
     )
-    /** For each holder: whether it has a copy. Undefined: it has not responded. */
-    const responsesFor = (version: ListedRequest): readonly (boolean | undefined)[] =>
-      holdersOf(version).map((peerId) => copies.get(peerId)?.has(cidKey(version.cid)))
+    const withCopy = (version: ListedRequest): readonly PeerId[] =>
+      holdersOf(version).filter((peerId) => copies.get(peerId)?.has(cidKey(version.cid)))
+    const count = (peers: readonly PeerId[]): number =>
+      countNodes(peers.map((peerId) => ({ peerId, ipfsPeerId: reports.get(peerId).node?.id })))
     const isSafe = (version: ListedRequest): boolean => {
-      const responses = responsesFor(version)
+      const [holders, complete] = [holdersOf(version), count(withCopy(version))]
       // A site must not go back to an older version because one of its peers is lost or slow.
-      if (version.createdMs === chosenMs) return responses.some((has) => has !== false)
-      return responses.filter(Boolean).length >= Math.max(1, Math.min(SAFE_COPIES, responses.length))
+      if (version.createdMs === chosenMs) return complete > 0 || holders.some((peerId) => !copies.has(peerId))
+      // Without a copy of its own, a peer waits for as many as `pinset add`.
+      return complete >= Math.max(1, Math.min(SAFE_COPIES, count(holders)))
     }
-    return newer.find(isSafe) ?? own ?? newer.find((version) => responsesFor(version).includes(true))
+    return newer.find(isSafe) ?? own ?? newer.find((version) => withCopy(version).length > 0)
   }
 }
 

@@ -1,5 +1,6 @@
-/** Keeps the reports of the other members fresh on every peer, and lets the members know when this peer has another IPFS node. */
 import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
+/** Keeps the reports of all members fresh on every peer, and lets the members know when this peer has another IPFS node, or goes away. */
+import { countStatuses } from '@pinset/model'
 import type { Transport, Tunnels } from '@pinset/transport'
 
 import { Worker } from '../worker.ts'
@@ -8,9 +9,11 @@ import type { MemberReports } from './member-reports.ts'
 /** How old a report may get: while nothing changes, and while this peer waits for a change. */
 const MAX_AGE_MS = { settled: 10_000, searching: 500 }
 const ROUND_MS = 1_000
+/** A peer that stops waits this long for each member. */
+const LAST_REPORT_MS = 1_000
 
 export interface FollowMembersComponents {
-  readonly consensus: Pick<Consensus, 'events' | 'peers'>
+  readonly consensus: Pick<Consensus, 'events' | 'peers' | 'status'>
   readonly reports: MemberReports
   readonly links: Pick<Transport, 'route' | 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'onClose'>
@@ -28,17 +31,21 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
   const told = new Map<PeerId, string | undefined>()
   const ends: (() => void)[] = []
 
-  const maxAgeMs = ({ peerId }: Member, hasNews: boolean): number => {
+  const maxAgeMs = ({ peerId, mayBeAway }: Member, hasNews: boolean): number => {
     const { response, failures } = reports.get(peerId)
     if (outdated.has(peerId) || (hasNews && failures === 0)) return 0
     // A new link makes the report of an absent member outdated.
-    const isSettled = (failures === 0 && response?.ipfs) || links.route(peerId) === null
-    return isSettled ? MAX_AGE_MS.settled : MAX_AGE_MS.searching
+    if (peerId !== self && links.route(peerId) === null) return MAX_AGE_MS.settled
+    if (failures > 0 || !response?.ipfs) return MAX_AGE_MS.searching
+    // Such a member may go at any time, and its last report tells which copies it has.
+    const gainsCopies = (): boolean =>
+      response.revision < consensus.status().appliedIndex || countStatuses(response.pins, ['pin_queued', 'pinning']) > 0
+    return mayBeAway && gainsCopies() ? MAX_AGE_MS.searching : MAX_AGE_MS.settled
   }
   const worker = new Worker({ task: 'ask the members for their reports', logger }, async (signal) => {
     const node = (await watch.health()).identity?.id
-    for (const member of others()) {
-      const askBack = node !== undefined && told.get(member.peerId) !== node
+    for (const member of consensus.peers().membership.members) {
+      const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
       if (reports.refresh(member, maxAgeMs(member, askBack), { askBack, signal }) === null) continue
       outdated.delete(member.peerId)
       told.set(member.peerId, node)
@@ -66,6 +73,9 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
     async stop() {
       for (const end of ends.splice(0)) end()
       await worker.stop()
+      if (!consensus.peers().membership.members.some(({ peerId, mayBeAway }) => peerId === self && mayBeAway)) return
+      const linked = others().filter(({ peerId }) => links.route(peerId) !== null)
+      await Promise.all(linked.map((member) => reports.ask(member, { askBack: true, timeoutMs: LAST_REPORT_MS })))
     },
   }
 }

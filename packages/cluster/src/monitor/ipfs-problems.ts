@@ -1,11 +1,13 @@
-/** Finds the members that have an IPFS node that does not work, or damaged copies. */
+/** Finds the members that have an IPFS node that does not work, damaged copies, or the node of another member. */
 import type { Alert, PeerId, PinCounts } from '@pinset/interface'
-import { damageText, nameOf } from '@pinset/model'
+import { damageText, findSharedNodes, nameOf, sharedNodeText } from '@pinset/model'
 
 /** A part of the report of a member. */
 export interface NodeState {
   readonly peerId: PeerId
   readonly name: string
+  /** The id of its IPFS node, if it is known. */
+  readonly ipfsPeerId: string | undefined
   readonly ipfsError: string
   readonly pins: Pick<PinCounts, 'damaged' | 'missing'>
 }
@@ -22,6 +24,10 @@ export function findIpfsProblems(states: readonly NodeState[]): readonly Problem
     if (damage === '') continue
     const message = `${name} has ${damage}; check its disk, and see \`pinset status --filter error\``
     problems.push({ peerId, kind: 'copies', message })
+  }
+  for (const sharing of findSharedNodes(states)) {
+    const message = `${sharedNodeText(sharing)}, so they keep only one copy together; give each of them an IPFS node on its own disk`
+    problems.push({ peerId: (sharing.at(-1) as NodeState).peerId, kind: 'ipfs', message })
   }
   return problems
 }

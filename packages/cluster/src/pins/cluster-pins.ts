@@ -22,7 +22,7 @@ import { compareMembers } from '../monitor/agreement.ts'
 import type { Verdict } from '../privacy/private-content.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from '../rpc/methods.ts'
-import { countCopies } from '../status/count-copies.ts'
+import { summarizeCopies } from '../status/count-copies.ts'
 import type { PinStatusReader } from '../status/pin-status.ts'
 import { unpinAfter } from '../versions/cluster-versions.ts'
 import { Adoption } from './adoption.ts'
@@ -116,7 +116,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
     verifyContent: (cids, options) =>
       askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
-    copies: (options) => countCopies(components, statuses, options),
+    copies: (options) => summarizeCopies(components, statuses, options),
     verify: (options) => compareMembers(components, options),
   }
 }

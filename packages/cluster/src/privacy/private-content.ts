@@ -15,7 +15,7 @@ import {
   type Rpc,
   type Startable,
 } from '@pinset/interface'
-import { absenceText, bothVersionsOf, cidKey, isAllocatedTo, visibilityOf } from '@pinset/model'
+import { absenceText, bothVersionsOf, cidKey, FETCHING_STATUSES, isAllocatedTo, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
@@ -35,7 +35,6 @@ export interface PrivateContentComponents {
 
 /** A member that needs longer is skipped until its call has ended. So a frozen IPFS node delays few pins. */
 const RESPONSE_MS = 1_000
-const FETCHING = ['pin_queued', 'pinning', 'pin_error'] as const
 
 export class PrivateContent implements Startable {
   readonly #components: PrivateContentComponents
@@ -166,7 +165,7 @@ export class PrivateContent implements Startable {
     if (this.#isScanned && this.#mayBeStale && !areAllocated(peerIds)) await this.#scanBriefly()
     if (!this.#isScanned || !areAllocated(peerIds)) return false
     const lists = await this.#ask(peerIds, (peerId) =>
-      rpc.call(peerId, UNFINISHED, { statuses: [...FETCHING], after: null }, { signal }),
+      rpc.call(peerId, UNFINISHED, { statuses: FETCHING_STATUSES, after: null }, { signal }),
     )
     const keys = [...lists].map(([peerId, list]) => ({ peerId, fetching: new Set(list.map(cidKey)) }))
     // A member with a longer list may lack any pin. Then only its first page is judged.

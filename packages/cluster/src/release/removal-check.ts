@@ -1,14 +1,13 @@
 /** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
 import { pinsetPages } from '@pinset/consensus'
-import type { Consensus, PeerId, Pin, PinRecord, PinStatus, Rpc } from '@pinset/interface'
-import { cidKey, hasCopy, isAllocatedTo } from '@pinset/model'
+import type { Consensus, PeerId, Pin, PinRecord, Rpc } from '@pinset/interface'
+import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../status/unfinished-pins.ts'
 import { verifyCopies } from './verify-copies.ts'
 
-export const ARRIVING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 /** The caller reports progress, and repeats its request to the leader, at least this often. */
 const SLICE_MS = 10_000
 
@@ -45,7 +44,7 @@ export class RemovalCheck {
     const first = this.#after
     const lacking = new UnfinishedPins((after) =>
       this.#components.rpc
-        .call(this.#peerId, UNFINISHED, { statuses: ARRIVING, after: after ?? first ?? null }, { signal })
+        .call(this.#peerId, UNFINISHED, { statuses: FETCHING_STATUSES, after: after ?? first ?? null }, { signal })
         .catch(() => []),
     )
     const range = { after: first, pagePins: MAX_CIDS_PER_REQUEST, signal }

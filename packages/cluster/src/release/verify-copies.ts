@@ -1,15 +1,13 @@
+import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 /**
  * Nothing is released before its successor is verified. Everything that gives up a copy or a version asks here first.
  *
  * A peer reports `pinned` only if its own log allocates the pin to it. So peers that give up a pin at the same time
  * never count each other, even if one of them lags behind.
  */
-import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
+import { countNodes, SAFE_COPIES } from '@pinset/model'
 
 import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, STATUS } from '../rpc/methods.ts'
-
-/** A pin for all peers needs this many copies. Otherwise, one peer that is off or full would block every release. */
-const COPIES_OF_PIN_FOR_ALL = 2
 
 export interface VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -39,12 +37,13 @@ export async function verifyCopies(
   { sinceMs, without, maxCopies = Infinity, signal }: VerifyCopiesOptions,
 ): Promise<readonly Verdict[]> {
   const members = consensus.peers().membership.members.filter(({ peerId }) => peerId !== without)
-  const forAll = Math.min(COPIES_OF_PIN_FOR_ALL, members.filter((member) => !member.mayBeAway).length)
+  // A pin for all peers does not need them all. Otherwise, one peer that is off or full would block every release.
+  const forAll = Math.min(SAFE_COPIES, members.filter((member) => !member.mayBeAway).length)
   const peersOf = ({ allocations }: Pin): readonly PeerId[] =>
     allocations.length === 0 ? members.map(({ peerId }) => peerId) : allocations.filter((id) => id !== without)
   const isEnough = (pin: Pin, copies: readonly Copy[] = []): boolean => {
     const wanted = pin.allocations.length === 0 ? forAll : pin.replicationFactorMin
-    return nodesOf(copies).size >= Math.max(1, Math.min(wanted, maxCopies))
+    return countNodes(copies) >= Math.max(1, Math.min(wanted, maxCopies))
   }
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
@@ -65,22 +64,19 @@ export async function verifyCopies(
   signal?.throwIfAborted()
   return pins.map((pin) => ({
     kind: isEnough(pin, checked.get(pin)) ? 'verified' : isEnough(pin, reported.get(pin)) ? 'checking' : 'lacking',
-    nodes: nodesOf(reported.get(pin) ?? []),
+    nodes: new Set(reported.get(pin)?.map(({ ipfsPeerId }) => ipfsPeerId)),
   }))
 }
 
 interface Copy {
   readonly pin: Pin
   readonly peerId: PeerId
-  readonly node: string
-}
-
-function nodesOf(copies: readonly Copy[]): ReadonlySet<string> {
-  return new Set(copies.map(({ node }) => node))
+  /** Peers that cannot name their nodes may share one, so they count as one. */
+  readonly ipfsPeerId: string
 }
 
 async function copiesOf(
-  asked: readonly Omit<Copy, 'node'>[],
+  asked: readonly Omit<Copy, 'ipfsPeerId'>[],
   ask: (peerId: PeerId, pins: readonly Pin[]) => Promise<readonly PinInfoResponse[]>,
 ): Promise<ReadonlyMap<Pin, readonly Copy[]>> {
   const copies: Copy[] = []
@@ -93,7 +89,8 @@ async function copiesOf(
           page.map(({ pin }) => pin),
         )
         for (const [row, { pin }] of page.entries())
-          if (responses[row]?.status === 'pinned') copies.push({ pin, peerId, node: responses[row].ipfsPeerId })
+          if (responses[row]?.status === 'pinned')
+            copies.push({ pin, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })
       }
     }),
   )

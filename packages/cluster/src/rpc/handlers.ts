@@ -1,5 +1,6 @@
-/** Answers the requests of other members. */
 import type { AbortOptions } from '@pinset/interface'
+/** Answers the requests of other members. */
+import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import type { ClusterComponents, ClusterInit } from '../components.ts'
@@ -12,9 +13,10 @@ import {
   COMPLETE,
   INFO,
   LEAVE,
+  MAX_CIDS_PER_REQUEST,
   MAX_UNFINISHED,
-  type PeerResponse,
   NEVER_FOUND,
+  type PeerResponse,
   type PinInfoResponse,
   REBALANCE,
   RECOVER,
@@ -82,6 +84,11 @@ export async function describePeer(
   const linked = withLinks ? members.filter((member) => member.reachable && member.peerId !== peerId) : []
   const revision = tracker.isBehind ? 0 : appliedIndex
   const { here: pins } = await countPins({ consensus, tracker }, peerId, { signal })
+  const mayBeAway = members.some((member) => member.peerId === peerId && member.mayBeAway)
+  const lacking = mayBeAway ? await tracker.unfinished(new Set(FETCHING_STATUSES), null, MAX_CIDS_PER_REQUEST) : null
+  // The tracker knows its copies only while it follows the pinset and has compared it with a working node.
+  const knowsCopies = revision > 0 && !tracker.isBehind && watch.error === null
+  const hasOtherPins = knowsCopies && lacking !== null && lacking.length < MAX_CIDS_PER_REQUEST
   const { addedPins, queuedBytes } = tracker
   const { storage } = watch
   const addresses = dialer.listenAddresses()
@@ -103,6 +110,8 @@ export async function describePeer(
     logFreeBytes,
     linkedMembers: linked.map((member) => member.peerId),
     ipfsNeighbours,
+    hasOtherPins,
+    lackingPins: hasOtherPins ? lacking : [],
   }
 }
 

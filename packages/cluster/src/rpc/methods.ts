@@ -53,6 +53,9 @@ export interface PeerResponse {
   /** The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has `withLinks`. */
   readonly linkedMembers: readonly PeerId[]
   readonly ipfsNeighbours: readonly string[]
+  /** Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for `lackingPins`. */
+  readonly hasOtherPins: boolean
+  readonly lackingPins: readonly CID[]
 }
 
 export interface InfoRequest {
@@ -122,6 +125,8 @@ const infoMessage = createCodec(
     logFreeBytes: count.nullable(),
     linkedMembers: field.list(peerId, MAX_ADDRESSES),
     ipfsNeighbours: field.list(text, MAX_NEIGHBOURS_LISTED),
+    hasOtherPins: z.boolean(),
+    lackingPins: field.list(cid, MAX_CIDS_PER_REQUEST),
   }),
 )
 

@@ -1,23 +1,21 @@
-import type { AbortOptions, Consensus, CopyCounts, Member, PeerId, PinsetView, PinStatus } from '@pinset/interface'
-import { hasCopy } from '@pinset/model'
+import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pinset/interface'
+import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 
 /**
- * Counts the pins that lack copies, for summaries. While every pin is complete and every allocated peer responds, it reads no pin.
+ * Counts the pins that lack copies, for summaries. While every pin is complete, and every allocated peer responds with a node of its own, it reads no pin.
  *
  * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated peers responds.
  */
-import type { MemberReports } from '../members/member-reports.ts'
 import type { PeerResponse } from '../rpc/methods.ts'
-import type { PinStatusReader } from './pin-status.ts'
+import type { PinStatusReader, PinStatusReaderComponents } from './pin-status.ts'
 
 /** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
-const FETCHING: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
-export async function countCopies(
-  { consensus, reports: store }: { readonly consensus: Consensus; readonly reports: Pick<MemberReports, 'ask'> },
+export async function summarizeCopies(
+  { consensus, reports: store, awayCopies }: PinStatusReaderComponents,
   statuses: PinStatusReader,
   { signal }: AbortOptions = {},
   { maxUnfinishedPins, maxScannedPins } = LIMITS,
@@ -32,24 +30,41 @@ export async function countCopies(
   await using view = await consensus.state({ signal })
   const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
-  const unfinished = statuses.on(responding, { statuses: [...FETCHING, 'unpin_queued'], signal })
+  const unfinished = statuses.on(responding, { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal })
+  const uncopied = new Set<string>()
   let seen = 0
-  for await (const { peers, allocations } of unfinished) {
+  for await (const info of unfinished) {
+    const { peers, allocations } = info
+    const { isReachable } = countCopies(info)
     if (seen++ === maxUnfinishedPins) {
       counts.isExact = false
       break
     }
-    if (peers.some(({ status }) => FETCHING.includes(status))) {
+    if (peers.some(({ status }) => FETCHING_STATUSES.includes(status))) {
       counts.unfinished += 1
       const isCounted = allocations.length === 0 ? isOneMissing : allocations.some(isSilent)
       if (!isCounted) counts.incomplete += 1
       if (peers.some(({ status }) => status === 'pin_error')) counts.failed += 1
-      if (!peers.some(hasCopy)) counts.withoutCopy += 1
-    } else if (allocations.length > 0 && allocations.every(isSilent) && peers.some(hasCopy)) {
+      if (!isReachable) uncopied.add(cidKey(info.cid))
+    } else if (allocations.length > 0 && allocations.every(isSilent) && isReachable) {
       // The pin has moved to silent peers, and a former peer still has its copy.
       if (counts.unreachable === 0) continue
       counts.unreachable -= 1
       counts.withoutCopy -= 1
+    }
+  }
+  counts.withoutCopy += uncopied.size
+  const nodes = countNodes([...reports].map(([peerId, { ipfs }]) => ({ peerId, ipfsPeerId: ipfs?.id })))
+  const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
+  if (dependsOnOneDisk && view.count <= maxScannedPins) {
+    const away = members
+      .filter(({ peerId }) => isSilent(peerId))
+      .map((each) => awayCopies.describe(each, view.revision))
+    counts.onOneDisk = 0
+    for await (const record of view.pins({ signal })) {
+      const isHere = responding.some(({ peerId }) => isAllocatedTo(record.pin, peerId))
+      const isAway = away.some((describe) => describe(record).seenWithCopyMs !== undefined)
+      if (isHere && !isAway && !uncopied.has(cidKey(record.pin.cid))) counts.onOneDisk += 1
     }
   }
   return withCounters(counts, view, reports)

@@ -12,8 +12,10 @@ import type {
   StatusFilter,
   PinStatusOptions,
 } from '@pinset/interface'
-import { cidKey, isAllocatedTo } from '@pinset/model'
+import { cidKey, countStatuses, isAllocatedTo, UNFINISHED_STATUSES, UNPINNING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
+
+import type { AwayCopies } from '../members/away-copies.ts'
 
 /**
  * The status of pins on every peer.
@@ -22,7 +24,7 @@ import type { CID } from 'multiformats/cid'
  * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
  * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
  * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
- *   is left out instead, unless the pin is allocated to it.
+ *   is listed in `away` instead, and in both places if the allocations name it.
  */
 import type { MemberReports } from '../members/member-reports.ts'
 import { askMember } from '../rpc/ask-members.ts'
@@ -40,12 +42,10 @@ import { UnfinishedPins } from './unfinished-pins.ts'
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
 const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
 
-const UNPINNING: readonly PinStatus[] = ['unpin_queued', 'unpinning', 'unpin_error']
-const UNFINISHED_STATUSES: readonly PinStatus[] = [...UNPINNING, 'pin_queued', 'pinning', 'pin_error']
-
 export interface PinStatusReaderComponents {
   readonly consensus: Consensus
   readonly reports: Pick<MemberReports, 'ask'>
+  readonly awayCopies: Pick<AwayCopies, 'describe'>
   readonly rpc: Rpc
 }
 
@@ -96,22 +96,14 @@ export class PinStatusReader {
 }
 
 class Listing {
-  readonly #consensus: Consensus
-  readonly #reports: Pick<MemberReports, 'ask'>
-  readonly #rpc: Rpc
+  readonly #components: PinStatusReaderComponents
   readonly #members: readonly Member[]
   readonly #filter: StatusFilter
   /** Members that have not answered, and why. */
   readonly #failed = new Map<PeerId, string>()
 
-  constructor(
-    { consensus, reports, rpc }: PinStatusReaderComponents,
-    members: readonly Member[],
-    filter: StatusFilter,
-  ) {
-    this.#consensus = consensus
-    this.#reports = reports
-    this.#rpc = rpc
+  constructor(components: PinStatusReaderComponents, members: readonly Member[], filter: StatusFilter) {
+    this.#components = components
     this.#members = members
     this.#filter = filter
   }
@@ -140,7 +132,7 @@ class Listing {
     if (present?.every((status) => UNFINISHED_STATUSES.includes(status)) === true)
       return yield* this.#unfinished(present)
     yield* this.#wholePinset(infos)
-    for await (const { subjects } of this.#unfinished(UNPINNING)) {
+    for await (const { subjects } of this.#unfinished(UNPINNING_STATUSES)) {
       const gone = subjects.filter(({ record }) => record === undefined)
       if (gone.length > 0) yield { subjects: gone }
     }
@@ -153,7 +145,7 @@ class Listing {
       .map(([peerId, info]) => ({ peerId, info, pins: this.#unfinishedOn(peerId, UNFINISHED_STATUSES) }))
     const { minRevision, consistency, signal } = this.#filter
     const range = { minRevision, consistency, signal, pagePins: MAX_PAGE }
-    for await (const { revision, records } of pinsetPages(this.#consensus, range)) {
+    for await (const { revision, records } of pinsetPages(this.#components.consensus, range)) {
       const subjects = records.map((record) => ({ cid: record.pin.cid, revision, record }))
       const last = (subjects.at(-1) as Subject).cid
       const members = await Promise.all(
@@ -169,7 +161,7 @@ class Listing {
   async *#lookUp(cids: readonly CID[], pageSize = MAX_CIDS_PER_REQUEST): AsyncGenerator<Page> {
     for (let from = 0; from < cids.length; from += pageSize) {
       const page = cids.slice(from, from + pageSize)
-      const { revision, records } = await this.#consensus.find(page, this.#filter)
+      const { revision, records } = await this.#components.consensus.find(page, this.#filter)
       yield { subjects: page.map((cid, at) => ({ cid, revision, record: records[at] })) }
     }
   }
@@ -195,6 +187,13 @@ class Listing {
   async #infosOf({ subjects, members }: Page): Promise<readonly GlobalPinInfo[]> {
     const responses = await Promise.all(this.#members.map(({ peerId }) => this.#responses(peerId, subjects, members)))
     const nowMs = Date.now()
+    const absent = this.#members
+      .filter(({ peerId, mayBeAway }) => mayBeAway && this.#failed.has(peerId))
+      .map((member) => this.#components.awayCopies.describe(member, subjects[0]?.revision ?? 0))
+    const findAway = (record: PinRecord): Pick<GlobalPinInfo, 'away'> => {
+      const away = absent.map((describe) => describe(record)).filter(({ peerId }) => isAllocatedTo(record.pin, peerId))
+      return away.length === 0 ? {} : { away }
+    }
     return subjects.map(({ cid, revision, record }, row) => ({
       cid,
       revision,
@@ -205,6 +204,7 @@ class Listing {
       ...(record?.pin.bytes !== undefined && { bytes: record.pin.bytes }),
       createdMs: record?.pin.timestampMs ?? nowMs,
       metadata: record?.pin.metadata ?? {},
+      ...(record && findAway(record)),
       peers: this.#members.flatMap((member, at): PinInfo | [] => {
         const { peerId, name } = member
         const found = responses[at]?.[row]
@@ -241,7 +241,7 @@ class Listing {
 
   async #askForReports(): Promise<ReadonlyMap<PeerId, PeerResponse>> {
     const options = { timeoutMs: this.#filter.peerTimeoutMs, signal: this.#filter.signal }
-    const responses = await Promise.all(this.#members.map((member) => this.#reports.ask(member, options)))
+    const responses = await Promise.all(this.#members.map((member) => this.#components.reports.ask(member, options)))
     for (const { peerId, response, error } of responses) if (response === null) this.#failed.set(peerId, error)
     return new Map(responses.flatMap(({ peerId, response }) => (response === null ? [] : [[peerId, response]])))
   }
@@ -255,7 +255,13 @@ class Listing {
     const member = this.#members.find((each) => each.peerId === peerId)
     if (member === undefined || this.#failed.has(peerId)) return null
     const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
-    const { response, error } = await askMember(this.#rpc, member, { ...method, timeoutMs }, request, this.#filter)
+    const { response, error } = await askMember(
+      this.#components.rpc,
+      member,
+      { ...method, timeoutMs },
+      request,
+      this.#filter,
+    )
     if (response === null) this.#failed.set(peerId, error)
     return response
   }
@@ -280,9 +286,8 @@ function completeResponse(
 }
 
 /** Otherwise the list of unfinished pins takes longer than a request about each pin. */
-function isMostlyComplete({ pins: { byStatus } }: PeerResponse): boolean {
-  const unfinished = UNFINISHED_STATUSES.reduce((sum, status) => sum + (byStatus[status] ?? 0), 0)
-  return unfinished <= (byStatus.pinned ?? 0) + (byStatus.remote ?? 0)
+function isMostlyComplete({ pins }: PeerResponse): boolean {
+  return countStatuses(pins, UNFINISHED_STATUSES) <= countStatuses(pins, ['pinned', 'remote'])
 }
 
 function unanswered(why: string | undefined, nowMs: number): PinInfoResponse {

@@ -303,6 +303,7 @@ export class FakeConsensus implements Consensus {
     const status: Partial<ClusterStatus> = {
       members,
       leader: this.leader(),
+      epoch: 1,
       term: 1,
       haltedReason: null,
       replication: { min: -1, max: -1 },

@@ -1,7 +1,18 @@
-import { DEFAULT_PIN_OPTIONS, type Member, type PeerId, type Pin, type StoredRequest } from '@pinset/interface'
+import {
+  type Consensus,
+  DEFAULT_PIN_OPTIONS,
+  type Member,
+  type PeerId,
+  type Pin,
+  silentLogger,
+  type StoredRequest,
+} from '@pinset/interface'
+import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash } from 'node:crypto'
+
+import { AwayCopies } from '../../src/members/away-copies.ts'
 
 /** CIDs, pins and members for tests. */
 import { MemberReports, type MemberReportsComponents } from '../../src/members/member-reports.ts'
@@ -37,13 +48,15 @@ export function memberOf(name: string): Member {
   }
 }
 
-/** The response of a peer with a working IPFS node. */
+let nodes = 0
+
+/** The response of a peer with a working IPFS node of its own. */
 export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
   return {
     name: '',
     addresses: [],
     version: '1',
-    ipfs: { id: 'ipfs', addresses: [] },
+    ipfs: { id: `ipfs-${(nodes += 1)}`, addresses: [] },
     ipfsError: '',
     ipfsDisconnected: [],
     storage: { usedBytes: 1_000_000_000, freeBytes: 100_000_000_000 },
@@ -55,13 +68,17 @@ export function toResponse(changes: Partial<PeerResponse> = {}): PeerResponse {
     logFreeBytes: null,
     linkedMembers: [],
     ipfsNeighbours: [],
+    hasOtherPins: false,
+    lackingPins: [],
     ...changes,
   }
 }
 
 /** Adds the store of reports to the components of a test. */
 export function withReports<
-  Components extends Omit<MemberReportsComponents, 'clock'> & Partial<MemberReportsComponents>,
->(components: Components): Components & { readonly reports: MemberReports } {
-  return { ...components, reports: new MemberReports({ clock: { nowMs: () => performance.now() }, ...components }) }
+  Components extends Pick<MemberReportsComponents, 'rpc'> & { readonly consensus: Consensus },
+>(components: Components): Components & { readonly reports: MemberReports; readonly awayCopies: AwayCopies } {
+  const reports = new MemberReports({ clock: { nowMs: () => performance.now() }, ...components })
+  const files = { environment: new MemoryDisk().mount(), logger: silentLogger }
+  return { ...components, reports, awayCopies: new AwayCopies({ ...files, ...components, reports }) }
 }

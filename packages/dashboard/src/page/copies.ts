@@ -1,6 +1,8 @@
 /** The copy of a pin on one machine, in the words of the page. */
 import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
-import { isAllocatedTo, bytesText } from '@pinset/model'
+import { bytesText, countCopies, countText, isAllocatedTo, nameOf, SAFE_COPIES } from '@pinset/model'
+
+import { allOf, timeText } from './text.ts'
 
 /** The pictures for the state of something. */
 export type Mark = 'done' | 'arriving' | 'waiting' | 'failed' | 'off' | 'elsewhere' | 'unknown'
@@ -33,17 +35,22 @@ export function copiesOf(
 ): Copies {
   if (info === undefined)
     return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
+  const { complete, wanted, away, known, onlyOn } = countCopies(info)
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
-  const complete = copies.filter(({ mark }) => mark === 'done').length
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
   const { mark = 'off', share = null } = worst ?? {}
   const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
-  // An allocated peer may have left the cluster.
-  const count = `${complete} of ${pin.allocations.length || members.length}`
+  const departed = pin.allocations.filter((peerId) => !members.some((member) => member.peerId === peerId))
+  const seen = away.map((peer) => `${nameOf(peer)} last seen ${timeText(peer.seenWithCopyMs)}`)
+  let text = `${complete} of ${wanted + departed.length}`
+  if (mark === 'failed') text += `, ${worst?.text.toLowerCase()}`
+  else if (seen.length > 0) text = [countText(known, 'copy', 'copies'), ...seen].join(', ')
+  else if (onlyOn.length > 0 && info.away !== undefined) text = `only on ${allOf(onlyOn.map(nameOf))}`
   return {
-    mark,
+    // Nobody has to act for a machine that is away with its copy.
+    mark: mark === 'off' && complete === wanted && known >= SAFE_COPIES ? 'done' : mark,
     share,
-    text: mark === 'failed' ? `${count}, ${worst?.text.toLowerCase()}` : count,
+    text,
     complete,
     isDamaged: info.peers.some(({ copy }) => copy?.state === 'damaged'),
     checkedMs: checks.length === 0 ? null : Math.min(...checks),
@@ -53,6 +60,8 @@ export function copiesOf(
 export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
   const plain = (mark: Mark, text: string, reason = ''): Copy => ({ mark, share: null, text, reason })
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
+  const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
+  if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)
   if (!member.reachable) return plain('off', 'This machine does not answer')
   const found = info?.peers.find(({ peerId }) => peerId === member.peerId)
   if (found?.copy?.state === 'damaged') return plain('failed', 'Damaged', found.error)

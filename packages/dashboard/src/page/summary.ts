@@ -1,14 +1,16 @@
 /** The sentence at the top of the page: is everything safe, and if not, what should the person do? */
+import type { ClusterStatus, CopyCounts, IpfsStorage, MemberStatus, PeerId, PeerInfo } from '@pinset/interface'
 import {
-  type ClusterStatus,
-  type CopyCounts,
-  type IpfsStorage,
-  type MemberStatus,
-  type PeerId,
-  type PeerInfo,
-  type PinCounts,
-} from '@pinset/interface'
-import { absenceText, bytesText, countText, damageText, isSpare, nameOf } from '@pinset/model'
+  absenceText,
+  bytesText,
+  countProgress,
+  countText,
+  damageText,
+  findSharedNodes,
+  isSpare,
+  nameOf,
+  sharedNodeText,
+} from '@pinset/model'
 
 import { allOf, byName, homeText, machinesText, oneOf, timeText, sentence } from './text.ts'
 
@@ -46,6 +48,8 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     damaged(status, peers) ??
     almostFull(status, peers) ??
     (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
+    sharedNode(status, peers) ??
+    onlyMachine(members, held, copies) ??
     complete(status, held)
   )
 }
@@ -171,21 +175,10 @@ interface Held {
   readonly totalBytes: number | undefined
 }
 
-/** The number of pins that a machine knows, and how many of them are where they should be. */
-export function progressOf({ byStatus }: PinCounts): {
-  readonly all: number
-  readonly done: number
-  readonly failed: number
-} {
-  const { pinned = 0, remote = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
-  const lost = byStatus.unexpectedly_unpinned ?? 0
-  return { all: pinned + remote + pinning + queued + failed + lost, done: pinned + remote, failed }
-}
-
 function heldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
   const known = members.flatMap((member) => {
     const counts = member.reachable ? peers.get(member.peerId)?.pins : null
-    return counts === null || counts === undefined ? [] : [{ name: nameOf(member), counts, ...progressOf(counts) }]
+    return counts === null || counts === undefined ? [] : [{ name: nameOf(member), counts, ...countProgress(counts) }]
   })
   // A machine that is behind does not know the newest pins.
   const count = Math.max(0, ...known.map(({ all }) => all))
@@ -277,6 +270,36 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
     title: `Copying ${pins} to ${target}`,
     detail: `You can go on working.${bytes === 0 ? '' : ` ${arrived} has arrived.`}`,
     isAboutPins: true,
+  }
+}
+
+function sharedNode({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
+  const [sharing] = findSharedNodes(members.map((each) => ({ ...each, ipfsPeerId: peers.get(each.peerId)?.ipfs?.id })))
+  if (sharing === undefined) return null
+  const detail = 'So they keep only one copy together. Give each of them an IPFS node on its own disk.'
+  return { tone: 'warning', title: sharedNodeText(sharing), detail }
+}
+
+/** The case that all other machines are away. */
+function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copies: Known['copies']): Summary | null {
+  const [here, ...others] = members.filter(({ reachable }) => reachable).map(nameOf)
+  const away = members.filter(({ reachable }) => !reachable).map(nameOf)
+  if (others.length > 0 || away.length === 0 || count === 0) return null
+  const absence = `${machinesText(away)} ${away.length === 1 ? 'is' : 'are'} away`
+  const { onOneDisk } = copies ?? {}
+  if (onOneDisk === undefined || onOneDisk === 0) {
+    const rest =
+      onOneDisk === 0 ? 'Each pin was last seen there too.' : 'Open a pin to see whether it was last seen there.'
+    return {
+      tone: 'good',
+      title: 'Everything is on this machine',
+      detail: `${countText(count, 'pin')}. ${absence}. ${rest}`,
+    }
+  }
+  return {
+    tone: 'warning',
+    title: `${countText(onOneDisk, 'pin is', 'pins are')} only on ${here}`,
+    detail: `${absence}. A broken disk would lose ${onOneDisk === 1 ? 'this pin' : 'these pins'}. Keep your own files, or start ${oneOf(away)}.`,
   }
 }
 

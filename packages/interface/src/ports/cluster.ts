@@ -75,7 +75,7 @@ export interface Alert {
   readonly triggeredMs: number
   /** Only for an `IpfsDisconnection`, and with `kind`. */
   readonly message?: string
-  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work. */
+  /** `copies`: the member has damaged or missing copies. `ipfs`: its IPFS node does not work, or another member uses it too. */
   readonly kind?: 'copies' | 'ipfs'
 }
 

@@ -199,7 +199,7 @@ export interface MemberLink {
   readonly problem?: string
 }
 
-/** A member whose IPFS node does not work, or has damaged or missing copies. */
+/** A member whose IPFS node does not work, has damaged or missing copies, or is the node of another member too. */
 export interface IpfsProblem {
   readonly peerId: PeerId
   /** A sentence for people, which says what to do. */

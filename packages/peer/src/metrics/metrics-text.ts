@@ -17,13 +17,12 @@ import type {
   BackupStatus,
   ClusterStatus,
   Consensus,
-  Copy,
   IpfsStorage,
   PeerId,
   PinCounts,
   PinStatus,
 } from '@pinset/interface'
-import { isSpare } from '@pinset/model'
+import { countByState, isSpare, UNFINISHED_STATUSES } from '@pinset/model'
 import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
 
@@ -69,16 +68,7 @@ type Labels = Readonly<Record<string, string>>
 type Value = number | boolean | null | undefined | readonly (readonly [Labels, number | boolean | null])[]
 
 /** The statuses that a pin can have on its peer. */
-const LOCAL_STATUSES: readonly PinStatus[] = [
-  'pinned',
-  'pinning',
-  'pin_queued',
-  'pin_error',
-  'remote',
-  'unpinning',
-  'unpin_queued',
-  'unpin_error',
-]
+const LOCAL_STATUSES: readonly PinStatus[] = ['pinned', 'remote', ...UNFINISHED_STATUSES]
 
 const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Reading) => Value]>> = {
   pinset_peer_info: [
@@ -129,7 +119,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_copies: [
     'Number of copies that this peer has to keep, by their state. The peer repairs damaged and missing copies from other peers.',
-    ({ pins }) => pins && Object.entries(copiesOf(pins.here)).map(([state, count]) => [{ state }, count]),
+    ({ pins }) => pins && Object.entries(countByState(pins.here)).map(([state, count]) => [{ state }, count]),
   ],
   pinset_oldest_check_time_seconds: [
     'When the copy with the oldest check was read and hashed, in Unix time. The scrub updates it at most every hour. Missing if the scrub is off.',
@@ -234,11 +224,6 @@ function ownLinksOf({ init, status: { links = [], members } }: Reading): Value {
     const states = link === undefined ? [] : ['direct', 'relayed', 'down']
     return states.map((state) => [{ ...labelsOf(member), state }, state === link?.state] as const)
   })
-}
-
-function copiesOf({ byStatus, damaged = 0, missing = 0 }: PinCounts): Record<Copy['state'], number> {
-  const { pinned = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
-  return { complete: pinned, fetching: pinning + queued + failed - damaged - missing, damaged, missing }
 }
 
 function hasLeader({ status }: Reading): boolean {

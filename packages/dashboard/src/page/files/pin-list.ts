@@ -1,10 +1,11 @@
+import type { ListedName, PinsetClient } from '@pinset/client'
+import type { ClusterEvent, DomainStatus } from '@pinset/interface'
 /**
  * The page of names that the person sees. It is read again after each change of the pinset, so the work does not grow with the pinset.
  *
  * A short list begins with the newest pin. A long list has the order of the API, which is by name.
  */
-import type { ListedName, PinsetClient } from '@pinset/client'
-import type { ClusterEvent, DomainStatus } from '@pinset/interface'
+import { countCopies } from '@pinset/model'
 import { type ReadonlySignal, signal } from '@preact/signals'
 
 import { ipfsAddressIn } from '../address.ts'
@@ -171,9 +172,9 @@ export class PinList {
       return address === null ? null : address.startsWith('/') ? [] : [address]
     }
     const cids = []
-    for await (const { cid, peers } of this.#client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
-      if (filter.onlyWithoutCopy === true && peers.some(({ status }) => status === 'pinned')) continue
-      if (cids.push(cid.toString()) === MAX_INCOMPLETE) break
+    for await (const info of this.#client.statusAll({ filter: ['error', 'pinning', 'queued'], signal })) {
+      if (filter.onlyWithoutCopy === true && countCopies(info).isReachable) continue
+      if (cids.push(info.cid.toString()) === MAX_INCOMPLETE) break
     }
     return cids
   }

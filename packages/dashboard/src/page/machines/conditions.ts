@@ -1,9 +1,9 @@
 /** The state of each machine, in the words of the page. */
 import type { MemberStatus, PinCounts } from '@pinset/interface'
-import { countText, damageText, isSpare, nameOf, numberText } from '@pinset/model'
+import { countProgress, countText, damageText, isSpare, nameOf, numberText } from '@pinset/model'
 
 import type { Mark } from '../copies.ts'
-import { isAlmostFull, type Known, progressOf } from '../summary.ts'
+import { isAlmostFull, type Known } from '../summary.ts'
 import { byName, sentence, timeText } from '../text.ts'
 
 /** The most urgent first. `away`: the machine is off, and the cluster does not rely on it. */
@@ -58,7 +58,7 @@ function running(member: MemberStatus, { status, peers }: Machines): State {
 }
 
 function holding(pins: PinCounts): State {
-  const { all, done, failed: missing } = progressOf(pins)
+  const { all, done, failed: missing } = countProgress(pins)
   const { remote = 0 } = pins.byStatus
   const wanted = all - remote
   if (missing > 0) return warning(`${countText(missing, 'pin')} missing`, '`pinset status` shows the reason.')
