@@ -78,8 +78,9 @@ export default defineConfig({
       input: { pinset: 'dist/index.js', peer: 'dist/peer.js', main: '../ipfs-node/dist/main.js' },
       // Without this, shared code goes into `main.js`. See findings/rolldown-runs-other-entry.sh.
       preserveEntrySignatures: 'strict',
-      // Node.js keeps the text of each file in memory, so doc comments are left out.
+      // Node.js keeps the text of each file in memory, so doc comments are left out. One character beyond Latin-1 would double this memory.
       output: {
+        minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
         comments: { legal: true, annotation: false, jsdoc: false },
         entryFileNames: '[name].js',
         chunkFileNames: '[name]-[hash].js',

@@ -1,4 +1,5 @@
-/** Settings of V8's garbage collector for a process that runs a peer, or that reads content. */
+/** Settings of V8's garbage collector for a process that runs a peer. */
+import { shrinkWhenIdle } from '@pinset/dag'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
 const CHECK_MS = 500
@@ -9,7 +10,7 @@ const MAX_YOUNG_BYTES = 64 << 20
 
 /**
  * Keeps the young generation at its present size of 8 MB, except while many objects outlive it, as in an import of pins. By default it grows to
- * 128 MB in any peer. V8 shrinks it again when the peer is idle.
+ * 128 MB in any peer. It shrinks again when the peer is idle.
  *
  * Call this after the modules are loaded: after a change of the flags, Node.js compiles its own modules again.
  */
@@ -20,6 +21,7 @@ export function tuneHeap(): void {
   setFlagsFromString('--heap-growing-percent=100')
   setFlagsFromString('--semi-space-growth-factor=1')
   tuneForBlocks()
+  shrinkWhenIdle()
   let oldBytes = Infinity
   let isGrowing = false
   setInterval(() => {
@@ -37,7 +39,7 @@ export function tuneHeap(): void {
  * Blocks are outside of V8's heap. By default, V8 collects the whole heap several times for each 100 MB of a download, which can take half of the
  * CPU time. Node.js 22 does not have this option and would log a warning.
  */
-export function tuneForBlocks(): void {
+function tuneForBlocks(): void {
   if (Number.parseInt(process.versions.node, 10) >= 24)
     setFlagsFromString('--external-memory-accounted-in-global-limit')
 }

@@ -4,6 +4,7 @@
  * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
  * standard input closes, which happens when its parent ends.
  */
+import { shrinkWhenIdle } from '@pinset/dag'
 import type { LogFields, Logger } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
 import { setFlagsFromString } from 'node:v8'
@@ -39,6 +40,8 @@ const end = (): void => {
 // Blocks are outside of V8's heap. By default, V8 collects the whole heap after every 64 MB of blocks, which takes a third of the time. Node.js 22
 // does not have this option and would log a warning.
 if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
+
+shrinkWhenIdle()
 
 // The files of the node include its private key.
 process.umask(0o077)

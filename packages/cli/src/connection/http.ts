@@ -1,16 +1,25 @@
 /** Sends the requests of a command. `docs/decisions/libraries.md` says why the commands do not use `fetch`. */
 import type { Fetch } from '@pinset/client'
 import { release } from '@pinset/dag'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { type ClientRequest, type IncomingMessage, request as httpRequest } from 'node:http'
+import type { Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 
 const CONNECT_TIMEOUT_MS = 10_000
+/** The HTTP parser copies what it needs at once, so all sockets can read into one buffer. New buffers would double the CPU time of a download. */
+const onread = {
+  buffer: Buffer.allocUnsafeSlow(256 << 10),
+  callback(this: Socket, bytes: number, received: Uint8Array): boolean {
+    this.emit('data', received.subarray(0, bytes))
+    return true
+  },
+}
 
 export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal }) => {
   const start = url.startsWith('https:') ? (await import('node:https')).request : httpRequest
   signal?.throwIfAborted()
-  const request = start(url, { method, headers, timeout: CONNECT_TIMEOUT_MS })
+  const request = start(url, { method, headers, timeout: CONNECT_TIMEOUT_MS, ...{ onread } })
   // With the option `signal`, an abort at the very end of a response is an uncaught error of the socket.
   const abort = (): void => void request.destroy()
   signal?.addEventListener('abort', abort)
@@ -43,9 +52,15 @@ export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal 
     text: async () => (await withReason(buffer(response))).toString(),
     body: {
       getReader() {
-        const chunks = response.iterator() as AsyncIterator<Uint8Array>
+        // The iterator of a stream would join the chunks in new buffers.
+        const chunks = on(response, 'data', { close: ['end', 'close'], highWaterMark: 4, lowWaterMark: 2 })
         return {
-          read: async () => withReason(chunks.next()),
+          async read() {
+            const next = await withReason(chunks.next())
+            return next.done === true
+              ? { done: true, value: undefined }
+              : { done: false, value: next.value[0] as Uint8Array }
+          },
           cancel: async () => void response.destroy(),
         }
       },

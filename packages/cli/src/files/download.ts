@@ -11,7 +11,6 @@ import { join } from 'node:path'
 import { CommandError } from '../command-error.ts'
 import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { tuneForBlocks } from '../heap.ts'
 import { type FoundPin, PinNames } from '../options/pin-names.ts'
 import { dateText, quoted, requestText, visible } from '../output/format.ts'
 import { transferReporter } from '../output/progress.ts'
@@ -200,7 +199,6 @@ async function findContent(context: Context, source: ContentSource, what: string
 
 /** Follows the path. */
 export async function openContent(source: ContentSource, { cid, path }: FoundPin): Promise<Omit<Content, 'name'>> {
-  tuneForBlocks()
   const getBlock = source.reader(cid)
   const missing = (entry: string): Error =>
     new CommandError(`there is nothing at this path: no file or folder is named ${JSON.stringify(entry)}`)
