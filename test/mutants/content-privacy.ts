@@ -59,8 +59,8 @@ export const privacyMutants: readonly Mutant[] = [
   {
     id: 'content-privacy-old-pinset-is-published',
     file: `${cluster}/privacy/public-roots.ts`,
-    find: 'await consensus.ready({ signal })\n    while',
-    replace: 'while',
+    find: 'await (ready ??= components.consensus.ready({ signal }))',
+    replace: 'void ready',
     harm: 'A peer that was away publishes a pin that has become private.',
     test: { file: 'packages/cluster/test/public-roots.test.ts' },
   },

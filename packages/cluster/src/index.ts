@@ -4,7 +4,6 @@
  * @module @pinset/cluster
  */
 export { Allocator } from './allocator/allocator.ts'
-export { inBackground, type Background } from './background.ts'
 export { createCluster } from './create-cluster.ts'
 export { AwayCopies } from './members/away-copies.ts'
 export { followMembers } from './members/follow-members.ts'

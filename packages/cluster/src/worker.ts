@@ -12,6 +12,8 @@ export interface WorkerInit {
   /** Completes "Cannot …" in the log, such as "record the sizes of pins". */
   readonly task: string
   readonly logger: Logger
+  /** The pause before the first round. @default 0 */
+  readonly firstAfterMs?: number
   /** The pause after a round that has thrown. `wake` ends it early. @default 1000 */
   readonly retryMs?: number
   /** The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this rest. @default 1 */
@@ -37,7 +39,7 @@ export class Worker {
     this.#round = round
   }
 
-  /** Begins the first round now. */
+  /** Begins the first round now, unless it has a pause before it. */
   async start(): Promise<void> {
     this.#running ??= this.#run()
   }
@@ -56,8 +58,9 @@ export class Worker {
   }
 
   async #run(): Promise<void> {
-    const { task, logger, retryMs = 1_000, share } = this.#init
+    const { task, logger, firstAfterMs = 0, retryMs = 1_000, share } = this.#init
     const { signal } = this.#stopped
+    if (firstAfterMs > 0) await this.#sleep(firstAfterMs, { canWake: true })
     while (!signal.aborted) {
       this.#isDue = false
       const startMs = performance.now()

@@ -33,7 +33,9 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const store = { instance: 'one', damagedPins: [], damagedBlocks: 0 }
   const watch = { store, onCheck: () => () => {}, check: () => new Promise<never>(() => {}) }
   const privateContent = { check: async () => [] }
-  const { stop } = followPublicRoots({ consensus, access, watch, privateContent, logger: silentLogger }, maxChanges)
+  const following = followPublicRoots({ consensus, access, watch, privateContent, logger: silentLogger }, maxChanges)
+  const stop = (): Promise<void> => following.stop()
+  void following.start()
   return { consensus, roots, calls, [Symbol.asyncDispose]: stop }
 }
 

@@ -188,9 +188,10 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
       owned,
     )
     owned.push(async () => endJournal())
-    const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], () =>
-      ended.resolve('is-writable'),
-    )
+    const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], {
+      report: () => ended.resolve('is-writable'),
+      logger,
+    })
     owned.push(() => waiting.stop())
     return {
       peerId,
@@ -338,12 +339,12 @@ async function startAboveConsensus(
     publicContent,
     cluster,
     followMembers(members, peerId),
+    followPublicRoots({ ...privacy, privateContent }),
   ]
   for (const part of parts) {
     owned.push(() => part.stop())
     await part.start()
   }
-  owned.push(followPublicRoots({ ...privacy, privateContent }).stop)
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))

@@ -9,6 +9,7 @@ import * as z from 'zod'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { LAST_SEEN } from '../rpc/methods.ts'
+import { Worker } from '../worker.ts'
 
 const FILE = 'last-seen.json'
 const SAMPLE_PAUSE_MS = 50
@@ -27,6 +28,7 @@ export interface LastSeenComponents {
 
 export class LastSeen implements Startable {
   readonly #components: LastSeenComponents
+  readonly #sampler: Worker
   #positions: ReadonlyMap<string, number> = new Map()
   #sampledMs = performance.now()
   #savedText = '{}'
@@ -35,6 +37,10 @@ export class LastSeen implements Startable {
 
   constructor(components: LastSeenComponents) {
     this.#components = components
+    this.#sampler = new Worker({ task: 'note the last contacts', logger: components.logger }, async () => {
+      this.#sample()
+      return SAMPLE_PAUSE_MS
+    })
   }
 
   async start(): Promise<void> {
@@ -46,20 +52,16 @@ export class LastSeen implements Startable {
     } catch (err) {
       this.#components.logger.debug('The file with the last contacts cannot be read', { err })
     }
-    this.#sample()
-    const timer = setInterval(() => this.#sample(), SAMPLE_PAUSE_MS).unref()
-    const endHandler = rpc.handle(LAST_SEEN, async ({ peerId }) => {
+    await this.#sampler.start()
+    this.#end = rpc.handle(LAST_SEEN, async ({ peerId }) => {
       this.#sample()
       return this.#positions.get(peerId) ?? this.#components.consensus.lastIndex()
     })
-    this.#end = () => {
-      clearInterval(timer)
-      endHandler()
-    }
   }
 
   async stop(): Promise<void> {
     this.#end()
+    await this.#sampler.stop()
     await this.#saving
     await this.#save([...this.#positions])
   }

@@ -10,8 +10,6 @@ import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { type Background, inBackground } from '../background.ts'
-
 export interface PublicBlocksComponents {
   readonly consensus: Pick<Consensus, 'state'>
   readonly content: Pick<IpfsContent, 'open'>
@@ -39,9 +37,9 @@ export class PublicBlocks {
   #isOutdated = true
   /** When the next walk may begin, as in `performance.now()`. */
   #nextWalkMs = 0
-  #walk: Background | undefined
+  readonly #stopped = new AbortController()
+  #walk: Promise<void> | null = null
   #waiting: Promise<unknown> | undefined
-  #isWalking = false
 
   constructor(components: PublicBlocksComponents, limits: Partial<WalkLimits> = {}) {
     this.#components = components
@@ -49,13 +47,13 @@ export class PublicBlocks {
   }
 
   async stop(): Promise<void> {
-    this.#nextWalkMs = Infinity
-    await this.#walk?.stop()
+    this.#stopped.abort(new Error('the peer is stopping'))
+    await this.#walk
   }
 
   /** While this is true, an unknown block may still turn out to be public. */
   get isWalking(): boolean {
-    return this.#isWalking
+    return this.#walk !== null
   }
 
   /** A recursive pin that contains this CID, and was public. The codec must match, because the same bytes may have other links under another codec. */
@@ -76,19 +74,18 @@ export class PublicBlocks {
 
   /** Starts a walk if one is due. Resolves when it has ended, or after two seconds. The walk does not depend on the CID that a visitor wants. */
   async refresh(): Promise<void> {
-    if (this.#isOutdated && performance.now() >= this.#nextWalkMs) {
+    const { signal } = this.#stopped
+    const mayWalk = !this.isWalking && !signal.aborted && performance.now() >= this.#nextWalkMs
+    if (this.#isOutdated && mayWalk) {
       this.#isOutdated = false
-      this.#isWalking = true
-      this.#nextWalkMs = Infinity
-      const ended = Promise.withResolvers<void>()
-      this.#waiting = Promise.race([ended.promise, delay(WAIT_MS, undefined, { ref: false })])
-      this.#walk = inBackground(async (signal) => {
-        const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
-        await this.#walkPins(work, signal).catch(() => this.outdate())
-        if (!signal.aborted) this.#nextWalkMs = performance.now() + pauseAfter(work)
-        this.#isWalking = false
-        ended.resolve()
-      })
+      const work = { pins: 0, blocks: 0, bytes: 0, links: 0 }
+      this.#walk = this.#walkPins(work, signal)
+        .catch(() => this.outdate())
+        .finally(() => {
+          this.#nextWalkMs = performance.now() + pauseAfter(work)
+          this.#walk = null
+        })
+      this.#waiting = Promise.race([this.#walk, delay(WAIT_MS, undefined, { ref: false })])
     }
     await this.#waiting
   }

@@ -22,7 +22,6 @@ import { bothVersionsOf, cidKey, visibilityOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { type Background, inBackground } from '../background.ts'
 import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 
 export interface PublicContentComponents {
@@ -56,7 +55,7 @@ export class PublicContent implements Startable {
   readonly #blocks: PublicBlocks
   readonly #ends: (() => void)[] = []
   readonly #limit = pLimit(MAX_NODE_LOOKUPS)
-  #catchingUp: Background | undefined
+  readonly #stopped = new AbortController()
   #hasCaughtUp = false
   #isAbsent = false
   /** The grant for each CID. Each change that may take a right away replaces the map, so a lookup that runs meanwhile fills the old one. */
@@ -86,15 +85,17 @@ export class PublicContent implements Startable {
       consensus.events.on('status:change', onStatus),
     )
     onStatus(consensus.status())
-    this.#catchingUp = inBackground(async (signal) => {
-      await consensus.ready({ signal })
-      this.#hasCaughtUp = true
-    })
+    // This fails only when the peer stops or has halted.
+    consensus.ready({ signal: this.#stopped.signal }).then(
+      () => (this.#hasCaughtUp = true),
+      () => {},
+    )
   }
 
   async stop(): Promise<void> {
     for (const end of this.#ends.splice(0)) end()
-    await Promise.all([this.#catchingUp?.stop(), this.#blocks.stop()])
+    this.#stopped.abort(new Error('the peer is stopping'))
+    await this.#blocks.stop()
   }
 
   /**

@@ -7,14 +7,13 @@
  * A public pin that the node learns late is only private for longer. So new public pins wait while many more arrive, and do not slow down an import.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
-import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin } from '@pinset/interface'
+import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, Startable } from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { type Background, inBackground } from '../background.ts'
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { Pause } from '../pause.ts'
+import { Worker } from '../worker.ts'
 import type { PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000
@@ -35,10 +34,10 @@ export interface PublicRootsComponents {
   readonly logger: Logger
 }
 
-/** Runs until `stop()`. */
-export function followPublicRoots(components: PublicRootsComponents, maxChanges = MAX_CHANGES): Background {
-  const { consensus, watch, logger } = components
+export function followPublicRoots(components: PublicRootsComponents, maxChanges = MAX_CHANGES): Startable {
+  const { consensus, watch } = components
   const sender = new RootSender(components, maxChanges)
+  const deciding = decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root))
   const ends = [
     consensus.events.on('pin:apply', ({ pinned, unpinned, changes }) => {
       // A change of an existing pin may take rights away, and somebody may wait for an upload.
@@ -56,36 +55,20 @@ export function followPublicRoots(components: PublicRootsComponents, maxChanges 
       for (const cid of unpinned) sender.change({ cid, state: 'unpinned', mode: 'recursive' })
     }),
     consensus.events.on('snapshot:install', () => sender.beginAgain()),
-    watch.onCheck(() => sender.pause.end()),
+    watch.onCheck(() => sender.worker.wake()),
   ]
-  const sending = inBackground(async (signal) => {
-    signal.addEventListener('abort', () => sender.pause.end())
-    await consensus.ready({ signal })
-    while (!signal.aborted) {
-      sender.pause.reset()
-      try {
-        await sender.pause.wait(await sender.send(signal))
-      } catch (err) {
-        logger.debug('Cannot tell the IPFS node which pins are public; trying again', { err })
-        sender.listAgain()
-        await delay(RETRY_MS, undefined, { signal })
-      }
-    }
-  })
-  const deciding = inBackground((signal) =>
-    decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root), signal),
-  )
   return {
+    start: async () => void (await Promise.all([sender.worker.start(), deciding.start()])),
     stop: async () => {
       for (const end of ends) end()
-      await Promise.all([sending.stop(), deciding.stop()])
+      await Promise.all([sender.worker.stop(), deciding.stop()])
     },
   }
 }
 
 /** What the node does not know yet. */
 class RootSender {
-  readonly pause = new Pause()
+  readonly worker: Worker
   readonly #components: PublicRootsComponents
   readonly #maxChanges: number
   /** Changes that are sent at once. */
@@ -104,6 +87,19 @@ class RootSender {
   constructor(components: PublicRootsComponents, maxChanges: number) {
     this.#maxChanges = maxChanges
     this.#components = components
+    let ready: Promise<void> | undefined
+    const task = 'tell the IPFS node which pins are public'
+    this.worker = new Worker({ task, logger: components.logger, retryMs: 0 }, async (signal) => {
+      try {
+        await (ready ??= components.consensus.ready({ signal }))
+        return await this.#send(signal)
+      } catch (err) {
+        this.listAgain()
+        // New pins must not end this pause.
+        await delay(RETRY_MS, undefined, { signal })
+        throw err
+      }
+    })
   }
 
   isWaiting(cid: CID): boolean {
@@ -111,7 +107,7 @@ class RootSender {
   }
 
   addPublic(pin: Pin): void {
-    this.pause.end()
+    this.worker.wake()
     this.#arrivals += 1
     if (this.#published.size >= this.#maxChanges) {
       this.#published.clear()
@@ -122,7 +118,7 @@ class RootSender {
   }
 
   change(root: IpfsRoot): void {
-    this.pause.end()
+    this.worker.wake()
     if (this.#urgent.size >= this.#maxChanges) this.beginAgain()
     const key = cidKey(root.cid)
     // The node remembers a removed pin as private, unless it knew the pin as public.
@@ -133,7 +129,7 @@ class RootSender {
   /** The node forgets all public pins, and gets the whole pinset. */
   listAgain(): void {
     this.#instance = undefined
-    this.pause.end()
+    this.worker.wake()
   }
 
   /** Like `listAgain`, and drops the changes that wait. */
@@ -144,7 +140,7 @@ class RootSender {
   }
 
   /** Sends the urgent changes, and one batch of public pins if it is due. @returns when to call this again, in milliseconds. */
-  async send(signal: AbortSignal): Promise<number> {
+  async #send(signal: AbortSignal): Promise<number> {
     const { access, watch } = this.#components
     const instance = watch.store?.instance
     if (instance === undefined) return IDLE_MS
@@ -196,27 +192,28 @@ function takeBatch(changes: Map<string, IpfsRoot>): readonly IpfsRoot[] {
 }
 
 /** Finds the foreign CIDs among those that somebody reads and no member sends. */
-async function decideReads(
-  { consensus, access, watch, privateContent }: PublicRootsComponents,
+function decideReads(
+  { consensus, access, watch, privateContent, logger }: PublicRootsComponents,
   onForeign: (root: IpfsRoot) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  await consensus.ready({ signal })
-  for (let isFailing = false; ;) {
+): Worker {
+  let ready: Promise<void> | undefined
+  let isFailing = false
+  return new Worker({ task: 'decide which reads may leave the cluster', logger }, async (signal) => {
+    await (ready ??= consensus.ready({ signal }))
     try {
       const cids = await access.undecided({ signal })
       isFailing = false
       const verdicts = await privateContent.check(cids, { signal })
       const foreign = cids.filter((_, at) => verdicts[at] === 'foreign')
       for (const cid of foreign) onForeign({ cid, state: 'foreign', mode: 'recursive' })
-      if (foreign.length > 0) continue
+      if (foreign.length > 0) return 0
     } catch {
       // The node may have restarted, and then needs the members and the public pins.
       if (!isFailing && !signal.aborted) void watch.check()
       isFailing = true
     }
-    await delay(RETRY_MS, undefined, { signal, ref: false })
-  }
+    return RETRY_MS
+  })
 }
 
 function rootOf(pin: Pin): IpfsRoot {

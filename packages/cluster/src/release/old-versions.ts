@@ -5,10 +5,11 @@
  */
 import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
 import { cidOfRequestId, findRequests, type FoundRequest, requestIdOf, requestWithId } from '@pinset/model'
+import { once } from 'node:events'
 
-import { Pause } from '../pause.ts'
 import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import { setSuccessor } from '../versions/request-store.ts'
+import { Worker } from '../worker.ts'
 import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
 /** The pause between two rounds doubles, and is short again when a request gets a successor. */
@@ -25,30 +26,24 @@ export interface OldVersionsComponents extends VerifyCopiesComponents {
 }
 
 export function releaseOldVersions(components: OldVersionsComponents): LeaderTask {
-  const { consensus } = components
-  return async ({ signal }) => {
-    const pause = new Pause()
+  const { consensus, logger } = components
+  return async ({ signal: leading }) => {
     let seen: Seen = new Map()
-    let pauseMs = MIN_PAUSE_MS
-    const wake = (): void => {
-      pauseMs = MIN_PAUSE_MS
-      pause.end()
-    }
-    const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
-      if (changes.some((each) => each.kind === 'pin' && each.requests?.some(({ successor }) => successor))) wake()
+    let rounds = 0
+    const worker = new Worker({ task: 'remove old versions', logger }, async () => {
+      // Only with the signal of the leadership, a write is not forwarded to the next leader.
+      seen = await releaseVerified(components, seen, leading)
+      return Math.min(MIN_PAUSE_MS * 2 ** rounds++, MAX_PAUSE_MS)
     })
-    signal.addEventListener('abort', wake)
-    try {
-      while (!signal.aborted) {
-        pause.reset()
-        seen = await releaseVerified(components, seen, signal)
-        await pause.wait(pauseMs)
-        pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
-      }
-    } finally {
-      unsubscribe()
-      signal.removeEventListener('abort', wake)
-    }
+    const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
+      if (!changes.some((each) => each.kind === 'pin' && each.requests?.some(({ successor }) => successor))) return
+      rounds = 0
+      worker.wake()
+    })
+    await worker.start()
+    if (!leading.aborted) await once(leading, 'abort')
+    unsubscribe()
+    await worker.stop()
   }
 }
 

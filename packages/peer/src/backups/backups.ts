@@ -3,7 +3,7 @@
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
-import { type Background, inBackground } from '@pinset/cluster'
+import { Worker } from '@pinset/cluster'
 import { EXPORTED_REQUEST, exportedRequests } from '@pinset/endpoints'
 import {
   type BackupStatus,
@@ -17,7 +17,7 @@ import { createWriteStream } from 'node:fs'
 import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createGzip } from 'node:zlib'
 
 import { syncDirectory } from '../repo/data-directory.ts'
@@ -41,7 +41,7 @@ export interface BackupsInit {
   readonly firstAfterMs?: number
 }
 
-export interface Backups extends Background {
+export interface Backups extends Pick<Worker, 'stop'> {
   /** Undefined if this peer writes no backups. */
   readonly status: BackupStatus | undefined
 }
@@ -71,27 +71,24 @@ export function startBackups(
     return everyMs
   }
 
-  const { stop } = inBackground(async (signal) => {
-    if (keep === 0) return
-    for (let waitMs = firstAfterMs; ;) {
-      await delay(Math.min(waitMs, MAX_PAUSE_MS), undefined, { signal, ref: false })
-      try {
-        waitMs = await writeIfDue(signal)
-      } catch (error) {
-        signal.throwIfAborted()
-        const failure = messageOf(error)
-        status = { ...status, failure }
-        const message = 'The backup of the pinset could not be written. The peer tries again in 10 minutes'
-        logger.error(message, { directory, reason: failure })
-        waitMs = RETRY_MS
-      }
+  const worker = new Worker({ task: 'write a backup', logger, firstAfterMs }, async (signal) => {
+    try {
+      return Math.min(await writeIfDue(signal), MAX_PAUSE_MS)
+    } catch (error) {
+      signal.throwIfAborted()
+      const failure = messageOf(error)
+      status = { ...status, failure }
+      const message = 'The backup of the pinset could not be written. The peer tries again in 10 minutes'
+      logger.error(message, { directory, reason: failure })
+      return RETRY_MS
     }
   })
+  if (keep > 0) void worker.start()
   return {
     get status() {
       return keep > 0 ? status : undefined
     },
-    stop,
+    stop: () => worker.stop(),
   }
 }
 

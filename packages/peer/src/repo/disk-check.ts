@@ -1,11 +1,10 @@
 /** Watches the disk of the database while the peer runs. */
-import { type Background, inBackground } from '@pinset/cluster'
+import { Worker } from '@pinset/cluster'
 import type { Logger } from '@pinset/interface'
 import type { Storage } from '@pinset/storage'
 import { randomBytes } from 'node:crypto'
 import { rm, statfs, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 
 const PAUSE_MS = 60_000
 export const REOPEN_PAUSE_MS = 5_000
@@ -15,33 +14,31 @@ const FREE_SPACE_BYTES = 32e6
 const ROUNDS_PER_DAY = 24 * 60
 
 /** Compares the files of the database with their checksums, because LevelDB does not check them. */
-export function startDiskCheck(storage: Pick<Storage, 'check'>, logger: Logger): Background {
-  return inBackground(async (signal) => {
-    for (let round = 1; ; round++) {
-      await delay(PAUSE_MS, undefined, { signal, ref: false })
-      try {
-        await storage.check({ all: round % ROUNDS_PER_DAY === 0, signal })
-      } catch (err) {
-        if (!signal.aborted) logger.debug('The files of the database could not be checked; trying again', { err })
-      }
-    }
+export function startDiskCheck(storage: Pick<Storage, 'check'>, logger: Logger): Worker {
+  let round = 0
+  const init = { task: 'check the files of the database', logger, firstAfterMs: PAUSE_MS, retryMs: PAUSE_MS }
+  const worker = new Worker(init, async (signal) => {
+    await storage.check({ all: ++round % ROUNDS_PER_DAY === 0, signal })
+    return PAUSE_MS
   })
+  void worker.start()
+  return worker
 }
 
 /** Calls `report` when a database has stopped because of a failed write, and all paths accept writes again. */
 export function waitForWritableDisk(
   databases: readonly { readonly hasFailedWrite: boolean }[],
   paths: readonly string[],
-  report: () => void,
-): Background {
-  return inBackground(async (signal) => {
-    for (;;) {
-      await delay(REOPEN_PAUSE_MS, undefined, { signal, ref: false })
-      if (!databases.some(({ hasFailedWrite }) => hasFailedWrite)) continue
-      const results = await Promise.all(paths.map((path) => hasCapacity(path)))
-      if (!results.includes(false)) return report()
-    }
+  { report, logger }: { readonly report: () => void; readonly logger: Logger },
+): Worker {
+  const worker = new Worker({ task: 'test the disk', logger, firstAfterMs: REOPEN_PAUSE_MS }, async () => {
+    if (!databases.some(({ hasFailedWrite }) => hasFailedWrite)) return REOPEN_PAUSE_MS
+    if ((await Promise.all(paths.map((path) => hasCapacity(path)))).includes(false)) return REOPEN_PAUSE_MS
+    report()
+    return Infinity
   })
+  void worker.start()
+  return worker
 }
 
 export async function freeBytesOf(path: string): Promise<number> {
