@@ -11,5 +11,5 @@ export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multi
 export { shrinkWhenIdle } from './idle-memory.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
-export { pause } from './pacer.ts'
+export { isSliceOver, pause, takeTurn } from './pacer.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'

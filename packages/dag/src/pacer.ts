@@ -1,13 +1,20 @@
-/** Lets the event loop run during long computations. A peer builds uploads and reads DAGs in the thread that also sends the heartbeats of Raft. */
+/**
+ * Lets the event loop run during long work. A peer builds uploads, reads DAGs and serves visitors in the thread that also sends the heartbeats of
+ * Raft. All of this work shares one time slice in each turn of the event loop, so the delay does not grow with its amount.
+ */
 import { nextTick } from 'node:process'
 import { setImmediate } from 'node:timers/promises'
 
 const SLICE_MS = 10
+/** The part of a slice that one long response may use. It is long enough to make the cost of switching small. */
+const TURN_MS = 4
 
-/** When the first step of this turn of the event loop began. All computations share one time slice, so the delay does not grow with their number. */
+/** When the first step of this turn of the event loop began. */
 let sinceMs: number | undefined
 /** The steps that wait. While it is not empty, `releaseNext` is scheduled. */
 const queue: (() => void)[] = []
+/** The turn of the last long response that waits. */
+let lastTurn: Promise<unknown> = Promise.resolve()
 
 /**
  * Call this before a step that may be slow. Waits for the steps before it, and for the next turn of the event loop if the time slice is over.
@@ -20,11 +27,28 @@ export function pause(): Promise<void> {
   })
 }
 
+/**
+ * For a long response, which has too many steps to queue each of them. One response runs in each turn of the event loop.
+ *
+ * @returns a function that tells whether the response has to call this again.
+ */
+export async function takeTurn(): Promise<() => boolean> {
+  await (lastTurn = lastTurn.then(() => setImmediate()))
+  isSliceOver() // The response uses a part of the slice.
+  const endMs = performance.now() + TURN_MS
+  return () => performance.now() >= endMs
+}
+
+/** Whether work has to `pause`. The first call in a turn of the event loop begins the slice. */
+export function isSliceOver(): boolean {
+  if (sinceMs !== undefined) return performance.now() - sinceMs >= SLICE_MS
+  sinceMs = performance.now()
+  void setImmediate().then(() => (sinceMs = undefined))
+  return false
+}
+
 function releaseNext(): void {
-  if (sinceMs === undefined) {
-    sinceMs = performance.now()
-    void setImmediate().then(() => (sinceMs = undefined))
-  } else if (performance.now() - sinceMs >= SLICE_MS) return void setImmediate().then(releaseNext)
+  if (isSliceOver()) return void setImmediate().then(releaseNext)
   queue.shift()?.()
   if (queue.length > 0) afterMicrotasks(releaseNext)
 }

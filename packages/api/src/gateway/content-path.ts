@@ -1,9 +1,10 @@
 import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 const MAX_RECENT_ROOTS = 256
-const recentRoots = new Map<string, CID>()
+const recentRoots = new LRUCache<string, CID>({ max: MAX_RECENT_ROOTS, memoMethod: (text) => cidFromText(text) })
 
 export interface ContentPath {
   /** The path as written in the URL. */
@@ -26,12 +27,7 @@ export function contentPathFrom(requestUrl: string): ContentPath {
 
 /** Like `cidFromText`. Most requests name one of a few roots, and base58 is slow to read. */
 export function rootFrom(text: string): CID {
-  let cid = recentRoots.get(text)
-  if (cid === undefined) {
-    if (recentRoots.size >= MAX_RECENT_ROOTS) recentRoots.clear()
-    recentRoots.set(text, (cid = cidFromText(text)))
-  }
-  return cid
+  return recentRoots.memo(text)
 }
 
 /** Decodes the segments of the path of a URL, and leaves out empty ones. @throws {InvalidRequestError} */

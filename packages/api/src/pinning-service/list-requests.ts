@@ -1,11 +1,12 @@
+import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
+import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
+import { findRequests, requestIdOf } from '@pinset/model'
 /**
  * Lists and counts requests. It reads an index, and only the pins of the response.
  *
  * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one millisecond.
  */
-import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
-import { findRequests, requestIdOf } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
 import { knownStatus, pinsOf, statusOf, type Unfinished, unfinishedPins } from './request-status.ts'
@@ -37,7 +38,7 @@ const MAX_COUNTS = 1000
  */
 export class RequestLister {
   /** By everything on which the number depends, except the status of pins. */
-  readonly #counts = new Map<string, number>()
+  readonly #counts = new LRUCache<string, number>({ max: MAX_COUNTS })
   readonly #whole: Cluster
 
   /** @param whole - with the pins of all owners. Its counters say at once whether any pin is unfinished, while those of an owner read each pin. */
@@ -72,14 +73,8 @@ export class RequestLister {
     }
     const split = page.findIndex(({ createdMs }) => createdMs === next?.createdMs)
     if (split > 0) page.length = split
-    if (next !== undefined && split !== 0) this.#remember(keyOf(page.at(-1)?.createdMs), count - page.length)
+    if (next !== undefined && split !== 0) this.#counts.set(keyOf(page.at(-1)?.createdMs), count - page.length)
     return { count, page }
-  }
-
-  #remember(key: string, count: number): void {
-    this.#counts.set(key, count)
-    const [oldest = ''] = this.#counts.keys()
-    if (this.#counts.size > MAX_COUNTS) this.#counts.delete(oldest)
   }
 }
 

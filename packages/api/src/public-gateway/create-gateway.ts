@@ -36,7 +36,6 @@ import type { Api, ApiComponents } from '../server/api.ts'
 import { appToApi, createNodeServer } from '../server/create-server.ts'
 import { SCHEMA_COMPILERS } from '../server/routes.ts'
 import { sendResponse } from '../server/send-response.ts'
-import { TimeSlices } from '../server/time-slices.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
 
@@ -70,7 +69,7 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   // Visitors must not fill the log.
   const debug: Logger['debug'] = (...line) => logger.debug(...line)
   const quiet: Logger = { debug, info: debug, warn: debug, error: debug }
-  const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs, slices: new TimeSlices() }
+  const sending = { logger: quiet, heartbeatMs: settings.heartbeatMs }
   const handleError = (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
     const [status, message] = visitorError(error)
     if (status >= 500)

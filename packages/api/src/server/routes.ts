@@ -10,7 +10,6 @@ import type { ApiSettings } from '../api-init.ts'
 import type { ApiDefinition, Call, Endpoint } from '../endpoint.ts'
 import { parseQuery } from './query.ts'
 import { sendResponse } from './send-response.ts'
-import { TimeSlices } from './time-slices.ts'
 
 type Options = ApiSettings & { readonly definition: ApiDefinition; readonly cluster: Cluster; readonly logger: Logger }
 type Compilers = NonNullable<NonNullable<FastifyServerOptions['schemaController']>['compilersFactory']>
@@ -31,7 +30,7 @@ export const SCHEMA_COMPILERS = {
 /** The Fastify plugin with the routes of `options.definition`. */
 export const routes = fastifyPlugin<Options>(async (app, options) => {
   const { definition, cluster, logger, page, heartbeatMs } = options
-  const sending = { logger, heartbeatMs, slices: new TimeSlices() }
+  const sending = { logger, heartbeatMs }
   const toRoute = (endpoint: Endpoint): RouteOptions => ({
     method: methodsOf(endpoint.route),
     url: endpoint.route.path,

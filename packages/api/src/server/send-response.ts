@@ -11,7 +11,7 @@
  * - A chunk of bytes is written or copied before the next one is requested, so its source may reuse a buffer.
  * - Behind a proxy, the response to an upload begins after the upload, because nginx stops sending an upload when its response begins.
  */
-import { LARGE_BYTES, release } from '@pinset/dag'
+import { LARGE_BYTES, release, takeTurn } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
 import { ResponseStream } from '@pinset/ipfs-connector'
 import type { FastifyReply } from 'fastify'
@@ -21,11 +21,9 @@ import { PassThrough } from 'node:stream'
 import type { ApiResponse } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
 import { isProxied } from '../plugins/fetch-metadata.ts'
-import type { TimeSlices } from './time-slices.ts'
 
 interface SendInit {
   readonly logger: Logger
-  readonly slices: TimeSlices
   /** A response with a heartbeat waits this long for its first item. */
   readonly heartbeatMs: number
 }
@@ -55,7 +53,7 @@ export async function sendResponse(reply: FastifyReply, response: ApiResponse, i
     case 'text':
       return json(response.status ?? 200, response.text)
     case 'array':
-      return json(200, await collect(reply, response.items, init))
+      return json(200, await collect(reply, response.items))
     case 'empty':
       return head(response.status ?? 204).send()
     case 'buffer':
@@ -77,15 +75,15 @@ function serialize(reply: FastifyReply, item: unknown): string {
 }
 
 /** @throws {CommitOutcomeUnknownError} when a write fails after some items. These items have taken effect. */
-async function collect(reply: FastifyReply, items: AsyncIterable<unknown>, { slices }: SendInit): Promise<string> {
+async function collect(reply: FastifyReply, items: AsyncIterable<unknown>): Promise<string> {
   const texts: string[] = []
-  let isOver = await slices.begin()
+  let isOver = await takeTurn()
   try {
     for await (const item of items) {
       if (texts.length >= MAX_ARRAY_ITEMS)
         throw new RangeError(`more than ${MAX_ARRAY_ITEMS} items; repeat the request without stream-channels=false`)
       texts.push(serialize(reply, item))
-      if (isOver()) isOver = await slices.begin()
+      if (isOver()) isOver = await takeTurn()
     }
   } catch (error) {
     if (texts.length === 0 || effectOf(reply.request.route) === 'read') throw error
@@ -174,7 +172,7 @@ async function sendLines(
     const mayReadLater = route?.stream === 'upload' && !raw.complete && body.writableLength <= UNREAD_UPLOAD_BYTES
     return body.writableNeedDrain && !mayReadLater ? body.drained(reply.request.abortController.signal) : undefined
   }
-  void pump(reply, body, { iterator, first, write }, init)
+  void pump(reply, body, { iterator, first, write })
     .catch((error: unknown) => {
       const { status, message, code } = toFailure(error, effectOf(route))
       if (!reply.raw.destroyed && !(error instanceof StoppedError))
@@ -219,7 +217,7 @@ async function sendBytes(
     else await writeAndRelease(reply, chunk)
   }
   const send = async (): Promise<void> => {
-    await pump(reply, body, { iterator, first, write }, init)
+    await pump(reply, body, { iterator, first, write })
     if (bytes < Number(size ?? 0)) throw new RangeError(`the content is shorter than ${size} bytes`)
     if (trailers !== undefined) reply.raw.addTrailers(trailers())
     body.end()
@@ -264,16 +262,15 @@ async function pump<Item>(
   reply: FastifyReply,
   body: PassThrough,
   { iterator, first, write }: Source<Item>,
-  { slices }: SendInit,
 ): Promise<void> {
   const { signal } = reply.request.abortController
   reply.onClose(() => body.destroy())
   try {
-    let isOver = await slices.begin()
+    let isOver = await takeTurn()
     for (let next = await first; next.done !== true; next = await iterator.next()) {
       const writing = write(next.value)
       if (writing !== undefined) await writing
-      if (isOver()) isOver = await slices.begin()
+      if (isOver()) isOver = await takeTurn()
       signal.throwIfAborted()
       if (body.destroyed) throw new Error('the response has ended')
     }

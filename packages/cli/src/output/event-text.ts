@@ -1,6 +1,7 @@
-/** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
 import type { ClusterEvent, MemberStatus, PeerId } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
+/** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { cut } from './table.ts'
@@ -17,9 +18,9 @@ export class EventTexts {
   /** Peers that have reported the beginning of their events. */
   readonly #begun = new Set<PeerId>()
   /** The last sentence about a pin on a peer. While content arrives, the same status comes again and again. */
-  readonly #last = new Map<string, string>()
+  readonly #last = new LRUCache<string, string>({ max: MAX_REMEMBERED })
   /** Names of pins that were removed. */
-  readonly #names = new Map<string, string>()
+  readonly #names = new LRUCache<string, string>({ max: MAX_REMEMBERED })
 
   /** One sentence for each thing that is new. */
   of(event: ClusterEvent): readonly string[] {
@@ -32,7 +33,7 @@ export class EventTexts {
         return [what + byText(event.actor)]
       }
       case 'unpin':
-        remember(this.#names, event.cid.toString(), event.name)
+        this.#names.set(event.cid.toString(), event.name)
         return [`unpinned ${titleOf(event.cid, event.name)}${byText(event.actor)}`]
       case 'status':
         return this.#statusText(event)
@@ -63,7 +64,7 @@ export class EventTexts {
     }[status as string]
     const key = `${peerId} ${cid.toString()}`
     if (text === undefined || this.#last.get(key) === text) return []
-    remember(this.#last, key, text)
+    this.#last.set(key, text)
     return [text]
   }
 
@@ -97,11 +98,4 @@ function titleOf(cid: CID, name: string): string {
 /** The name of the user who has made the change. */
 function byText(actor = ''): string {
   return actor === '' ? '' : ` by ${actor}`
-}
-
-function remember(map: Map<string, string>, key: string, value: string): void {
-  map.delete(key)
-  map.set(key, value)
-  const [oldest = ''] = map.keys()
-  if (map.size > MAX_REMEMBERED) map.delete(oldest)
 }

@@ -8,6 +8,7 @@ import {
   type Rpc,
 } from '@pinset/interface'
 import { cidKey, countNodes, listRequests, SAFE_COPIES, visibilityOf } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 
 /**
  * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
@@ -51,7 +52,11 @@ export function isWhole({ isPartial, mode }: ListedRequest): boolean {
 
 export class ServedVersions {
   readonly #components: ServedVersionsComponents
-  readonly #names = new Map<string, CachedName>()
+  /** Only names that are not published any more can fill the cache. */
+  readonly #names = new LRUCache<string, CachedName>({
+    max: 2 * DOMAIN_LIMITS.maxDomains,
+    memoMethod: () => ({ untilMs: 0, chosenCreatedMs: 0 }),
+  })
   #started = Promise.resolve()
 
   constructor(components: ServedVersionsComponents) {
@@ -73,7 +78,7 @@ export class ServedVersions {
         if (this.#names.size === 0) return
         for (const change of changes)
           for (const requests of [change.before?.requests, change.kind === 'pin' ? change.requests : undefined])
-            for (const request of requests ?? []) if (request.name !== '') forget(this.#names.get(keyOf(request)))
+            for (const request of requests ?? []) if (request.name !== '') forget(this.#names.peek(keyOf(request)))
       }),
       events.on('snapshot:install', () => this.#names.forEach(forget)),
     ]
@@ -84,7 +89,7 @@ export class ServedVersions {
 
   /** Concurrent calls share their work, so it has a time limit instead of a signal. */
   choose(name: OwnedName): Promise<Choice> {
-    const cached = this.#cached(name)
+    const cached = this.#names.memo(keyOf(name))
     if (cached.choice !== undefined && performance.now() < cached.untilMs) return cached.choice
     cached.untilMs = Infinity
     const choice: Promise<Choice> = this.#choose(name, cached).then(
@@ -98,16 +103,6 @@ export class ServedVersions {
       },
     )
     return (cached.choice = choice)
-  }
-
-  #cached(name: OwnedName): CachedName {
-    const found = this.#names.get(keyOf(name))
-    if (found !== undefined) return found
-    // Only names that are not published any more can fill the cache.
-    if (this.#names.size >= 2 * DOMAIN_LIMITS.maxDomains) this.#names.clear()
-    const cached = { untilMs: 0, chosenCreatedMs: 0 }
-    this.#names.set(keyOf(name), cached)
-    return cached
   }
 
   async #choose(name: OwnedName, cached: CachedName): Promise<Choice & { readonly cachedMs: number }> {
