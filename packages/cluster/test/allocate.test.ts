@@ -195,4 +195,44 @@ describe('allocate()', () => {
       }
     }
   })
+
+  it('keeps as many nodes and sites apart as any other choice: for new pins, repairs, removals and lower factors', () => {
+    const peer = fc.record({
+      site: fc.constantFrom('berlin', 'berlin', 'paris', 'rome', undefined),
+      otherTags: fc.dictionary(fc.constantFrom('disk', 'system', 'owner'), fc.constantFrom('a', 'b')),
+      freeBytes: fc.integer({ min: 1, max: 1000 }),
+      sharesNode: fc.constantFrom(false, false, true),
+      role: fc.constantFrom('free', 'free', 'holder', 'lost holder', 'holder of the old version'),
+    })
+    const worlds = fc.tuple(fc.array(peer, { minLength: 1, maxLength: 7 }), fc.integer({ min: 1, max: 4 }), fc.string())
+    fc.assert(
+      fc.property(worlds, ([world, factor, text]) => {
+        const peers = world.map(({ site, otherTags, freeBytes, sharesNode, role }, at) => ({
+          ...candidate(`${at}`, { freeBytes, problem: role === 'lost holder' ? 'it is lost' : null }),
+          tags: { ...otherTags, ...(site && { site }) },
+          ipfsPeerId: sharesNode && site ? `kubo in ${site}` : `node ${at}`,
+          site: site ?? `no site ${at}`,
+          role,
+        }))
+        const idsOf = (...roles: string[]) => peers.flatMap(({ role, peerId }) => (roles.includes(role) ? peerId : []))
+        const fit = peers.filter(({ problem }) => problem === null)
+        fc.pre(fit.length >= factor)
+        const known = { present: idsOf('holder', 'lost holder'), related: idsOf('holder of the old version') }
+        const chosen = allocate(requestOf(text, { min: factor, max: factor, ...known }), peers)
+
+        // The model tries every choice. Copies on different nodes count most, then copies that stay, then sites.
+        const worth = (choice: typeof peers): number =>
+          100 * new Set(choice.map(({ ipfsPeerId }) => ipfsPeerId)).size +
+          10 * choice.filter(({ role }) => role === 'holder').length +
+          new Set(choice.map(({ site }) => site)).size
+        const choices = Array.from({ length: 2 ** fit.length }, (_, bits) =>
+          fit.filter((_peer, at) => (bits >> at) & 1),
+        )
+        const best = Math.max(...choices.filter(({ length }) => length === factor).map(worth))
+        expect(chosen).toHaveLength(factor)
+        expect(worth(fit.filter(({ peerId }) => chosen.includes(peerId)))).toBe(best)
+      }),
+      { numRuns: 1000 },
+    )
+  })
 })

@@ -73,7 +73,7 @@ describe('Candidates', () => {
     expect(candidates.list(clock.nowMs())[1]).toMatchObject({ name: 'b', tags: {}, freeBytes: null, problem: null })
     await pass(0)
     expect(candidates.isReady).toBe(true)
-    expect(candidates.list(clock.nowMs())).toEqual([
+    expect(candidates.list(clock.nowMs())).toMatchObject([
       { peerId: a.peerId, name: 'a', tags: {}, freeBytes: 10 ** 11, capacityBytes: 101e9, problem: null },
       {
         peerId: b.peerId,
@@ -84,6 +84,14 @@ describe('Candidates', () => {
         problem: null,
       },
     ])
+  })
+
+  it('list() knows the site of a member that has never answered', async () => {
+    consensus.members[1] = { ...b, site: 'paris' }
+    silenceB()
+    lead()
+    await pass(0)
+    expect(candidates.list(clock.nowMs())[1]?.tags).toEqual({ site: 'paris' })
   })
 
   it('asks every member again after 10 s, and a new member within a second', async () => {

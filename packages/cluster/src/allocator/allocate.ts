@@ -1,13 +1,15 @@
-/** Chooses the peers that hold a pin. The result depends only on the arguments, and not on their order. */
+/** The one placement function, for new pins, repairs, removals and other factors. The result depends only on the arguments, and not on their order. */
 import type { AllocationRequest } from '@pinset/consensus'
 import { type PeerId, RefusedError } from '@pinset/interface'
-import { bytesText, nameOf } from '@pinset/model'
+import { bytesText, countNodes, nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 /** A member of the cluster. */
 export interface Candidate {
   readonly peerId: PeerId
   readonly name: string
+  /** Peers with the same IPFS node have one copy together. Missing: not known. */
+  readonly ipfsPeerId?: string | undefined
   /** Properties that the operator has given to this peer, such as `site: berlin`. */
   readonly tags: Readonly<Record<string, string>>
   /** Without the bytes that the peer still has to fetch. Null: not known yet. The average of the others is used then. */
@@ -22,24 +24,11 @@ export interface Candidate {
 
 /** A pin that needs more than this share of the free space is too large to be placed by chance. */
 const LARGE_SHARE = 0.01
-/** The last class. See `Ranked`. */
-const NO_ROOM = 3
-
-interface Ranked {
-  readonly candidate: Candidate
-  /** Peers of a lower class are chosen first. */
-  readonly class: number
-  /** The tags that this peer has in common with the chosen peers, counted once for each of them. */
-  sharedTags: number
-  readonly score: number
-}
-
 /**
  * Returns `min` to `max` peers, sorted by peer id. 1 ≤ `min` ≤ `max`.
  *
- * Peers that the user has chosen come first, then the current allocations, then related peers. Other peers are added only if fewer
- * than `min` of these are left. A current allocation is dropped only if there are more than `max`.
- * Otherwise peers with different tags are preferred, and then peers with more free space.
+ * Peers are added only if the current allocations have fewer than `min` copies, or if the user has named them. A current allocation is dropped
+ * only if there are more than `max`. `preferences` says which peers are chosen.
  *
  * A peer without room for the pin is chosen only to reach `min`, because it may have most of the blocks from other pins.
  * A peer whose whole space is too small is never chosen.
@@ -53,9 +42,9 @@ export function allocate(request: AllocationRequest, candidates: readonly Candid
   if (fit.length < min) throw tooFewPeers(request, candidates)
   const held = fit.filter(({ peerId }) => present.includes(peerId))
   const kept = fit.filter(isNamed)
-  const suitable = held.length < min ? fit.filter((each) => isNamed(each) || classOf(each, request) < NO_ROOM) : kept
+  const suitable = countNodes(held) < min ? fit.filter((each) => isNamed(each) || mayFit(each, request)) : kept
   const count = Math.max(min, Math.min(suitable.length, max))
-  const chosen = count === kept.length ? kept : choose(request, fit, count)
+  const chosen = count === suitable.length ? suitable : choose(request, count < suitable.length ? suitable : fit, count)
   return chosen.map(({ peerId }) => peerId).sort()
 }
 
@@ -79,56 +68,74 @@ function mayStay({ problem, isLost }: Candidate): boolean {
   return problem === null || !isLost
 }
 
-/** Chooses one peer after the other, because the tags of each chosen peer count for the next choice. */
-function choose(request: AllocationRequest, fit: readonly Candidate[], count: number): Candidate[] {
-  const rest = rank(request, fit)
+/** A related peer needs little space, because it has most blocks. */
+function mayFit(candidate: Candidate, request: AllocationRequest): boolean {
+  return hasRoom(candidate, request) || request.related?.includes(candidate.peerId) === true
+}
+
+/** Chooses one peer after the other, because each chosen peer counts for the next choice. */
+function choose(request: AllocationRequest, fit: readonly Candidate[], count: number): readonly Candidate[] {
+  const rest = new Map(
+    score(
+      request,
+      fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)),
+    ),
+  )
   const chosen: Candidate[] = []
-  while (chosen.length < count && rest.length > 0) {
-    let best = 0
-    for (let at = 1; at < rest.length; at++) {
-      if (isBefore(rest[at] as Ranked, rest[best] as Ranked)) best = at
-    }
-    const [{ candidate }] = rest.splice(best, 1) as [Ranked]
+  while (chosen.length < count) {
+    const ranked = [...rest].map(([candidate, points]) => ({
+      candidate,
+      keys: [...preferences(candidate, chosen, request), -points],
+    }))
+    const { candidate } = ranked.reduce((best, next) => (isBefore(next.keys, best.keys) ? next : best))
     chosen.push(candidate)
-    for (const other of rest) other.sharedTags += countSharedTags(candidate, other.candidate)
+    rest.delete(candidate)
   }
   return chosen
 }
 
-function isBefore(a: Ranked, b: Ranked): boolean {
-  if (a.class !== b.class) return a.class < b.class
-  if (a.sharedTags !== b.sharedTags) return a.sharedTags < b.sharedTags
-  if (a.score !== b.score) return a.score > b.score
-  return a.candidate.peerId < b.candidate.peerId
+/** The most important one first. Lower numbers are better. */
+function preferences(
+  candidate: Candidate,
+  chosen: readonly Candidate[],
+  request: AllocationRequest,
+): readonly number[] {
+  const { peerId, ipfsPeerId, tags } = candidate
+  const isIn = (peers: readonly PeerId[] = []): number => (peers.includes(peerId) ? 0 : 1)
+  // A peer without a tag has nothing in common with any other.
+  const countSame = (tag: string): number =>
+    chosen.filter((other) => tag in tags && other.tags[tag] === tags[tag]).length
+  return [
+    isIn(request.userAllocations),
+    Number(ipfsPeerId !== undefined && chosen.some((other) => other.ipfsPeerId === ipfsPeerId)),
+    isIn(request.present),
+    Number(!request.present.includes(peerId) && !mayFit(candidate, request)),
+    countSame('site'),
+    isIn(request.related),
+    Object.keys(tags).reduce((sum, tag) => sum + countSame(tag), 0),
+  ]
+}
+
+function isBefore(a: readonly number[], b: readonly number[]): boolean {
+  const at = a.findIndex((key, position) => key !== b[position])
+  return at !== -1 && (a[at] as number) < (b[at] as number)
 }
 
 /**
  * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free space. If a peer joins or leaves,
  * the scores of the others stay the same. For a large pin, only the free space counts.
  */
-function rank(request: AllocationRequest, fit: readonly Candidate[]): Ranked[] {
-  const { cid, userAllocations, bytes = 0 } = request
+function score(
+  { cid, bytes = 0 }: AllocationRequest,
+  fit: readonly Candidate[],
+): readonly (readonly [Candidate, number])[] {
   const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
   const average = known.length === 0 ? 1 : known.reduce((sum, freeBytes) => sum + freeBytes, 0) / known.length
   const isLarge = known.length > 0 && bytes > average * LARGE_SHARE
-  return fit.map((candidate) => ({
-    candidate,
-    class: (userAllocations.includes(candidate.peerId) ? 0 : 4) + classOf(candidate, request),
-    sharedTags: 0,
-    score: (candidate.freeBytes ?? average) / (isLarge ? 1 : -Math.log(fractionOf(cid, candidate.peerId))),
-  }))
-}
-
-function classOf(candidate: Candidate, request: AllocationRequest): number {
-  if (request.present.includes(candidate.peerId)) return 0
-  if (request.related?.includes(candidate.peerId) === true) return 1
-  return hasRoom(candidate, request) ? 2 : NO_ROOM
-}
-
-function countSharedTags({ tags }: Candidate, other: Candidate): number {
-  let count = 0
-  for (const key of Object.keys(tags)) if (tags[key] === other.tags[key]) count += 1
-  return count
+  return fit.map((each) => [
+    each,
+    (each.freeBytes ?? average) / (isLarge ? 1 : -Math.log(fractionOf(cid, each.peerId))),
+  ])
 }
 
 /** A hash of both ids, between 0 and 1. FNV-1a and the last step of MurmurHash3, because SHA-256 takes ten times as long. */

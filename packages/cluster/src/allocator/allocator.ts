@@ -337,9 +337,8 @@ export class Allocator {
   }
 
   #lacksCopies({ allocations, replicationFactorMin }: Pin, stuck: readonly PeerId[] = []): boolean {
-    return (
-      allocations.filter((peerId) => !this.#isGone(peerId) && !stuck.includes(peerId)).length < replicationFactorMin
-    )
+    const left = allocations.filter((peerId) => !this.#isGone(peerId) && !stuck.includes(peerId))
+    return this.#members.countCopies(left) < replicationFactorMin
   }
 
   /** Allocates the pin again. Returns why this failed, or an empty text. */

@@ -1,5 +1,6 @@
 import { type Clock, delay } from '@pinset/consensus'
 import type { Consensus, IpfsStorage, PeerId, PinStatus } from '@pinset/interface'
+import { countNodes } from '@pinset/model'
 
 /** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import type { MemberReports, Report } from '../members/member-reports.ts'
@@ -72,6 +73,11 @@ export class Candidates {
     reserved?.set(second, (reserved.get(second) ?? 0) + bytes)
   }
 
+  /** The number of copies that these members can have together. */
+  countCopies(peerIds: readonly PeerId[]): number {
+    return countNodes(peerIds.map((peerId) => ({ peerId, ipfsPeerId: this.#components.reports.get(peerId).node?.id })))
+  }
+
   /** The members with a working IPFS node that have pins with one of these statuses. */
   peersWith(statuses: readonly PinStatus[]): readonly PeerId[] {
     return [...this.#followed.keys()].filter((peerId) => {
@@ -83,13 +89,15 @@ export class Candidates {
   /** One candidate for each member, without `isLost`. Answers from memory. */
   list(nowMs: number): readonly Omit<Candidate, 'isLost'>[] {
     return this.#components.consensus.peers().membership.members.map((member) => {
-      const { peerId, name } = member
+      const { peerId, name, site } = member
       const report = this.#report(peerId)
       const problem = report === undefined ? null : this.#problemOf(report, nowMs)
       return {
         peerId,
         name,
-        tags: report?.response?.tags ?? {},
+        ipfsPeerId: report?.node?.id,
+        // The membership knows the site also while the member does not respond.
+        tags: { ...report?.response?.tags, ...(site !== '' && { site }) },
         ...this.#space(peerId, report),
         // Otherwise its pins would move each time it is switched off.
         problem: problem ?? (member.mayBeAway ? 'it may be away for long' : null),
