@@ -5,22 +5,23 @@ const node = 'packages/ipfs-node/src'
 const connector = 'packages/ipfs-connector/src'
 const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
 const kubo = 'packages/ipfs-connector/test/conformance/kubo.test.ts'
+const leases = { file: 'packages/ipfs-node/test/leases.test.ts' }
 const faults = { file: 'packages/ipfs-node/test/store-faults.test.ts' }
 
 export const garbageMutants: readonly Mutant[] = [
   {
     id: 'content-gc-deletes-shared-blocks',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: 'WHERE id = ? AND ${IS_UNREFERENCED}`, id)',
-    replace: 'WHERE id = ?`, id)',
+    find: 'NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)\n  AND ',
+    replace: '',
     harm: 'The removal of one version deletes the files that other versions have too.',
     test: { file: builtIn, name: 'keeps shared blocks' },
   },
   {
     id: 'content-gc-deletes-a-direct-pin',
     file: `${node}/blockstore/collect-garbage.ts`,
-    find: '!isPinned && index.delete(row)',
-    replace: 'index.delete(row)',
+    find: 'isPinned || !index.delete(row)',
+    replace: '!index.delete(row)',
     harm: 'The block of a direct pin is deleted.',
     test: { file: builtIn, name: 'first block of a direct pin' },
   },
@@ -55,6 +56,30 @@ export const garbageMutants: readonly Mutant[] = [
     replace: '',
     harm: 'A compaction replaces a sound block with the result of one wrong read.',
     test: faults,
+  },
+  {
+    id: 'content-gc-cuts-a-pack-before-the-index-is-written',
+    file: `${node}/blockstore/block-disk.ts`,
+    find: 'await this.#db.sync()',
+    replace: '',
+    harm: 'After a crash, the index has blocks in a pack that is gone, and blames the disk.',
+    test: faults,
+  },
+  {
+    id: 'content-gc-counts-from-the-upload',
+    file: `${node}/pins/pin-table.ts`,
+    find: 'if (row !== undefined) index.renewLease(row.block)',
+    replace: '',
+    harm: 'An old file that was removed by mistake is deleted at once.',
+    test: leases,
+  },
+  {
+    id: 'content-gc-takes-more-than-it-needs',
+    file: `${node}/blockstore/collect-garbage.ts`,
+    find: ' && stepBytes < bytes',
+    replace: '',
+    harm: 'A file that was just removed is deleted together with old garbage.',
+    test: leases,
   },
   {
     id: 'content-store-pins-before-the-sync',

@@ -43,10 +43,11 @@ const SIZE = text('a size from 1MB to 1PB', (value) => parseBytes(value) >= 1e6 
 const FILE = text('the path of a file', () => true)
 const HTTP_API = text('an address HOST:PORT', isApiAddress)
 const HTTP_API_OR_OFF = text(`an address HOST:PORT, or ${OFF}`, (value) => value === OFF || isApiAddress(value))
-const DURATION_OR_OFF = text(
-  `a duration from 1s to 3650d, or ${OFF}`,
-  (value) => value === OFF || duration('1s', '3650d').schema.safeParse(value).success,
-)
+const durationOrOff = (least: string): Kind<string> =>
+  text(
+    `a duration from ${least} to 3650d, or ${OFF}`,
+    (value) => value === OFF || duration(least, '3650d').schema.safeParse(value).success,
+  )
 const IPFS_API = text('a URL, or the path of a Unix socket', (value) =>
   value.startsWith('/') ? !/^\/(?:ip[46]|dns[46]?)\//u.test(value) : isUrl(value),
 )
@@ -229,6 +230,12 @@ export const CONFIG = z.strictObject({
       default: undefined,
       example: '500GB',
     }),
+    deleteRemovedAfter: setting(durationOrOff('10m'), {
+      about:
+        'Removed files and unfinished uploads stay on the disk until the peer has run for this time. If their space is needed earlier, the oldest go first. With `off`, they stay until then.',
+      default: '7d',
+      example: '30d',
+    }),
     concurrentPins: setting(integer(1, 256), {
       about: 'How many pins the IPFS node fetches at the same time.',
       default: 8,
@@ -236,7 +243,7 @@ export const CONFIG = z.strictObject({
     }),
   }),
   scrub: group({
-    every: setting(DURATION_OR_OFF, {
+    every: setting(durationOrOff('1s'), {
       about: 'Read all content this often, compare it with its hashes, and get damaged blocks from other peers.',
       default: '30d',
       example: '7d',

@@ -87,10 +87,7 @@ export async function openNode(
         garbage.blockAdded()
         bitswap.offer(cid, bytes)
       },
-      freeUpSpace: (isNew) => {
-        if (isNew) garbage.pinRemoved()
-        return garbage.freeUpSpace()
-      },
+      freeUpSpace: (bytes) => garbage.freeUpSpace(bytes),
     })
     closers.push(() => store.close())
     const privateKey = await loadKey(join(directory, 'key'))
@@ -147,11 +144,10 @@ export async function openNode(
     )
     const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
     closers.push(() => reprovider?.stop())
-    const garbage = new GarbageCollector({
-      collect: (options) => collectGarbage(store, options),
-      isAlmostFull: () => store.isAlmostFull(),
-      logger,
-    })
+    const garbage: GarbageCollector = new GarbageCollector(
+      { collect: (options) => collectGarbage(store, options), store, logger },
+      settings.leaseMs,
+    )
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
     const publicKey = publicKeyToProtobuf(privateKey.publicKey)

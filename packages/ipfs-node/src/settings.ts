@@ -18,6 +18,8 @@ export interface NodeSettings {
   readonly announcePins?: boolean
   /** The most bytes that the blocks may use. @default no limit */
   readonly maxBytes?: number | undefined
+  /** Blocks without a pin are deleted after the node has run for this time. @default only when their space is needed */
+  readonly leaseMs?: number | undefined
   /** Delete no block before the call `pinset/reconciled`. @default false */
   readonly awaitReconciliation?: boolean
   /** Keep content from outsiders. `pinset/members` and `pinset/roots` name the members and the public pins. @default false */
@@ -33,6 +35,7 @@ export function settingsToArguments({
   dht = [],
   announcePins = false,
   maxBytes,
+  leaseMs,
   awaitReconciliation = false,
   isPrivate = false,
 }: NodeSettings): string[] {
@@ -45,6 +48,7 @@ export function settingsToArguments({
     ...dht.map((address) => `--dht=${address}`),
     ...(announcePins ? ['--announce'] : []),
     ...(maxBytes === undefined ? [] : [`--max-bytes=${maxBytes}`]),
+    ...(leaseMs === undefined ? [] : [`--lease-ms=${leaseMs}`]),
     ...(awaitReconciliation ? ['--await-reconciliation'] : []),
     ...(isPrivate ? ['--private'] : []),
   ]
@@ -63,6 +67,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
       dht: { type: 'string', multiple: true },
       announce: { type: 'boolean' },
       'max-bytes': { type: 'string' },
+      'lease-ms': { type: 'string' },
       'await-reconciliation': { type: 'boolean', default: false },
       private: { type: 'boolean', default: false },
     },
@@ -73,6 +78,8 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
   if (announce && dht.length === 0) throw new Error('--announce needs --dht')
   const maxBytes = values['max-bytes'] === undefined ? undefined : Number(values['max-bytes'])
   if (Number.isNaN(maxBytes)) throw new Error('--max-bytes needs a number')
+  const leaseMs = values['lease-ms'] === undefined ? undefined : Number(values['lease-ms'])
+  if (Number.isNaN(leaseMs)) throw new Error('--lease-ms needs a number')
   const awaitReconciliation = values['await-reconciliation']
   return {
     directory,
@@ -83,6 +90,7 @@ export function argumentsToSettings(args: readonly string[]): NodeSettings {
     dht,
     announcePins: announce,
     maxBytes,
+    leaseMs,
     isPrivate: values.private,
     awaitReconciliation,
   }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { GarbageCollector } from '../src/pins/garbage-collector.ts'
 
 const LOOK_MS = 60_000
+const LEASE_MS = 2000 * LOOK_MS
 const GARBAGE = {} as MultihashDigest
 
 describe('the garbage collector', () => {
@@ -24,19 +25,23 @@ describe('the garbage collector', () => {
     durationMs = 0
     isAlmostFull = false
     beforeEnd = Promise.resolve()
-    collector = new GarbageCollector({
-      async *collect({ onFreed }) {
-        collections += 1
-        if (durationMs > 0) await new Promise((resolve) => setTimeout(resolve, durationMs))
-        for (const block of garbage.splice(0)) {
-          yield block
-          onFreed?.()
-        }
-        await beforeEnd
+    collector = new GarbageCollector(
+      {
+        async *collect({ neededBytes = 0, onFreed }) {
+          collections += 1
+          if (durationMs > 0) await new Promise((resolve) => setTimeout(resolve, durationMs))
+          for (const block of garbage.splice(0)) {
+            yield block
+            onFreed?.()
+          }
+          await beforeEnd
+          return { oldestMs: Infinity, lackingBytes: neededBytes }
+        },
+        store: { lackingBytes: async () => (isAlmostFull ? 1 : 0), db: { nowMs: () => performance.now() } },
+        logger: silentLogger,
       },
-      isAlmostFull: async () => isAlmostFull,
-      logger: silentLogger,
-    })
+      LEASE_MS,
+    )
     collector.allow()
   })
   afterEach(async () => {
@@ -45,35 +50,37 @@ describe('the garbage collector', () => {
   })
 
   const freeUpSpace = async (): Promise<boolean> => {
-    const making = collector.freeUpSpace()
+    const making = collector.freeUpSpace(1)
     await vi.advanceTimersByTimeAsync(durationMs)
     return await making
   }
 
-  it('deletes nothing while the disk has room', async () => {
+  it('runs only once while the disk has room, when a lease has expired', async () => {
     collector.pinRemoved()
     collector.blockAdded()
     await vi.advanceTimersByTimeAsync(1000 * LOOK_MS)
     expect(collections).toBe(0)
+    await vi.advanceTimersByTimeAsync(2 * LEASE_MS)
+    expect(collections).toBe(1)
   })
 
   it('runs when the disk is almost full, if pins or blocks have changed', async () => {
     isAlmostFull = true
-    await vi.advanceTimersByTimeAsync(LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
     expect(collections, 'runs after a start, because there may be old garbage').toBe(1)
-    await vi.advanceTimersByTimeAsync(5 * LOOK_MS)
+    await vi.advanceTimersByTimeAsync(50 * LOOK_MS)
     expect(collections).toBe(1)
     collector.pinRemoved()
-    await vi.advanceTimersByTimeAsync(LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
     expect(collections).toBe(2)
     collector.blockAdded()
-    await vi.advanceTimersByTimeAsync(LOOK_MS)
+    await vi.advanceTimersByTimeAsync(10 * LOOK_MS)
     expect(collections).toBe(3)
   })
 
   it('runs at once when a write does not fit, once for all waiting writes', async () => {
     garbage = [GARBAGE]
-    expect(await Promise.all([collector.freeUpSpace(), collector.freeUpSpace()])).toEqual([true, true])
+    expect(await Promise.all([collector.freeUpSpace(1), collector.freeUpSpace(1)])).toEqual([true, true])
     expect(collections).toBe(1)
   })
 
@@ -81,8 +88,8 @@ describe('the garbage collector', () => {
     const end = Promise.withResolvers<void>()
     garbage = Array.from({ length: 1000 }, () => GARBAGE)
     beforeEnd = end.promise
-    expect(await collector.freeUpSpace()).toBe(true)
-    expect(await collector.freeUpSpace()).toBe(true)
+    expect(await collector.freeUpSpace(1)).toBe(true)
+    expect(await collector.freeUpSpace(1)).toBe(true)
     end.resolve()
   })
 

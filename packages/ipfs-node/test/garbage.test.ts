@@ -82,7 +82,7 @@ describe('garbage collection', () => {
       })
       const collector = new GarbageCollector({
         collect: (options) => collectGarbage(store, options),
-        isAlmostFull: async () => false,
+        store,
         logger: silentLogger,
       })
       collector.allow()

@@ -20,6 +20,7 @@ const nodes = new TestNodes()
 const disks: Disk[] = []
 afterEach(async () => {
   vi.restoreAllMocks()
+  vi.useRealTimers()
   for (const { store } of disks.splice(0)) await store.close()
   await nodes.close()
 })
@@ -86,7 +87,7 @@ class Disk {
   }
 
   async collect(): Promise<void> {
-    for await (const _ of collectGarbage(this.store, { signal: new AbortController().signal, isUrgent: true }));
+    for await (const _ of collectGarbage(this.store, { signal: new AbortController().signal, neededBytes: Infinity }));
   }
 
   /** The multihashes of the undamaged blocks in the files. */
@@ -189,6 +190,19 @@ describe('garbage collection', () => {
     expect(disk.store.isComplete(root.cid)).toBe(true)
   })
 
+  it('has the new places of blocks in the index file before it cuts their pack', async () => {
+    const disk = await Disk.create(root)
+    await disk.addGarbage()
+    const truncate = vi.spyOn(PackFiles.prototype, 'truncate').mockImplementationOnce(async (pack) => {
+      for (const end of ['', '-wal']) fs.cpSync(disk.index + end, `${disk.index}.cut${end}`)
+      fs.rmSync(join(disk.directory, 'blocks', `${pack}.car`))
+    })
+    await disk.collect()
+    expect(truncate).toHaveBeenCalledOnce()
+    await disk.restart(() => ['', '-wal'].forEach((end) => fs.cpSync(`${disk.index}.cut${end}`, disk.index + end)))
+    expect([disk.store.disk.lostBlocks, disk.store.isComplete(root.cid)]).toEqual([0, true])
+  })
+
   it.each(['linksByChild', 'pinsByBlock'])('deletes nothing after a bit has flipped in %s', async (name) => {
     const disk = await Disk.create(dagOf('first'), root)
     const { rootpage } = must(
@@ -205,6 +219,64 @@ describe('garbage collection', () => {
     )
     await expect(disk.collect()).rejects.toThrow(/index of the blocks is damaged/u)
     expect(disk.sound()).toEqual(all)
+  })
+})
+
+describe('the index', () => {
+  /** Lets the next commit fail as on a full disk. */
+  function failCommit({ store: { db } }: Disk): void {
+    const run = db.run.bind(db)
+    const spy = vi.spyOn(db, 'run').mockImplementation((sql, ...values) => {
+      if (sql !== 'COMMIT') return run(sql, ...values)
+      spy.mockRestore()
+      run('ROLLBACK')
+      throw Object.assign(new Error('database or disk is full'), { errcode: 13 })
+    })
+  }
+
+  it('writes many new blocks in one commit, and a pin at once', async () => {
+    const disk = await Disk.create()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    const run = vi.spyOn(disk.store.db, 'run')
+    const countCommits = (): number => run.mock.calls.filter(([sql]) => sql === 'COMMIT').length
+    for (let at = 0; at < 20; at += 1) await disk.addGarbage(dagOf(`${at}`))
+    expect(countCommits()).toBe(0)
+    vi.advanceTimersByTime(1000)
+    expect(countCommits()).toBe(1)
+    await disk.pin(root)
+    expect(countCommits()).toBe(2)
+  })
+
+  it('makes no pin whose blocks a failed commit has undone, and gives their space back', async () => {
+    const disk = await Disk.create()
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    failCommit(disk)
+    await expect(disk.pin(root)).rejects.toThrow('full')
+    expect(disk.pins.table.get(root.cid)).toBeUndefined()
+    await disk.pin(root)
+    await disk.collect()
+    expect(disk.sound()).toEqual(all)
+    expect(disk.sound()).toHaveLength(3)
+  })
+
+  it('shrinks after a collection', async () => {
+    const disk = await Disk.create(root)
+    const transfer = disk.store.begin()
+    for (const { cid, bytes } of Array.from({ length: 3000 }, (_, at) => dagOf(`${at}`))) await transfer.put(cid, bytes)
+    await transfer.flush().finally(() => transfer.end())
+    await disk.restart()
+    const before = fs.statSync(disk.index).size
+    await disk.collect()
+    expect(fs.statSync(disk.index).size + fs.statSync(`${disk.index}-wal`).size).toBeLessThan(before / 4)
+  })
+
+  it('is rebuilt if it has another format', async () => {
+    const disk = await Disk.create(root)
+    disk.store.db.run('ALTER TABLE blocks DROP COLUMN leasedMs')
+    disk.store.db.run('PRAGMA user_version = 0')
+    await disk.restart()
+    await disk.addGarbage()
+    expect(disk.store.isComplete(root.cid)).toBe(true)
   })
 })
 

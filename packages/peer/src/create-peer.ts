@@ -362,7 +362,7 @@ async function startIpfsNode(
   { directory, config, logger }: CreatePeerOptions,
   owned: (() => Promise<unknown>)[],
 ): Promise<{ readonly api: string; readonly node?: IpfsNodeProcess }> {
-  const { api: ownNode, listen, routing, dht, announcePins } = config.ipfs
+  const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter } = config.ipfs
   if (ownNode !== undefined) return { api: ownNode }
   let api = resolve(directory.ipfs, 'api')
   if (Buffer.byteLength(api) > MAX_SOCKET_PATH_BYTES) {
@@ -382,6 +382,7 @@ async function startIpfsNode(
       dht,
       announcePins,
       maxBytes: maxBytesOf(config),
+      leaseMs: deleteRemovedAfter === OFF ? undefined : parseDuration(deleteRemovedAfter),
       awaitReconciliation: true,
       isPrivate: true,
     },

@@ -12,7 +12,7 @@ import { byName, visible } from '../output/format.ts'
 export function ipfsCommand(context: Context): Command {
   const gc = new Command('gc')
     .description(
-      'Delete removed files from the disks now, for good. The peers also do this by themselves when a disk is almost full.',
+      'Delete removed files from the disks now, for good. The peers also do this by themselves after 7 days, or when a disk is almost full.',
     )
     .summary('Free disk space now')
     .option('--local', 'only on the peer that you ask')

@@ -90,6 +90,7 @@ export class BlockDisk {
    */
   async write(blocks: readonly Block[], onIndexed: (ids: readonly number[]) => void): Promise<void> {
     await this.#oneAtATime(async () => {
+      const start = this.#files.current?.bytes ?? 0
       const written = new Map<string, Location>()
       // Garbage collection may delete a block while the others are written.
       for (let absent = this.absent(blocks); absent.length > 0;) {
@@ -97,9 +98,9 @@ export class BlockDisk {
           written.set(multihashKey((absent[at] as Block).cid.multihash), location)
         absent = this.absent(blocks.filter(({ cid }) => !written.has(multihashKey(cid.multihash))))
       }
-      const ids = this.#db.transaction(() => {
+      const ids = this.#db.batch(() => {
         const unused = new Map(written)
-        this.#recordSize()
+        this.#recordSize(start)
         return blocks.map((block) => {
           const key = multihashKey(block.cid.multihash)
           const location = block.cid.multihash.code === IDENTITY ? INLINE : unused.get(key)
@@ -152,7 +153,7 @@ export class BlockDisk {
       const step = takeStep(rows)
       const blocks = await Promise.all(step.map(async (row) => ({ cid: cidOfRow(row), bytes: await this.read(row) })))
       const damaged = step.filter((row, at) => !isBlockOf(cidOfRow(row), (blocks[at] as Block).bytes))
-      this.#db.transaction(() => damaged.forEach((row) => this.index.setDamaged(row, true)))
+      if (damaged.length > 0) this.#db.transaction(() => damaged.forEach((row) => this.index.setDamaged(row, true)))
       if (damaged.length > 0) return false
       const last = rows.at(-1)
       const bytes = last === undefined ? 0 : endOf(last)
@@ -177,11 +178,13 @@ export class BlockDisk {
   }
 
   async #move(rows: readonly StoredRow[], blocks: readonly Block[]): Promise<void> {
+    const start = this.#files.current?.bytes ?? 0
     const locations = await this.#append(blocks).catch(async (err: unknown) => {
       if (!this.#db.deleteBallast()) throw err
       return await this.#append(blocks)
     })
     await this.#sync(() => {
+      this.#recordSize(start)
       for (const [at, row] of rows.entries()) {
         if (row.isDamaged === 1) this.index.setDamaged(row, false)
         this.index.move(row, locations[at] as Location)
@@ -211,16 +214,17 @@ export class BlockDisk {
       await this.#files.truncate(pack.id, pack.syncedBytes)
       throw err
     }
-    this.#db.transaction(() => {
-      this.#recordSize()
+    this.#db.batch(() => {
       record?.()
+      this.#recordSize(pack.bytes)
       this.index.setSynced(pack.id)
     })
   }
 
-  #recordSize(): void {
+  /** @param start - where the blocks of this change begin. */
+  #recordSize(start: number): void {
     const pack = this.#files.current
-    if (pack !== undefined) this.index.resizePack(pack.id, pack.bytes)
+    if (pack !== undefined) this.index.extendPack(pack.id, start, pack.bytes)
   }
 
   async #closePack(): Promise<void> {

@@ -32,6 +32,8 @@ export interface BlockRow {
   readonly dagBytes: number
   /** The oldest time at which the hash of a block of this DAG was checked, in Unix milliseconds. */
   readonly checkedMs: number
+  /** When the block last arrived or lost its pin, by `Database.nowMs`. Its lease counts from then. */
+  readonly leasedMs: number
 }
 
 export type StoredRow = BlockRow & Location
@@ -47,7 +49,7 @@ export interface PackRow {
 /** The location of blocks with identity CIDs, which need no file. */
 export const INLINE: Location = { pack: 0, start: 0, length: 0 }
 /** About the size of the length and the CID in front of a block. */
-const SECTION_HEAD_BYTES = 38
+export const SECTION_HEAD_BYTES = 38
 
 /** Recomputes the figures of a complete DAG from its children. */
 const SUMMARIZE = `
@@ -118,8 +120,10 @@ export class BlockIndex {
     for (const row of rows) {
       if (row.id !== id && row.pack !== null && location === undefined) continue
       const isNew = row.id === id && row.isLinked === 0 && links !== undefined
-      const isLinked = isNew ? 1 : row.isLinked
-      this.#change(row, { pack, start, length, isDamaged, isLinked, checkedMs }, isNew ? this.#link(id, links) : 0)
+      const isLinked: 0 | 1 = isNew ? 1 : row.isLinked
+      const leasedMs = row.id === id ? this.#db.nowMs() : row.leasedMs
+      const changes = { pack, start, length, isDamaged, isLinked, checkedMs, leasedMs }
+      this.#change(row, changes, isNew ? this.#link(id, links) : 0)
     }
     return id
   }
@@ -140,6 +144,13 @@ export class BlockIndex {
     this.#db.run('UPDATE blocks SET checkedMs = ? WHERE id = ?', checkedMs, row.id)
     this.#db.run(SUMMARIZE, row.id)
     return true
+  }
+
+  /** Begins the lease of a block again, unless it has a recursive pin. The lease keeps the blocks below it too. */
+  renewLease(id: number): void {
+    const sql = `UPDATE blocks SET leasedMs = ? WHERE id = ?
+      AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
+    this.#db.run(sql, this.#db.nowMs(), id)
   }
 
   /** Deletes the links of a block. @returns the ids of its former children. */
@@ -208,6 +219,13 @@ export class BlockIndex {
     this.#db.run(sql, pack, bytes)
   }
 
+  /** Records that a pack has grown from `start` to `bytes`. Earlier bytes that the index does not know are from a failed commit, and are dead. */
+  extendPack(pack: number, start: number, bytes: number): void {
+    const sql = `INSERT INTO packs (id, deadBytes, bytes) VALUES (?, ?, ?)
+      ON CONFLICT DO UPDATE SET deadBytes = deadBytes + max(0, excluded.deadBytes - bytes), bytes = excluded.bytes`
+    this.#db.run(sql, pack, start, bytes)
+  }
+
   /** @param deadBytes - the bytes that belong to no block. */
   setDeadBytes(pack: number, deadBytes: number): void {
     this.#db.run('UPDATE packs SET deadBytes = ? WHERE id = ?', deadBytes, pack)
@@ -254,8 +272,8 @@ export class BlockIndex {
     if (rows.some(({ isReserved }) => isReserved === 0)) return undefined
     const { pack, start, length } = location
     const { lastInsertRowid: id } = this.#db.run(
-      `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, isLinked, pending)
-        VALUES (?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
+      `REPLACE INTO blocks (id, multihash, codec, pack, start, length, dagBytes, checkedMs, leasedMs, isLinked, pending)
+        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, 1, 0)`,
       rows[0]?.id ?? null,
       multihash.bytes,
       code,
@@ -264,6 +282,7 @@ export class BlockIndex {
       length,
       length,
       Date.now(),
+      this.#db.nowMs(),
     )
     this.#account(undefined, location)
     if (rows.length > 0) this.#propagate(id, -1)
@@ -286,14 +305,15 @@ export class BlockIndex {
     const next = { ...row, ...changes }
     const pending = row.pending + Number(isUsable(row)) - Number(isUsable(next)) + newIncompleteChildren
     this.#db.run(
-      `UPDATE blocks SET pack = ?, start = ?, length = ?, isDamaged = ?, isLinked = ?, checkedMs = ?, pending = ?
-        WHERE id = ?`,
+      `UPDATE blocks SET pack = ?, start = ?, length = ?, isDamaged = ?, isLinked = ?, checkedMs = ?, leasedMs = ?,
+        pending = ? WHERE id = ?`,
       next.pack,
       next.start,
       next.length,
       next.isDamaged,
       next.isLinked,
       next.checkedMs,
+      next.leasedMs,
       pending,
       row.id,
     )

@@ -4,6 +4,7 @@
  * - `get` checks the hash of each block. A damaged block counts as missing, its DAGs count as incomplete, and `put`
  *   replaces it.
  * - Every pin, upload and download is a **transfer**. Garbage collection keeps the blocks of running transfers.
+ *   Afterwards they have a lease, see `collect-garbage.ts`.
  * - Blocks never use the last `reservedBytes` of the disk, so that pins can still be removed when the disk is full.
  */
 import { type Block, IDENTITY, isBlockOf, MAX_BLOCK_BYTES, multihashKey } from '@pinset/dag'
@@ -29,6 +30,10 @@ const LOOK_AGAIN_BYTES = 16 << 20
 /** The disk is almost full if it has less free space than one of these. Alerts and the web page use the same limits. */
 const ALMOST_FULL_BYTES = 1e9
 const ALMOST_FULL_SHARE = 0.05
+/** A collection that needs space frees this share of the store in addition, because each collection reads the whole index. */
+const SPARE_SHARE = 0.01
+/** After a shorter upload, the times at which its blocks arrived are good enough for their leases. */
+const LONG_TRANSFER_MS = 60_000
 /** These errors of a read say nothing about the block. */
 const RESOURCE_ERRORS = new Set(['EMFILE', 'ENFILE', 'ENOMEM'])
 
@@ -47,10 +52,10 @@ export interface BlockStoreInit {
   /**
    * Called again and again while a write does not fit. Deletes some garbage.
    *
-   * @param isNew - there is new garbage.
+   * @param bytes - how much is needed. Infinity: all garbage, also that of a transfer that has just failed.
    * @returns false if there was none.
    */
-  readonly freeUpSpace?: (isNew: boolean) => Promise<boolean>
+  readonly freeUpSpace?: (bytes: number) => Promise<boolean>
 }
 
 /** One pin, upload or download. */
@@ -65,7 +70,7 @@ export interface Transfer {
   put(cid: CID, bytes: Uint8Array): Promise<void>
   /** Resolves when the index has all blocks of this transfer. `BlockStore.sync` makes them durable. */
   flush(): Promise<void>
-  /** Lets garbage collection delete the blocks that no pin needs. */
+  /** Begins the leases of the blocks that no pin needs. */
   end(): void
 }
 
@@ -182,11 +187,17 @@ export class BlockStore {
   begin(...roots: readonly CID[]): Transfer {
     const held = new Set(roots.map(({ multihash }) => multihashKey(multihash)))
     const transfer: TransferState = { held, hasRoot: roots.length > 0, bytes: 0, written: Promise.resolve() }
+    const beganMs = this.db.nowMs()
     this.#transfers.add(transfer)
     return {
       put: (cid, bytes) => this.#put(transfer, cid, bytes),
       flush: () => transfer.written.then(() => throwIfFailed(transfer)),
-      end: () => void this.#transfers.delete(transfer),
+      end: () => {
+        const isLong = this.db.nowMs() - beganMs > LONG_TRANSFER_MS
+        // The root of a fetch may have come long ago, in an earlier attempt.
+        const isStale = isLong || (transfer.hasRoot && transfer.bytes > 0)
+        if (this.#transfers.delete(transfer) && isStale) this.#renewLeases(transfer, roots)
+      },
     }
   }
 
@@ -218,14 +229,28 @@ export class BlockStore {
     return { blocks, bytes, freeBytes: Math.max(0, Math.min(diskBytes, maxBytes - bytes)) }
   }
 
-  async isAlmostFull(): Promise<boolean> {
+  /** The bytes to free so that the disk is no longer almost full. 0 if it is not. */
+  async lackingBytes(): Promise<number> {
     const { bytes, freeBytes } = await this.usage()
-    return freeBytes < ALMOST_FULL_SHARE * (bytes + freeBytes) || (await this.#diskBytes()) < ALMOST_FULL_BYTES
+    const share = ALMOST_FULL_SHARE * (bytes + freeBytes) - freeBytes
+    const lacking = Math.max(share, ALMOST_FULL_BYTES - (await this.#diskBytes()))
+    return lacking > 0 ? lacking + SPARE_SHARE * bytes : 0
   }
 
   /** See `Database.createBallast`. Does nothing while the disk is full. */
   async createBallast(): Promise<void> {
     if ((await this.#diskBytes()) > RESERVED_BYTES) this.db.createBallast()
+  }
+
+  #renewLeases({ held }: TransferState, roots: readonly CID[]): void {
+    try {
+      this.db.batch(() => {
+        const ids = roots.length > 0 ? roots.map((cid) => this.index.find(cid)?.id) : held
+        for (const id of ids) if (typeof id === 'number') this.index.renewLease(id)
+      })
+    } catch (err) {
+      this.#init.logger.debug('The blocks of a transfer keep their old leases', { err })
+    }
   }
 
   async #read(cid: CID, row: StoredRow): Promise<Uint8Array | undefined> {
@@ -284,8 +309,9 @@ export class BlockStore {
     const { freeUpSpace = async () => false } = this.#init
     for (;;) {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
-      if (await this.#writeIfItFits(batch)) return
-      if (await freeUpSpace(false)) continue
+      const lackingBytes = await this.#writeIfItFits(batch)
+      if (lackingBytes === 0) return
+      if (await freeUpSpace(lackingBytes + SPARE_SHARE * this.index.usage().bytes)) continue
       const cause = await this.#noSpace()
       const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
         .filter(({ failure }) => failure === undefined)
@@ -293,18 +319,19 @@ export class BlockStore {
       largest.failure = { cause }
       largest.held.clear()
       // Otherwise the node would look full, and get no small pins.
-      for (let isNew = true; await freeUpSpace(isNew);) isNew = false
+      while (await freeUpSpace(Infinity));
     }
   }
 
-  async #writeIfItFits({ blocks, bytes }: Batch): Promise<boolean> {
+  /** @returns the bytes that are lacking. 0: the batch is written. */
+  async #writeIfItFits({ blocks, bytes }: Batch): Promise<number> {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES, onPut } = this.#init
-    if (blocks.length === 0) return true
+    if (blocks.length === 0) return 0
     this.#freeBytes -= bytes
     if (this.#freeBytes < 0) {
       const free = Math.min((await this.#diskBytes()) - reservedBytes, maxBytes - this.index.usage().bytes)
       const needed = this.disk.absent(blocks).reduce((sum, block) => sum + block.bytes.byteLength, 0)
-      if (needed > 0 && needed > free) return false
+      if (needed > 0 && needed > free) return needed - free
       this.#freeBytes = Math.min(free - needed, LOOK_AGAIN_BYTES)
     }
     try {
@@ -313,12 +340,12 @@ export class BlockStore {
       })
     } catch (err) {
       // A quota can refuse the write although the disk has free bytes.
-      if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return false
+      if (codeOf(err) === 'ENOSPC' || codeOf(err) === 'EDQUOT') return bytes
       this.diskCheck.suspect()
       throw err
     }
     for (const block of blocks) onPut?.(block)
-    return true
+    return 0
   }
 
   async #noSpace(): Promise<NoSpaceError> {

@@ -1,22 +1,49 @@
 /**
- * Deletes the blocks that no pin and no transfer needs. It works on the index, and reads only the blocks that it moves.
+ * Deletes the blocks that no pin and no transfer needs, oldest first. It works on the index, and reads only the blocks that it moves.
  *
- * A block is garbage if it has no parent, no pin and no transfer. Its deletion may make its children garbage. Each step
- * decides and deletes in one transaction, so pins and uploads can run between the steps, and a crash loses nothing.
+ * A block without a parent, a pin and a transfer has only its **lease**, which begins at its `leasedMs` and keeps the blocks below it too.
+ * So a shared block stays until its youngest lease ends. Each step decides and deletes in one transaction, so pins and uploads can
+ * run between the steps, and a crash loses nothing.
  */
 import * as Digest from 'multiformats/hashes/digest'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 import { setImmediate } from 'node:timers/promises'
 
-import type { BlockRow } from './block-index.ts'
+import { type BlockRow, type PackRow, SECTION_HEAD_BYTES } from './block-index.ts'
 import type { BlockStore } from './block-store.ts'
 
 export interface CollectOptions {
   readonly signal: AbortSignal
-  /** Free every deleted byte, even if this moves many blocks. */
-  readonly isUrgent?: boolean
+  /** Leases that began at this time or earlier end. @default all leases end */
+  readonly expiredMs?: number
+  /** More leases end, oldest first, until the packs are this much smaller. @default 0 */
+  readonly neededBytes?: number
+  /** `neededBytes` ends no lease that began after this time. @default no limit */
+  readonly protectedMs?: number
   /** Called whenever the disk has got more free space. */
   readonly onFreed?: () => void
+}
+
+/** What a collection leaves to the next one. */
+export interface Collected {
+  /** When the oldest lease began. Infinity: there is none. */
+  readonly oldestMs: number
+  /** How much of `neededBytes` could not be freed. */
+  readonly lackingBytes: number
+}
+
+/** A row of the table `garbage`, which is the queue of a collection. */
+interface Lease {
+  readonly id: number
+  readonly leasedMs: number
+}
+
+interface Step {
+  readonly deleted: MultihashDigest[]
+  bytes: number
+  /** A lease did not end, because it was renewed or a transfer needs its block. */
+  hasSkipped: boolean
+  isLast: boolean
 }
 
 interface Reference {
@@ -31,6 +58,10 @@ const REFERENCES = [
 ]
 const IS_UNREFERENCED = `NOT EXISTS (SELECT 1 FROM links WHERE child = blocks.id)
   AND NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id AND isRecursive)`
+/** A direct pin keeps its block, so only the links of this block can be garbage. */
+const ENQUEUE = `INSERT OR IGNORE INTO garbage SELECT leasedMs, id FROM blocks WHERE id BETWEEN ? AND ? AND ${IS_UNREFERENCED}
+  AND (NOT EXISTS (SELECT 1 FROM pins WHERE block = blocks.id) OR EXISTS (SELECT 1 FROM links WHERE parent = blocks.id))`
+const OLDEST = 'SELECT * FROM garbage ORDER BY leasedMs, id LIMIT 1'
 /** A step blocks the event loop for some milliseconds. */
 const SEARCH_ROWS = 8192
 const STEP_ROWS = 256
@@ -38,39 +69,71 @@ const STEP_ROWS = 256
 const MIN_DEAD_SHARE = 0.1
 const FEW_BYTES = 1 << 20
 
-/** Run one collection at a time. @returns the deleted blocks. */
-export async function* collectGarbage(store: BlockStore, options: CollectOptions): AsyncGenerator<MultihashDigest> {
+/** Run one collection at a time. Yields the deleted blocks. */
+export async function* collectGarbage(
+  store: BlockStore,
+  options: CollectOptions,
+): AsyncGenerator<MultihashDigest, Collected> {
   const { db, disk, index } = store
-  const { signal, isUrgent = false, onFreed } = options
+  const { signal, expiredMs = Infinity, neededBytes = 0, protectedMs = Infinity, onFreed } = options
   await checkReferences(store, signal)
-  const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
-  for (let after = 0; after < lastId; after += SEARCH_ROWS) {
-    const sql = `SELECT id FROM blocks WHERE id > ? AND id <= ? AND ${IS_UNREFERENCED}`
-    const candidates = db.all<{ id: number }>(sql, after, after + SEARCH_ROWS).map(({ id }) => id)
-    do {
-      await setImmediate(undefined, { signal })
-      const ids = candidates.splice(-STEP_ROWS)
-      const { deleted, children } = db.transaction(() => deleteUnreferenced(store, ids))
-      for (const child of children) candidates.push(child)
-      yield* deleted
-    } while (candidates.length > 0)
-  }
-  const packs = index
-    .packs()
-    .map((pack) => ({ ...pack, liveBytes: pack.bytes - pack.deadBytes }))
-    .filter(({ bytes, deadBytes, liveBytes }) => {
-      return deadBytes > 0 && (isUrgent || liveBytes <= FEW_BYTES || deadBytes >= bytes * MIN_DEAD_SHARE)
-    })
+  await findLeases(store, signal)
+  let lackingBytes = neededBytes
+  let skippedMs = Infinity
   const failures: unknown[] = []
-  for (const { id } of packs.sort((a, b) => a.liveBytes - b.liveBytes)) {
-    // If one pack cannot be read, the others are still compacted.
-    if (await disk.compact(id, signal).catch((err: unknown) => void failures.push(err))) onFreed?.()
-    signal.throwIfAborted()
-  }
+  /** Packs that cannot be compacted. Their dead bytes give no space, so the next round ends more leases. */
+  const stuck = new Set<number>()
+  const listPacks = (): PackRow[] => index.packs().filter(({ id, deadBytes }) => deadBytes > 0 && !stuck.has(id))
+  let hasChanged: boolean
+  do {
+    hasChanged = false
+    let bytes = listPacks().reduce((rest, { deadBytes }) => rest - deadBytes, lackingBytes)
+    const ends = ({ leasedMs }: Lease, stepBytes: number): boolean =>
+      leasedMs <= expiredMs || (leasedMs <= protectedMs && stepBytes < bytes)
+    for (let isLast = false; !isLast;) {
+      await setImmediate(undefined, { signal })
+      const step = db.batch(() => endLeases(store, ends))
+      if (step.hasSkipped) skippedMs = Math.min(skippedMs, db.nowMs())
+      hasChanged ||= step.bytes > 0
+      bytes -= step.bytes
+      ;({ isLast } = step)
+      yield* step.deleted
+    }
+    for (const pack of listPacks().sort((a, b) => countLiveBytes(a) - countLiveBytes(b))) {
+      if (lackingBytes <= 0 && countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE)
+        continue
+      hasChanged = true
+      // If one pack cannot be read, the others are still compacted.
+      if (await disk.compact(pack.id, signal).catch((err: unknown) => void failures.push(err))) {
+        lackingBytes -= pack.deadBytes
+        onFreed?.()
+      } else stuck.add(pack.id)
+      signal.throwIfAborted()
+    }
+  } while (hasChanged && lackingBytes > 0 && stuck.size > 0)
+  const oldestMs = Math.min(skippedMs, db.get<Lease>(OLDEST)?.leasedMs ?? Infinity)
+  db.run('DELETE FROM garbage')
   await store.createBallast()
-  if (failures.length === 0) return
-  store.diskCheck.suspect()
-  throw failures[0]
+  if (failures.length > 0) {
+    store.diskCheck.suspect()
+    throw failures[0]
+  }
+  await db.shrink(signal)
+  return { oldestMs, lackingBytes: Math.max(0, lackingBytes) }
+}
+
+function countLiveBytes({ bytes, deadBytes }: PackRow): number {
+  return bytes - deadBytes
+}
+
+/** Fills the queue with the blocks that have only their lease. */
+async function findLeases({ db }: BlockStore, signal: AbortSignal): Promise<void> {
+  db.run('DELETE FROM garbage')
+  const lastId = db.get<{ id: number | null }>('SELECT max(id) AS id FROM blocks')?.id ?? 0
+  for (let first = 1; first <= lastId; first += SEARCH_ROWS) {
+    await setImmediate(undefined, { signal })
+    db.run(ENQUEUE, first, first + SEARCH_ROWS - 1)
+  }
 }
 
 /**
@@ -92,20 +155,26 @@ async function checkReferences({ db }: BlockStore, signal: AbortSignal): Promise
   }
 }
 
-function deleteUnreferenced(
-  store: BlockStore,
-  ids: readonly number[],
-): { readonly deleted: readonly MultihashDigest[]; readonly children: readonly number[] } {
+/** Deletes the oldest blocks of the queue. Their children join the queue, each with the time of its own lease. */
+function endLeases(store: BlockStore, ends: (lease: Lease, stepBytes: number) => boolean): Step {
   const { db, index } = store
-  const deleted: MultihashDigest[] = []
-  const children = ids.flatMap((id) => {
+  const step: Step = { deleted: [], bytes: 0, hasSkipped: false, isLast: false }
+  for (let count = 0; count < STEP_ROWS; count += 1) {
+    const lease = db.get<Lease>(OLDEST)
+    if (lease === undefined || !ends(lease, step.bytes)) return { ...step, isLast: true }
+    const { id, leasedMs } = lease
+    db.run('DELETE FROM garbage WHERE leasedMs = ? AND id = ?', leasedMs, id)
     const row = db.get<BlockRow>(`SELECT * FROM blocks WHERE id = ? AND ${IS_UNREFERENCED}`, id)
-    if (row === undefined || store.isHeld(row)) return []
-    const former = index.unlink(row)
-    // A direct pin keeps the block, but not its children.
+    if (row === undefined) continue
+    if (row.leasedMs > leasedMs || store.isHeld(row)) {
+      step.hasSkipped = true
+      continue
+    }
+    for (const child of index.unlink(row)) db.run(ENQUEUE, child, child)
     const isPinned = db.get('SELECT 1 FROM pins WHERE block = ?', id) !== undefined
-    if (!isPinned && index.delete(row)) deleted.push(Digest.decode(row.multihash))
-    return former
-  })
-  return { deleted, children }
+    if (isPinned || !index.delete(row)) continue
+    step.deleted.push(Digest.decode(row.multihash))
+    step.bytes += row.length + SECTION_HEAD_BYTES
+  }
+  return step
 }

@@ -2,22 +2,29 @@
  * The SQLite database of the block store.
  *
  * It is only a cache: the pack files have the blocks, and the cluster has the pins. So commits are not synced, and a
- * damaged database is deleted.
+ * damaged database is deleted. Hashes are random keys, so each new block changes another page. Work on many blocks therefore uses
+ * `batch`, which writes each page once a second.
  */
 import { randomBytes } from 'node:crypto'
-import { existsSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { DatabaseSync, type SQLInputValue, type StatementSync } from 'node:sqlite'
+import { setImmediate } from 'node:timers/promises'
 
 import { NodeError } from '../errors.ts'
 import { syncPath } from './pack-files.ts'
 
-const SCHEMA = `
+/** An index with another number is rebuilt. */
+const FORMAT = 1
+const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
+  PRAGMA auto_vacuum = INCREMENTAL;
   PRAGMA journal_mode = WAL;
   PRAGMA synchronous = NORMAL;
   PRAGMA cache_size = -8192;
   PRAGMA temp_store = MEMORY;
+`
+const SCHEMA = `
   BEGIN EXCLUSIVE;
   CREATE TABLE IF NOT EXISTS packs (
     id INTEGER PRIMARY KEY,
@@ -38,6 +45,7 @@ const SCHEMA = `
     pending INTEGER NOT NULL DEFAULT 1,
     dagBytes INTEGER NOT NULL DEFAULT 0,
     checkedMs INTEGER NOT NULL DEFAULT 0,
+    leasedMs INTEGER NOT NULL DEFAULT 0,
     UNIQUE (multihash, codec)
   );
   CREATE INDEX IF NOT EXISTS blocksByPack ON blocks (pack, start) WHERE pack IS NOT NULL;
@@ -61,12 +69,22 @@ const SCHEMA = `
   );
   CREATE INDEX IF NOT EXISTS rootsByMultihash ON roots (multihash);
   CREATE INDEX IF NOT EXISTS unpinnedRoots ON roots (id) WHERE kind <> 'public';
+  CREATE TABLE IF NOT EXISTS clock (id INTEGER PRIMARY KEY, ms INTEGER NOT NULL);
+  CREATE TEMP TABLE garbage (leasedMs INTEGER, id INTEGER, PRIMARY KEY (leasedMs, id)) WITHOUT ROWID;
   COMMIT;
 `
 
 /** https://sqlite.org/rescode.html */
 const SQLITE = { busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 }
 const BALLAST_BYTES = 4 << 20
+const BATCH_MS = 1000
+/** With less free space, a late commit could fail. So `batch` commits at once. */
+const ROOM_BYTES = 128 << 20
+/** A crash sets the clock of an idle node back by at most this time. More writes would keep its disk from sleeping. */
+const SAVE_CLOCK_MS = 86_400_000
+/** A step of `shrink` blocks the event loop for some milliseconds. */
+const SHRINK_PAGES = 512
+const OTHER_FORMAT = new Error('the index has another format')
 
 export class Database {
   readonly #path: string
@@ -76,6 +94,13 @@ export class Database {
   readonly #statements = new Map<string, StatementSync>()
   readonly #db: DatabaseSync
   readonly #inode: number
+  readonly #clockOffsetMs: number
+  readonly #clockTimer: NodeJS.Timeout
+  #savedMs: number
+  #commitTimer: NodeJS.Timeout | undefined
+  #isWorking = false
+  /** After one write has failed, all commits happen at once. A quota or a bad disk does not show in the free space. */
+  #hasFailed = false
   #isBroken = false
 
   /**
@@ -94,15 +119,26 @@ export class Database {
     } catch (cause) {
       if (codeOf(cause) === SQLITE.busy)
         throw new NodeError(`another process uses ${dirname(directory)}; stop it first`, { cause })
-      if (!isCorrupt(cause)) throw cause
+      if (!isCorrupt(cause) && cause !== OTHER_FORMAT) throw cause
       this.#delete()
       this.#db = this.#open()
     }
     this.#inode = statSync(this.#path).ino
+    this.#savedMs = this.get<{ ms: number }>('SELECT ms FROM clock')?.ms ?? 0
+    this.#clockOffsetMs = this.#savedMs - performance.now()
+    this.#clockTimer = setInterval(() => this.#tryCommit(), SAVE_CLOCK_MS).unref()
   }
 
   close(): void {
-    if (this.#db.isOpen) this.#db.close()
+    if (!this.#db.isOpen) return
+    clearInterval(this.#clockTimer)
+    this.#tryCommit()
+    this.#db.close()
+  }
+
+  /** The clock of leases: how long this index has been open, over all starts. So a wrong date cannot make a block look older than it is. */
+  nowMs(): number {
+    return Math.floor(this.#clockOffsetMs + performance.now())
   }
 
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- only the caller knows the columns of its query
@@ -119,24 +155,38 @@ export class Database {
     return this.#execute(sql, (statement) => statement.run(...values) as ReturnType<Database['run']>)
   }
 
-  /** Makes all changes of `work`, or none. On a full disk, `work` may run twice. */
+  /** Makes all changes of `work`, or none, and commits them with the waiting batches. On a full disk, `work` may run twice. */
   transaction<Result>(work: () => Result): Result {
-    if (this.#db.isTransaction) return work()
-    return this.#withBallast(() => {
-      try {
-        this.run('BEGIN')
-        const result = work()
-        this.run('COMMIT')
-        return result
-      } finally {
-        if (this.#db.isTransaction) this.run('ROLLBACK')
-      }
-    })
+    return this.#change(work, false)
   }
 
-  /** Resolves when all commits survive a power cut. SQLite itself syncs what it moves out of this file. */
+  /**
+   * Like `transaction`, but the commit may wait for a second. All readers see the changes at once.
+   *
+   * If this commit or a later batch fails, the changes are undone without an error. So use it only for changes that are checked again before
+   * anything relies on them: a pin checks that its DAG is complete, and compaction that its pack is empty.
+   */
+  batch<Result>(work: () => Result): Result {
+    return this.#change(work, !this.#hasFailed && (this.#db.isTransaction || this.#hasRoom()))
+  }
+
+  /** Resolves when all changes survive a power cut. SQLite itself syncs what it moves out of this file. */
   async sync(): Promise<void> {
+    if (this.#db.isTransaction) this.transaction(() => {})
     await syncPath(`${this.#path}-wal`)
+  }
+
+  /** Gives unused pages back to the disk, if they are a quarter of the file. This needs free space, so a full disk keeps them. */
+  async shrink(signal: AbortSignal): Promise<void> {
+    const count = (name: string): number => this.get<Record<string, number>>(`PRAGMA ${name}`)?.[name] ?? 0
+    const unused = count('freelist_count')
+    if (unused < count('page_count') / 4 || !this.#hasRoom()) return
+    for (let done = 0; done < unused; done += SHRINK_PAGES) {
+      await setImmediate(undefined, { signal })
+      this.batch(() => this.all(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`))
+    }
+    this.transaction(() => {})
+    this.all('PRAGMA wal_checkpoint(TRUNCATE)')
   }
 
   /** Reserves space in a file. When other programs fill the disk, the node deletes this file to remove pins and blocks. */
@@ -174,12 +224,62 @@ export class Database {
   #open(): DatabaseSync {
     const db = new DatabaseSync(this.#path)
     try {
+      db.exec(SETTINGS)
+      const isEmpty = db.prepare('SELECT 1 FROM sqlite_schema').get() === undefined
+      if (isEmpty) db.exec(`PRAGMA user_version = ${FORMAT}`)
+      if (db.prepare('PRAGMA user_version').get()?.['user_version'] !== FORMAT) throw OTHER_FORMAT
       db.exec(SCHEMA)
       return db
     } catch (err) {
       db.close()
       throw err
     }
+  }
+
+  #change<Result>(work: () => Result, mayWait: boolean): Result {
+    if (this.#isWorking) return work()
+    // A failure may undo the waiting batches, on which `work` relies. So it does not run twice then.
+    const hasBatches = this.#db.isTransaction
+    // A savepoint copies pages for each statement, which costs more than the batches save.
+    const hasSavepoint = hasBatches && !mayWait
+    const attempt = (): Result => {
+      if (!hasBatches) this.run('BEGIN')
+      if (hasSavepoint) this.run('SAVEPOINT work')
+      this.#isWorking = true
+      try {
+        const result = work()
+        if (!mayWait) this.#commit()
+        else if (!hasBatches) this.#commitTimer = setTimeout(() => this.#tryCommit(), BATCH_MS).unref()
+        return result
+      } catch (err) {
+        if (this.#db.isTransaction) this.#db.exec(hasSavepoint ? 'ROLLBACK TO work; RELEASE work' : 'ROLLBACK')
+        throw err
+      } finally {
+        this.#isWorking = false
+        if (!this.#db.isTransaction) clearTimeout(this.#commitTimer)
+      }
+    }
+    return hasBatches ? attempt() : this.#withBallast(attempt)
+  }
+
+  #commit(): void {
+    const savedMs = this.nowMs() - this.#savedMs < BATCH_MS ? this.#savedMs : this.nowMs()
+    if (savedMs !== this.#savedMs) this.run('REPLACE INTO clock VALUES (1, ?)', savedMs)
+    this.run('COMMIT')
+    this.#savedMs = savedMs
+  }
+
+  #tryCommit(): void {
+    try {
+      if (this.#db.isOpen) this.transaction(() => {})
+    } catch {
+      // Nobody waits for this commit. The next change meets the same error, and reports it.
+    }
+  }
+
+  #hasRoom(): boolean {
+    const { bavail, bsize } = statfsSync(dirname(this.#path))
+    return bavail * bsize >= ROOM_BYTES
   }
 
   #execute<Result>(sql: string, execute: (statement: StatementSync) => Result): Result {
@@ -190,6 +290,7 @@ export class Database {
     } catch (err) {
       if (isCorrupt(err)) this.discard(err)
       if (codeOf(err) === SQLITE.ioError) this.#onIoError()
+      this.#hasFailed ||= mayBeFull(err)
       throw codeOf(err) === SQLITE.full ? Object.assign(err as Error, { code: 'ENOSPC' }) : err
     }
   }
@@ -198,9 +299,7 @@ export class Database {
     try {
       return work()
     } catch (err) {
-      // SQLite reports an exceeded quota as an I/O error.
-      const mayBeFull = codeOf(err) === SQLITE.full || codeOf(err) === SQLITE.ioError
-      if (mayBeFull && this.deleteBallast()) return work()
+      if (mayBeFull(err) && this.deleteBallast()) return work()
       throw err
     }
   }
@@ -218,6 +317,11 @@ export class Database {
 /** The primary result code of SQLite. 0 for other errors. */
 function codeOf(err: unknown): number {
   return ((err as { readonly errcode?: number }).errcode ?? 0) & 0xff
+}
+
+/** SQLite reports an exceeded quota as an I/O error. */
+function mayBeFull(err: unknown): boolean {
+  return codeOf(err) === SQLITE.full || codeOf(err) === SQLITE.ioError
 }
 
 function isCorrupt(err: unknown): boolean {

@@ -1,44 +1,55 @@
 /**
- * Deletes unpinned blocks, but only when the disk needs the space. So a removed pin can come back with its content.
+ * Decides when leases end. Until then, a removed pin can come back with its content, and an upload or a fetch can continue.
  *
- * - Every minute, it looks whether the disk is almost full. A write that does not fit starts a collection at once.
- * - One collection runs at a time, and none if neither pins nor blocks have changed since the last one.
- * - Collections use at most a tenth of the time, except when a write does not fit and a pin was removed.
+ * - A lease ends after `leaseMs`. The oldest leases end earlier if the disk is almost full, or if a write does not fit.
+ * - One collection runs at a time, and none that is known to find nothing.
+ * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
  */
 import type { Logger } from '@pinset/interface'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
-import type { CollectOptions } from '../blockstore/collect-garbage.ts'
+import type { BlockStore } from '../blockstore/block-store.ts'
+import type { Collected, CollectOptions } from '../blockstore/collect-garbage.ts'
+import type { Database } from '../blockstore/database.ts'
 import { NodeError } from '../errors.ts'
 
 const LOOK_MS = 60_000
 /** After a collection, wait until this many times its duration has passed since its beginning. */
 const TIME_SHARE = 10
+/** Only a write that does not fit ends a younger lease. So an upload in several requests works on an almost full disk. */
+const MIN_LEASE_MS = 600_000
+/** A lease may last longer by this share, so that one collection ends many leases. */
+const LATE_SHARE = 0.01
+
+type Goal = Omit<CollectOptions, 'signal' | 'onFreed'>
 
 export interface GarbageCollectorComponents {
-  readonly collect: (options: CollectOptions) => AsyncIterable<MultihashDigest>
-  readonly isAlmostFull: () => Promise<boolean>
+  readonly collect: (options: CollectOptions) => AsyncGenerator<MultihashDigest, Collected>
+  readonly store: Pick<BlockStore, 'lackingBytes'> & { readonly db: Pick<Database, 'nowMs'> }
   readonly logger: Logger
 }
 
 export class GarbageCollector {
   readonly #components: GarbageCollectorComponents
+  readonly #leaseMs: number
   readonly #stopped = new AbortController()
   readonly #timer: NodeJS.Timeout
   #isAllowed = false
   #collection: Promise<void> | undefined
   #running: Promise<boolean> | undefined
   #freed = Promise.withResolvers<true>()
-  /** True if there are new blocks since the last collection began. After a start this is unknown, so it is true. */
-  #hasNewBlocks = true
-  #hasRemovedPins = false
+  /** No lease began before this time. Infinity: there is none. */
+  #oldestMs = 0
+  /** Whether a write that does not fit can get space. New blocks may all belong to pins. */
+  #hasGarbage: 'yes' | 'maybe' | 'no' = 'maybe'
   #idleUntilMs = 0
 
-  constructor(components: GarbageCollectorComponents) {
+  constructor(components: GarbageCollectorComponents, leaseMs = Infinity) {
     this.#components = components
-    this.#timer = setInterval(() => void this.#look(), LOOK_MS).unref()
+    this.#leaseMs = leaseMs
+    this.#timer = setInterval(() => void this.collectIfDue(), LOOK_MS).unref()
   }
 
   async stop(): Promise<void> {
@@ -53,60 +64,78 @@ export class GarbageCollector {
   }
 
   blockAdded(): void {
-    this.#hasNewBlocks = true
+    this.#mayHave('maybe', this.#components.store.db.nowMs())
   }
 
   pinRemoved(): void {
-    this.#hasRemovedPins = true
+    this.#mayHave('yes', this.#components.store.db.nowMs())
   }
 
-  /** Collects now, after a running collection. @returns the deleted blocks. @throws {NodeError} before `allow`. */
+  /** Collects now, after a running collection. By default, all leases end. Yields the deleted blocks. @throws {NodeError} before `allow`. */
   async *collect(options: CollectOptions): AsyncGenerator<MultihashDigest> {
     if (!this.#isAllowed)
       throw new NodeError('the peer has not compared its pins with the IPFS node yet; try again in a minute')
     while (this.#collection !== undefined) await this.#collection
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#collection = promise
+    let left: Collected | undefined
+    this.#oldestMs = Infinity
+    this.#hasGarbage = 'no'
     try {
-      yield* this.#components.collect(options)
+      left = yield* this.#components.collect(options)
     } finally {
+      // Only a collection that wanted more than it got has left neither leases nor dead bytes.
+      const isExhausted = left !== undefined && left.lackingBytes > 0 && options.protectedMs === undefined
+      this.#mayHave(left === undefined ? 'maybe' : isExhausted ? 'no' : 'yes', left?.oldestMs ?? 0)
       this.#collection = undefined
       resolve()
     }
   }
 
-  /** Call this when a write does not fit on the disk. @returns true if space was freed. The write may need more, so call this again. */
-  async freeUpSpace(): Promise<boolean> {
-    const isDue = this.#running !== undefined || this.#hasRemovedPins || this.#isRested
-    if (isDue && (await Promise.race([this.#freed.promise, this.#start(true)]))) return true
-    // The collection that was running has missed pins that were removed after its beginning.
-    return this.#hasRemovedPins && (await this.#start(true))
+  /** See `BlockStoreInit.freeUpSpace`. @returns true if space was freed. The write may need more, so call this again. */
+  async freeUpSpace(neededBytes: number): Promise<boolean> {
+    if (neededBytes === Infinity) this.#hasGarbage = 'yes'
+    const goal = { expiredMs: this.#components.store.db.nowMs() - this.#leaseMs, neededBytes }
+    const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
+    const isDue = this.#running !== undefined || isPromising
+    if (isDue && (await Promise.race([this.#freed.promise, this.#start(goal)]))) return true
+    // The collection that was running had another goal, or has missed pins that were removed after its beginning.
+    return this.#hasGarbage === 'yes' && (await this.#start(goal))
+  }
+
+  /** Ends the leases that have expired, and the oldest others if the disk is almost full. Runs every minute. Never rejects. */
+  async collectIfDue(): Promise<void> {
+    const { logger, store } = this.#components
+    try {
+      if (!this.#isRested) return
+      const neededBytes = await store.lackingBytes()
+      const nowMs = store.db.nowMs()
+      const ageMs = nowMs - this.#oldestMs
+      if (ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS))
+        await this.#start({ expiredMs: nowMs - this.#leaseMs, neededBytes, protectedMs: nowMs - MIN_LEASE_MS })
+    } catch (err) {
+      if (!this.#stopped.signal.aborted) logger.warn('The free space of the disk is unknown', { err })
+    }
   }
 
   get #isRested(): boolean {
     return performance.now() >= this.#idleUntilMs
   }
 
-  async #look(): Promise<void> {
-    const { logger, isAlmostFull } = this.#components
-    try {
-      if (this.#isRested && (await isAlmostFull())) await this.#start(false)
-    } catch (err) {
-      if (!this.#stopped.signal.aborted) logger.warn('The free space of the disk is unknown', { err })
-    }
+  #mayHave(garbage: 'yes' | 'maybe' | 'no', leasedMs: number): void {
+    if (garbage === 'yes' || this.#hasGarbage === 'no') this.#hasGarbage = garbage
+    this.#oldestMs = Math.min(this.#oldestMs, leasedMs)
   }
 
   /** @returns true if space was freed. */
-  async #start(isUrgent: boolean): Promise<boolean> {
-    this.#running ??= this.#run(isUrgent).finally(() => (this.#running = undefined))
+  async #start(goal: Goal): Promise<boolean> {
+    this.#running ??= this.#run(goal).finally(() => (this.#running = undefined))
     return await this.#running
   }
 
-  async #run(isUrgent: boolean): Promise<boolean> {
+  async #run(goal: Goal): Promise<boolean> {
     const { signal } = this.#stopped
-    if (signal.aborted || !this.#isAllowed || !(this.#hasNewBlocks || this.#hasRemovedPins)) return false
-    this.#hasNewBlocks = false
-    this.#hasRemovedPins = false
+    if (signal.aborted || !this.#isAllowed) return false
     const { logger } = this.#components
     const sinceMs = performance.now()
     let blocks = 0
@@ -117,14 +146,17 @@ export class GarbageCollector {
       this.#freed = Promise.withResolvers<true>()
     }
     try {
-      for await (const _ of this.collect({ signal, isUrgent, onFreed })) blocks += 1
+      for await (const _ of this.collect({ ...goal, signal, onFreed })) blocks += 1
     } catch (err) {
       if (!this.#stopped.signal.aborted) logger.error('Garbage cannot be collected; the disk may fill up', { err })
-      this.#hasNewBlocks = true
     }
     const ms = performance.now() - sinceMs
     this.#idleUntilMs = sinceMs + ms * TIME_SHARE
-    if (blocks > 0) logger.info('The disk needs space, so unpinned blocks were deleted', { blocks, ms: Math.round(ms) })
+    const message =
+      goal.neededBytes === 0
+        ? 'Old unpinned blocks were deleted'
+        : 'The disk needs space, so the oldest unpinned blocks were deleted'
+    if (blocks > 0) logger.info(message, { blocks, ms: Math.round(ms) })
     return hasFreed
   }
 }

@@ -32,12 +32,21 @@ export class PinTable {
   put({ cid, isRecursive, name }: Pin): void {
     const { db, index } = this.#store
     const sql = 'INSERT OR REPLACE INTO pins VALUES (?, ?, ?, ?)'
-    db.transaction(() => db.run(sql, cid.toString(), index.reserve(cid).id, Number(isRecursive), name))
+    db.transaction(() => {
+      const { id } = index.reserve(cid)
+      db.run(sql, cid.toString(), id, Number(isRecursive), name)
+      // The pin may have been recursive until now.
+      if (!isRecursive) index.renewLease(id)
+    })
   }
 
+  /** Begins the lease of the content. */
   delete(cid: CID): void {
-    const { db } = this.#store
-    db.transaction(() => db.run('DELETE FROM pins WHERE cid = ?', cid.toString()))
+    const { db, index } = this.#store
+    db.transaction(() => {
+      const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cid.toString())
+      if (row !== undefined) index.renewLease(row.block)
+    })
   }
 
   /** Reads one page at a time. A pin that changes meanwhile may be missing. */

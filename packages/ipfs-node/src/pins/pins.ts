@@ -217,6 +217,7 @@ export class Pins {
   #record(pin: PinToAdd): void {
     const known = this.table.get(pin.cid)
     if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put({ ...pin, name: known?.name ?? pin.name })
+    if (known?.isRecursive === true && pin.mayWeaken === true) this.#onUnpin()
   }
 
   async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(Copy | undefined)[]> {

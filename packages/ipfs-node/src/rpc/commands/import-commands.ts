@@ -64,7 +64,8 @@ async function storeCar(
   const Stats = { BlockCount: 0, BlockBytesCount: 0 }
   let last: Block | undefined
   // After an error, the client still gets its response over this connection.
-  const body = { [Symbol.asyncIterator]: () => call.body.iterator({ destroyOnReturn: false }) }
+  const body = call.body.iterator({ destroyOnReturn: false })
+  await using _ = { [Symbol.asyncDispose]: async () => void (await body.return?.()) }
   for await (last of (await readCar(body)).blocks) {
     const { cid, bytes } = last
     call.signal.throwIfAborted()

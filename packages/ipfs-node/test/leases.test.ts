@@ -1,0 +1,219 @@
+/** How long blocks stay without a pin, and which go first. */
+import * as dagCbor from '@ipld/dag-cbor'
+import { type Block, cidOf } from '@pinset/dag'
+import { silentLogger } from '@pinset/interface'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+
+import { packedBlocks, rot } from '../../../test/pack-files.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
+import { type IpfsNode, openNode } from '../src/node.ts'
+import type { NodeSettings } from '../src/settings.ts'
+
+const [MINUTE_MS, DAY_MS] = [60_000, 86_400_000]
+const KB = 1000
+const { signal } = new AbortController()
+
+interface Dag extends Block {
+  /** The root comes last. */
+  readonly blocks: readonly Block[]
+}
+
+let seed = 0
+let directory: string
+let node: IpfsNode
+let skippedMs: number
+
+function createLeaf(): Block {
+  const bytes = bytesOf(10 * KB, (seed += 1))
+  return { cid: cidOf(bytes, 'raw', 'sha2-256', 1), bytes }
+}
+
+function createDag(size: number, shared: readonly Block[] = []): Dag {
+  const leaves = [...shared, ...Array.from({ length: size / (10 * KB) }, createLeaf)]
+  const bytes = dagCbor.encode(leaves.map(({ cid }) => cid))
+  const root = { cid: cidOf(bytes, 'dag-cbor', 'sha2-256', 1), bytes }
+  return { ...root, blocks: [...leaves, root] }
+}
+
+async function start(settings: Partial<NodeSettings> = {}): Promise<void> {
+  node = await openNode({ logger: silentLogger }, { directory, listen: [], leaseMs: 7 * DAY_MS, ...settings })
+}
+
+async function upload(blocks: readonly Block[], transfer = node.store.begin()): Promise<void> {
+  try {
+    for (const { cid, bytes } of blocks) await transfer.put(cid, bytes)
+    await transfer.flush()
+  } finally {
+    transfer.end()
+  }
+}
+
+async function pin(dag: Dag): Promise<Dag> {
+  const hold = node.store.begin(dag.cid)
+  await upload(dag.blocks)
+  await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, name: '' }])
+  hold.end()
+  return dag
+}
+
+function remove(dag: Dag): Dag {
+  node.pins.remove(dag.cid, true)
+  skippedMs += 1000
+  return dag
+}
+
+/** Lets the node run for this time, and resolves when it has done what is due then. */
+async function pass(ms: number): Promise<void> {
+  skippedMs += ms
+  await node.garbage.collectIfDue()
+}
+
+const countStored = (blocks: readonly Block[]): number =>
+  blocks.filter(({ cid }) => node.store.size(cid) !== undefined).length
+const areComplete = (...dags: readonly Dag[]): boolean[] => dags.map(({ cid }) => node.store.isComplete(cid))
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'pinset-leases-'))
+  skippedMs = 0
+  const now = performance.now.bind(performance)
+  vi.spyOn(performance, 'now').mockImplementation(() => now() + skippedMs)
+})
+afterEach(async () => {
+  await node.close()
+  vi.restoreAllMocks()
+  rmSync(directory, { recursive: true })
+})
+
+describe('a write that does not fit', () => {
+  it('deletes the oldest removed content, and only as much as it needs', async () => {
+    await start({ maxBytes: 600 * KB })
+    const thesis = await pin(createDag(30 * KB))
+    const previews: Dag[] = []
+    for (let count = 0; count < 5; count += 1) previews.push(remove(await pin(createDag(100 * KB))))
+    remove(thesis)
+    await pin(createDag(100 * KB))
+    expect(areComplete(thesis, ...previews)).toEqual([true, false, true, true, true, true])
+  })
+
+  it('uses the space of deleted blocks before it deletes more', async () => {
+    await start({ maxBytes: 2000 * KB })
+    const thesis = await pin(createDag(1800 * KB))
+    await upload(createDag(150 * KB).blocks)
+    for await (const _ of node.garbage.collect({ signal }));
+    expect((await node.store.usage()).bytes, 'too little garbage for a compaction').toBeGreaterThan(1950 * KB)
+    remove(thesis)
+    await pin(createDag(100 * KB))
+    expect(areComplete(thesis)).toEqual([true])
+  })
+
+  it('deletes more if a pack cannot be compacted', async () => {
+    await start({ maxBytes: 400 * KB })
+    const [oldest, damaged] = [remove(await pin(createDag(100 * KB))), await pin(createDag(100 * KB))]
+    await node.close()
+    for (const block of packedBlocks(directory)) if (block.cid.equals(damaged.cid)) rot(block)
+    await start({ maxBytes: 400 * KB })
+    const [older, young] = [remove(await pin(createDag(100 * KB))), remove(await pin(createDag(50 * KB)))]
+    await pin(createDag(80 * KB))
+    expect(areComplete(oldest, older, young)).toEqual([false, false, true])
+  })
+})
+
+describe('an almost full disk', () => {
+  it('loses the oldest removed content, but no upload of the last minutes', async () => {
+    await start({ maxBytes: 1000 * KB })
+    const [old, young] = [remove(await pin(createDag(100 * KB))), remove(await pin(createDag(100 * KB)))]
+    await pin(createDag(760 * KB))
+    await pass(MINUTE_MS)
+    expect(areComplete(old, young)).toEqual([true, true])
+    await pass(10 * MINUTE_MS)
+    expect(areComplete(old, young)).toEqual([false, true])
+    expect(await node.store.lackingBytes()).toBe(0)
+  })
+})
+
+describe('a lease', () => {
+  it('begins at the removal of a pin, and ends by itself', async () => {
+    await start()
+    const dag = await pin(createDag(30 * KB))
+    await pass(30 * DAY_MS)
+    remove(dag)
+    await pass(6.9 * DAY_MS)
+    expect(areComplete(dag)).toEqual([true])
+    await pass(0.2 * DAY_MS)
+    expect(await node.store.usage()).toMatchObject({ blocks: 0, bytes: 0 })
+  })
+
+  it('begins when a recursive pin becomes direct', async () => {
+    await start()
+    const dag = await pin(createDag(30 * KB))
+    await pass(30 * DAY_MS)
+    await node.pins.addPresent([{ cid: dag.cid, isRecursive: false, name: '', mayWeaken: true }])
+    await pass(6.9 * DAY_MS)
+    expect(countStored(dag.blocks)).toBe(4)
+    await pass(0.2 * DAY_MS)
+    expect(countStored(dag.blocks)).toBe(1)
+  })
+
+  it('keeps the blocks that it shares with an older one', async () => {
+    await start()
+    const [linked, uploaded] = [createLeaf(), createLeaf()]
+    const old = remove(await pin(createDag(30 * KB, [linked, uploaded])))
+    const young = await pin(createDag(30 * KB, [linked]))
+    await pass(3 * DAY_MS)
+    remove(young)
+    await upload([uploaded])
+    await pass(5 * DAY_MS)
+    expect([countStored(old.blocks), countStored([uploaded]), ...areComplete(young)]).toEqual([2, 1, true])
+  })
+
+  it.each(['upload', 'fetch'])('begins again at the end of a long %s that has made no pin', async (kind) => {
+    await start()
+    const { cid, blocks } = createDag(30 * KB)
+    const arrived = kind === 'upload' ? blocks.slice(0, 2) : blocks.slice(2).toReversed()
+    const transfer = kind === 'upload' ? node.store.begin() : node.store.begin(cid)
+    for (const block of arrived) await transfer.put(block.cid, block.bytes)
+    await transfer.flush()
+    await pass(8 * DAY_MS)
+    await pass(3 * DAY_MS)
+    transfer.end()
+    await pass(6.9 * DAY_MS)
+    expect(countStored(blocks)).toBe(2)
+    await pass(0.2 * DAY_MS)
+    expect(countStored(blocks)).toBe(0)
+  })
+
+  it('goes on after a restart, whatever the date is', async () => {
+    await start()
+    const dag = remove(await pin(createDag(30 * KB)))
+    await pass(4 * DAY_MS)
+    await node.close()
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 1000 * DAY_MS })
+    onTestFinished(() => void vi.useRealTimers())
+    await start()
+    await pass(2.9 * DAY_MS)
+    expect(areComplete(dag)).toEqual([true])
+    await pass(0.2 * DAY_MS)
+    expect(areComplete(dag)).toEqual([false])
+  })
+
+  it('begins anew for all blocks when the index is lost, and does not end before the peer has reconciled', async () => {
+    await start()
+    const dag = await pin(createDag(30 * KB))
+    await pass(30 * DAY_MS)
+    await node.close()
+    rmSync(join(directory, 'blocks', 'index.sqlite'))
+    await start()
+    await pass(6.9 * DAY_MS)
+    expect(areComplete(dag)).toEqual([true])
+    await node.close()
+    await start({ awaitReconciliation: true })
+    await pass(30 * DAY_MS)
+    expect(areComplete(dag)).toEqual([true])
+    node.garbage.allow()
+    await pass(0)
+    expect(areComplete(dag)).toEqual([false])
+  })
+})
