@@ -1,7 +1,7 @@
 /**
  * Sends the blocks that a peer lacks, and pins their root.
  *
- * All blocks go into one request, because the IPFS node protects them from garbage collection only while this request runs.
+ * All blocks go into one request, because a full disk or `pinset ipfs gc` spares them only while this request runs.
  */
 import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
 import { type Block, carHeader, carSection, joinSmall, multihashKey, release } from '@pinset/dag'
@@ -52,6 +52,9 @@ export class BlockSender {
   /** Sends the rest, and pins the root. */
   async finish(root: CID, options: ClientAddOptions): Promise<AddedRoot> {
     await this.#sending
+    // On a full disk, a second request could push out the blocks of the first one.
+    if (this.#request !== undefined) await this.#flush().then(() => this.#sending)
+    this.signal.throwIfAborted()
     const rest = await this.#missing(this.#takeBatch())
     clearInterval(this.#keepAlive)
     this.#request?.body.end()
@@ -81,6 +84,7 @@ export class BlockSender {
   }
 
   async #missing(blocks: readonly Block[]): Promise<readonly Uint8Array[]> {
+    if (blocks.length === 0) return []
     const has = await this.#init.hasBlocks(
       blocks.map(({ cid }) => cid),
       this.signal,
