@@ -3,6 +3,7 @@
  *
  * - A package imports only packages of a lower level in the table of ARCHITECTURE.md, and only their entry points.
  * - No files import each other in a cycle, not even their types.
+ * - No folders import each other in a cycle. A file beside these folders counts as a folder.
  * - A package has few files outside of folders.
  */
 import { globSync, readFileSync } from 'node:fs'
@@ -11,6 +12,8 @@ import { dirname, join } from 'node:path'
 const MAX_LOOSE_FILES = 15
 /** These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic. */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
+/** The folders of these packages still import each other. */
+const TANGLED = new Set(['cluster', 'ipfs-node'])
 
 const rows = readFileSync('ARCHITECTURE.md', 'utf8').matchAll(/^\| (\d+) \| \[`([\w-]+)`\]/gmu)
 const levels = new Map(Array.from(rows, ([, level, name]) => [name, Number(level)]))
@@ -18,6 +21,8 @@ const packages = globSync('packages/*/package.json').map((path) => path.split('/
 const problems: string[] = []
 /** The files of the same package that each file imports. */
 const imports = new Map<string, string[]>()
+/** The neighbours that each folder or file imports from, each with one of these imports. */
+const neighbours = new Map<string, Map<string, string>>()
 
 for (const name of packages) {
   if (!levels.has(name)) problems.push(`packages/${name}: add it to the table in ARCHITECTURE.md`)
@@ -25,8 +30,14 @@ for (const name of packages) {
     problems.push(`packages/${name}/src: has more than ${MAX_LOOSE_FILES} files; put some of them into a folder`)
   for (const file of globSync(`packages/${name}/src/**/*.{ts,tsx}`)) checkFile(name, file)
 }
-const checked = new Set<string>()
-for (const file of imports.keys()) findCycles(file, [])
+for (const cycle of findCycles(imports)) problems.push(`import cycle: ${cycle.join(' → ')}`)
+for (const cycle of findCycles(new Map(Array.from(neighbours, ([from, to]) => [from, [...to.keys()]])))) {
+  if (cycle.every((path) => imports.has(path))) continue
+  const examples = cycle.slice(1).map((to, at) => `\n  ${neighbours.get(cycle[at] ?? '')?.get(to)}`)
+  problems.push(
+    `import cycle between folders: ${cycle.join(' → ')}; move a file, or declare a port:${examples.join('')}`,
+  )
+}
 
 if (problems.length > 0) {
   process.stderr.write(`${problems.join('\n')}\n`)
@@ -39,6 +50,7 @@ function checkFile(name: string, file: string): void {
   const targets = Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)
   const files = targets.filter((target) => target.startsWith('.')).map((target) => join(dirname(file), target))
   imports.set(file, files)
+  if (!TANGLED.has(name)) for (const other of files) addNeighbour(file, other)
   for (const other of files)
     if (!other.startsWith(`packages/${name}/`)) problems.push(`${file}: import ${other} by the name of its package`)
     else if (other.includes('/testing/') && !file.includes('/testing/')) problems.push(`${file}: imports a test double`)
@@ -55,9 +67,24 @@ function checkFile(name: string, file: string): void {
     problems.push(`${file}: packages/raft may not use the clock, random numbers or promises`)
 }
 
-function findCycles(file: string, path: readonly string[]): void {
-  if (path.includes(file)) problems.push(`import cycle: ${[...path.slice(path.indexOf(file)), file].join(' → ')}`)
-  if (checked.has(file)) return
-  checked.add(file)
-  for (const other of new Set(imports.get(file))) findCycles(other, [...path, file])
+/** Notes the import for the two entries of the deepest folder that has both files. */
+function addNeighbour(file: string, other: string): void {
+  const [from, to] = [file.split('/'), other.split('/')]
+  const depth = from.findIndex((name, at) => name !== to[at]) + 1
+  const key = from.slice(0, depth).join('/')
+  neighbours.set(key, (neighbours.get(key) ?? new Map()).set(to.slice(0, depth).join('/'), `${file} imports ${other}`))
+}
+
+/** Each cycle ends with its first entry. */
+function findCycles(graph: ReadonlyMap<string, readonly string[]>): readonly (readonly string[])[] {
+  const cycles: string[][] = []
+  const checked = new Set<string>()
+  const visit = (entry: string, path: readonly string[]): void => {
+    if (path.includes(entry)) cycles.push([...path.slice(path.indexOf(entry)), entry])
+    if (checked.has(entry)) return
+    checked.add(entry)
+    for (const other of new Set(graph.get(entry))) visit(other, [...path, entry])
+  }
+  for (const entry of graph.keys()) visit(entry, [])
+  return cycles
 }

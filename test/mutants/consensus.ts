@@ -225,7 +225,7 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-clock-of-the-leader-alone',
-    file: `${src}/membership/member-clocks.ts`,
+    file: `${src}/peers/member-clocks.ts`,
     find: 'return Math.abs(ownMs - limitedMs) > TOLERANCE_MS ? limitedMs : ownMs',
     replace: 'return ownMs',
     harm: 'While the leader has a wrong clock, every new idempotency key counts as too old.',
@@ -268,14 +268,14 @@ export const consensusMutants: readonly Mutant[] = [
   },
   {
     id: 'c-database-is-given-up-without-a-leader',
-    file: `${src}/membership/leader-search.ts`,
+    file: `${src}/peers/leader-search.ts`,
     find: 'CONSENSUS_METHODS.confirmLeader',
     replace: 'CONSENSUS_METHODS.membership',
     harm: 'When a majority has damaged databases, their peers show no pins any more.',
   },
   {
     id: 'c-healthy-peer-is-replaced',
-    file: `${src}/membership/changes.ts`,
+    file: `${src}/peers/changes.ts`,
     find: 'if (goesOn && isReachable(loses)) {',
     replace: 'if (goesOn && loses === null) {',
     harm: 'A second process with the identity of a healthy voter replaces that voter in the cluster.',

@@ -12,8 +12,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
 import { byName, commandText, pinCountsText } from './output/format.ts'
-import { lineReporter, type WaitProgress, waitReporter } from './output/progress.ts'
-import { fetchedOn, problemsOf } from './output/status-list.ts'
+import { lineReporter, type WaitProgress, waitReporter } from './views/progress.ts'
+import { fetchedOn, problemsOf } from './views/status-list.ts'
 
 export interface WaitOptions {
   readonly target: 'pinned' | 'unpinned'

@@ -1,7 +1,7 @@
 import type { PinInfo } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { underWayText } from '../src/output/status-list.ts'
+import { underWayText } from '../src/views/status-list.ts'
 
 const pinning = (totalBytes?: number): PinInfo =>
   ({

@@ -13,6 +13,7 @@ import {
   type RpcContext,
 } from '@pinset/interface'
 
+import type { Newcomer } from './codec/membership-change.ts'
 import { type AdmissionRecord, membershipOf, membershipOrNone } from './codec/membership-codec.ts'
 import {
   type CommittedMembership,
@@ -21,8 +22,7 @@ import {
   type JoinRequest,
 } from './codec/rpc-codec.ts'
 import type { ChangeMembershipRequest, LeaderResponse } from './codec/rpc-messages.ts'
-import type { MembershipChanges } from './membership/changes.ts'
-import type { Newcomer } from './membership/membership-change.ts'
+import type { MembershipChanges } from './peers/changes.ts'
 import { confirmCommitIndex, type Reader } from './reads.ts'
 import type { Replica } from './replica.ts'
 import type { Proposer } from './writes/proposer.ts'

@@ -3,9 +3,9 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../src/codec/limits.ts'
+import type { Newcomer } from '../src/codec/membership-change.ts'
 import { CONSENSUS_METHODS, decodeProposedOperation, encodeProposedOperation } from '../src/codec/rpc-codec.ts'
 import { fingerprintOf, type LeaderResponse, type ProposedOperation } from '../src/codec/rpc-messages.ts'
-import type { Newcomer } from '../src/membership/membership-change.ts'
 import { countForOneCall } from '../src/writes/forwarder.ts'
 import {
   cidOf,

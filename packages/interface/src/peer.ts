@@ -1,7 +1,7 @@
 /** The ids of peers, and the replicated membership. */
 import type { StoredInvitation } from './invitation.ts'
-import type { Visibility } from './pins/visibility.ts'
 import type { MemberSettings, Suffrage } from './suffrage.ts'
+import type { Visibility } from './visibility.ts'
 
 /** A libp2p peer id in its canonical text form (`12D3Koo…`). Only `parsePeerId`, packages that use libp2p, and codecs create this type. */
 export type PeerId = string & { readonly __brand: 'PeerId' }

@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from './peer.ts'
-import type { Visibility } from './pins/visibility.ts'
+import type { Visibility } from './visibility.ts'
 
 /** The statuses of IPFS Cluster, as its API prints them. */
 export const PIN_STATUSES = [

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 
 import { type Finding, nextStep } from '../src/bootstrap/founding-rule.ts'
 import { ownListedAddress, parsePeerList } from '../src/bootstrap/peer-list.ts'
-import { parsePreparedSecret } from '../src/bootstrap/prepared-secret.ts'
+import { parsePreparedSecret } from '../src/repo/prepared-secret.ts'
 
 const empty = (address: string, peerId = address): Finding => ({ kind: 'empty', address, peerId: peerId as PeerId })
 

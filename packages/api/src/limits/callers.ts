@@ -4,7 +4,7 @@ import { LOCAL_USER, type User } from '@pinset/interface'
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 
-import { isLoopback } from '../server/loopback.ts'
+import { isLoopback } from './loopback.ts'
 import { type Caller, LOCAL_ADMINISTRATOR } from './shares.ts'
 
 type RequestHead = Pick<IncomingMessage, 'headers' | 'socket'>

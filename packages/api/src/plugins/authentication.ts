@@ -28,7 +28,7 @@ import type { ApiSettings } from '../api-init.ts'
 import { effectOf, ForbiddenError } from '../failure.ts'
 import { contentPathFrom } from '../gateway/content-path.ts'
 import { clientAddress, linkCaller, strangerCaller, userCaller } from '../limits/callers.ts'
-import { isLoopback } from '../server/loopback.ts'
+import { isLoopback } from '../limits/loopback.ts'
 import { isFromThisMachine } from './fetch-metadata.ts'
 
 declare module 'fastify' {

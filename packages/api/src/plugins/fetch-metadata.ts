@@ -10,7 +10,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
 import type { ApiSettings } from '../api-init.ts'
 import { ForbiddenError } from '../failure.ts'
-import { isLoopback } from '../server/loopback.ts'
+import { isLoopback } from '../limits/loopback.ts'
 import { isAllowedOrigin } from './cors.ts'
 
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.+|x-real-ip)$/u

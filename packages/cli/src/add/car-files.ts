@@ -7,7 +7,7 @@ import { basename } from 'node:path'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { cannotRead } from '../files/read-files.ts'
-import { transferReporter } from '../output/progress.ts'
+import { transferReporter } from '../views/progress.ts'
 import { pinRoot } from './block-sender.ts'
 import type { Uploaded } from './uploader.ts'
 

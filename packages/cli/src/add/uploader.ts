@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 
 import type { Context } from '../context.ts'
-import { transferReporter } from '../output/progress.ts'
+import { transferReporter } from '../views/progress.ts'
 import { BlockSender } from './block-sender.ts'
 import {
   attributesOf,

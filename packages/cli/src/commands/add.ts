@@ -32,9 +32,9 @@ import {
 import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { addedText, commandText, dateText, requestText, versionText, visibleJson } from '../output/format.ts'
-import { noteDomains, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
-import { checkPrivate } from '../output/still-public.ts'
 import { wrapped } from '../output/table.ts'
+import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
+import { checkPrivate } from '../views/still-public.ts'
 import { waitForSecondCopy, waitForStatus, warnOfOneDisk } from '../wait.ts'
 import { limitOf } from './wait-flags.ts'
 

@@ -6,8 +6,8 @@ import { Command } from 'commander'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example } from '../options/arguments.ts'
-import { confirm } from '../output/confirm.ts'
 import { dateText, quoted } from '../output/format.ts'
+import { confirm } from '../views/confirm.ts'
 
 const LIST = new Intl.ListFormat('en')
 

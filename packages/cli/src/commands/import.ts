@@ -8,8 +8,8 @@ import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
 import { example, modeOption, origins, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
-import { confirm } from '../output/confirm.ts'
 import { visible, visibleJson } from '../output/format.ts'
+import { confirm } from '../views/confirm.ts'
 
 /** Without `--json`, the command names so many refused lines. */
 const MOST_NAMED = 20

@@ -21,8 +21,8 @@ import {
   untilText,
   visible,
 } from '../output/format.ts'
-import { PUBLIC_COLUMN } from '../output/status-list.ts'
 import type { Column } from '../output/table.ts'
+import { PUBLIC_COLUMN } from '../views/status-list.ts'
 
 /** A pin with more allocated peers shows their number. */
 const MOST_NAMES = 3

@@ -18,8 +18,8 @@ import type { Context } from '../context.ts'
 import { example, peerAddress } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
 import { byName, peerText, pinCountsText, quorumText, tagsText, visible, voteText } from '../output/format.ts'
-import { lineReporter } from '../output/progress.ts'
 import type { Column } from '../output/table.ts'
+import { lineReporter } from '../views/progress.ts'
 
 const PEER_COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },

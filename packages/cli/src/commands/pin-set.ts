@@ -11,8 +11,8 @@ import type { PinFlags } from '../options/arguments.ts'
 import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags } from '../options/arguments.ts'
 import { type FoundPin, PinNames } from '../options/pin-names.ts'
 import { commandText, dateText, replicationText, tagsText, versionText, visible } from '../output/format.ts'
-import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../output/pin-notes.ts'
-import { failIfStillPublic, findStillPublic } from '../output/still-public.ts'
+import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
+import { failIfStillPublic, findStillPublic } from '../views/still-public.ts'
 
 interface SetFlags extends PinFlags {
   readonly mode?: Pin['mode']

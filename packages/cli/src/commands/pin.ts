@@ -26,8 +26,8 @@ import {
   notePrivate,
   noteStronger,
   noteVainAllocations,
-} from '../output/pin-notes.ts'
-import { checkPrivate } from '../output/still-public.ts'
+} from '../views/pin-notes.ts'
+import { checkPrivate } from '../views/still-public.ts'
 import { importCommand } from './import.ts'
 import { listCommand } from './list.ts'
 import { setPinCommand } from './pin-set.ts'

@@ -10,8 +10,8 @@ import { collected, example, ownerOption } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { commandText, visible } from '../output/format.ts'
-import { domainsText } from '../output/pin-notes.ts'
 import type { Column } from '../output/table.ts'
+import { domainsText } from '../views/pin-notes.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'DOMAIN', least: 30 },

@@ -12,7 +12,7 @@ import { keepOption, ownerOption } from '../options/arguments.ts'
 import { parseContent, someOf, tryParse } from '../options/names.ts'
 import { type FoundName, PinNames } from '../options/pin-names.ts'
 import { commandText, quoted, requestText, versionText } from '../output/format.ts'
-import { noteDomains } from '../output/pin-notes.ts'
+import { noteDomains } from '../views/pin-notes.ts'
 import { requestToPin, waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
 
 /** How long the command waits for the verification of a successor, without `--wait`. */

@@ -10,8 +10,8 @@ import type { Context } from '../context.ts'
 import { duration, example, ownerOption } from '../options/arguments.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { NOTHING_PINNED, requestText, statusText } from '../output/format.ts'
-import { printStatus, printStatusList } from '../output/status-list.ts'
-import { MAX_LISTED, needsSummary, printStatusSummary } from '../output/status-summary.ts'
+import { printStatus, printStatusList } from '../views/status-list.ts'
+import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
 import { waitForAll } from '../wait.ts'
 
 /** For the API, `error` also means `cluster_error`. While one peer is off, this would be every pin. */

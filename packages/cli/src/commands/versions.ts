@@ -11,8 +11,8 @@ import { example, ifNewestOption, ownerOption } from '../options/arguments.ts'
 import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
 import { PinNames } from '../options/pin-names.ts'
 import { dateText, untilText, versionText, visible } from '../output/format.ts'
-import { noteDomains } from '../output/pin-notes.ts'
 import type { Column } from '../output/table.ts'
+import { noteDomains } from '../views/pin-notes.ts'
 import { blockTimeoutOption } from './read.ts'
 
 const COLUMNS: readonly Column[] = [

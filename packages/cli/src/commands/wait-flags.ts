@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import type { Context } from '../context.ts'
 import { duration, integer } from '../options/arguments.ts'
 import { pinText } from '../output/format.ts'
-import { printStatus } from '../output/status-list.ts'
+import { printStatus } from '../views/status-list.ts'
 import { waitForStatus } from '../wait.ts'
 
 export interface WaitFlags {

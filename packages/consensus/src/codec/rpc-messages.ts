@@ -14,9 +14,9 @@ import { bytesKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { hash } from 'node:crypto'
 
-import type { MembershipChange } from '../membership/membership-change.ts'
 import { cidsOf, type Envelope } from './entry-codec.ts'
 import { parseIdempotencyKey, type RequestId } from './fields.ts'
+import type { MembershipChange } from './membership-change.ts'
 import { encodePinsetRequest, type PinsetRequest, toLoggedRequest } from './pin-codec.ts'
 
 /** A pin or unpin before the leader has added allocations and time. */

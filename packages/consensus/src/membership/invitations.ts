@@ -11,7 +11,7 @@ import { invitationId, nameOf } from '@pinset/model'
 import { hash } from 'node:crypto'
 
 import { bytesEqual } from '../codec/fields.ts'
-import type { AddPeer } from './membership-change.ts'
+import type { AddPeer } from '../codec/membership-change.ts'
 
 const ADVICE = 'run `pinset invite` on a member to get a new one'
 

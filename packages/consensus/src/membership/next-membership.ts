@@ -21,6 +21,7 @@ import { nameOf } from '@pinset/model'
 import { type Entry, invariant } from '@pinset/raft'
 
 import { LOG_LIMITS, OPERATION_VERSION } from '../codec/limits.ts'
+import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from '../codec/membership-change.ts'
 import {
   decodeMembershipEntry,
   encodeMembershipEntry,
@@ -29,7 +30,6 @@ import {
 } from '../codec/membership-codec.ts'
 import { clusterIdOf } from '../machine/digests.ts'
 import { admit, endCommonInvitations, withoutReturning } from './invitations.ts'
-import type { AddPeer, ChangeMember, MembershipChange, Newcomer } from './membership-change.ts'
 import { nextSettings } from './next-settings.ts'
 import { agreedVersion } from './quorum.ts'
 import { predecessorOf, withSuccessor } from './replacement.ts'

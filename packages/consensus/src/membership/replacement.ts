@@ -2,8 +2,8 @@
 import type { Member, Membership, PeerId } from '@pinset/interface'
 
 import { LOG_LIMITS } from '../codec/limits.ts'
+import type { AddPeer, Newcomer } from '../codec/membership-change.ts'
 import { isPrepared } from './invitations.ts'
-import type { AddPeer, Newcomer } from './membership-change.ts'
 
 /**
  * The member whose place this new peer asks for. With the prepared secret, a name identifies a machine. Otherwise the addresses must be the same too,

@@ -6,7 +6,7 @@
  */
 import { MAX_VOTERS, type Member, type PeerId, type Suffrage } from '@pinset/interface'
 
-import type { MembershipChange } from './membership-change.ts'
+import type { MembershipChange } from '../codec/membership-change.ts'
 
 /** What the leader has observed of a member, and for how long without a break. */
 export interface Health {

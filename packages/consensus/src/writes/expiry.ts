@@ -2,7 +2,7 @@
 import type { Consensus, LeaderTask, PinRecord, StoredRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
-import type { MemberClocks } from '../membership/member-clocks.ts'
+import type { MemberClocks } from '../peers/member-clocks.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
 import { delay } from '../waiting.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 
 import type { Checkpoint } from '../../src/driver/applier.ts'
-import { findDifference, indexOfMajorityAgainst } from '../../src/membership/compare.ts'
+import { findDifference, indexOfMajorityAgainst } from '../../src/peers/compare.ts'
 import { peer } from '../fakes/samples.ts'
 
 function at(index: number, digest: number): Checkpoint {

@@ -8,7 +8,7 @@ import {
 import { invitationId } from '@pinset/model'
 import { describe, expect, it } from 'vitest'
 
-import { type MembershipChange, type Newcomer } from '../../src/membership/membership-change.ts'
+import { type MembershipChange, type Newcomer } from '../../src/codec/membership-change.ts'
 import { type MembershipDecision, nextMembership } from '../../src/membership/next-membership.ts'
 import { invitationOf, member, peer, START_MS, ticketOf } from '../fakes/samples.ts'
 

@@ -1,7 +1,7 @@
 import { silentLogger } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { MemberClocks } from '../../src/membership/member-clocks.ts'
+import { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { member, START_MS } from '../fakes/samples.ts'
 import { partOfReplica } from '../support/part-of-replica.ts'
 import { VirtualClock } from '../support/virtual-clock.ts'

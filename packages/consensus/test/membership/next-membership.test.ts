@@ -3,8 +3,8 @@ import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
 import { LOG_LIMITS } from '../../src/codec/limits.ts'
+import { type MembershipChange, type Newcomer } from '../../src/codec/membership-change.ts'
 import { decodeMembershipEntry, toRaftMembership } from '../../src/codec/membership-codec.ts'
-import { type MembershipChange, type Newcomer } from '../../src/membership/membership-change.ts'
 import {
   encodeChange,
   foundCluster,

@@ -1,7 +1,7 @@
 import { type Member, NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
-import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/membership/leader-tasks.ts'
+import { CAUGHT_UP_ENTRIES, type LeaderView, PromotionWatch } from '../../src/peers/leader-tasks.ts'
 import { member, peer } from '../fakes/samples.ts'
 
 const learner = { suffrage: 'learner' } as const

@@ -2,7 +2,7 @@ import { NO_MEMBERS } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { askedOf, type LeaderResponse } from '../../src/codec/rpc-messages.ts'
-import type { MemberClocks } from '../../src/membership/member-clocks.ts'
+import type { MemberClocks } from '../../src/peers/member-clocks.ts'
 import { Conditions } from '../../src/waiting.ts'
 import { Proposer } from '../../src/writes/proposer.ts'
 import { loggedOf, peer } from '../fakes/samples.ts'

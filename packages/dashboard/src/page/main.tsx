@@ -2,7 +2,7 @@ import { effect, signal } from '@preact/signals'
 import { render } from 'preact'
 
 import { App, AppContext } from './app.ts'
-import { Page } from './parts/page.tsx'
+import { Page } from './frame/page.tsx'
 
 // A reverse proxy may serve the peer below a path, such as /pinset/.
 const app = new App(new URL('.', location.href).href)

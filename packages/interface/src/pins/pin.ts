@@ -2,7 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { MultiaddrText, PeerId } from '../peer.ts'
-import type { Visibility } from './visibility.ts'
+import type { Visibility } from '../visibility.ts'
 
 /** `recursive`: all blocks. `direct`: only the first block. */
 export type PinMode = 'recursive' | 'direct'

@@ -1,7 +1,6 @@
 /** A running peer, for the HTTP API and other programs. */
 import type { CID } from 'multiformats/cid'
 
-import type { AddSource } from '../add-source.ts'
 import type { Domains } from '../domain.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
@@ -9,11 +8,11 @@ import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
-import type { ClusterVersions } from '../pins/versions.ts'
-import type { ClusterVisibility, Visibility } from '../pins/visibility.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
+import type { ClusterVisibility, Visibility } from '../visibility.ts'
+import type { AddSource } from './add-source.ts'
 import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
 import type {
   AddedEntry,
@@ -24,6 +23,7 @@ import type {
   IpfsStorage,
 } from './ipfs-connector.ts'
 import type { IpfsVerification } from './ipfs-copies.ts'
+import type { ClusterVersions } from './versions.ts'
 
 /** A peer and its IPFS node, as the peer describes them. */
 export interface PeerInfo {

@@ -19,9 +19,9 @@ import type {
 } from '../pins/pin-request.ts'
 import type { Pin, PinUpdate } from '../pins/pin.ts'
 import type { SizeSum } from '../pins/usage.ts'
-import type { Visibility } from '../pins/visibility.ts'
 import type { MemberSettingsChange } from '../suffrage.ts'
 import type { UserChange, UserDirectory, UserOutcome } from '../user.ts'
+import type { Visibility } from '../visibility.ts'
 import type { UnappliedEntries } from './unapplied.ts'
 
 /** The operation changed nothing, because somebody else has changed the pin. */

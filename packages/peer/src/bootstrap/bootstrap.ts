@@ -5,9 +5,9 @@ import { createCodec, field, pb } from '@pinset/protocol'
 import type { Storage } from '@pinset/storage'
 import { peerAt, type Transport } from '@pinset/transport'
 
+import { parsePreparedSecret, type PreparedSecret } from '../repo/prepared-secret.ts'
 import { type Finding, nextStep } from './founding-rule.ts'
 import { MAX_LISTED_PEERS, parsePeerList } from './peer-list.ts'
-import { parsePreparedSecret, type PreparedSecret } from './prepared-secret.ts'
 
 /** The same on all machines and at every start. */
 export interface BootstrapOptions {

@@ -26,7 +26,6 @@ import { basename, join } from 'node:path'
 
 import { type InvitationText, invitationToToken, tokenToInvitation } from '../auth/invitation-text.ts'
 import { type Bootstrap, isEmpty } from '../bootstrap/bootstrap.ts'
-import { preparedInvitation } from '../bootstrap/prepared-secret.ts'
 import { hasPeer, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
@@ -38,6 +37,7 @@ import {
   writeFileAtomic,
 } from '../repo/data-directory.ts'
 import { createIdentity, readIdentity, parseSecret, writeClusterKey } from '../repo/keys.ts'
+import { preparedInvitation } from '../repo/prepared-secret.ts'
 import { ipfsHint } from './ipfs-hint.ts'
 
 /** How a new peer gets its cluster. */

@@ -14,9 +14,9 @@ import {
 } from '@pinset/interface'
 import { generateSecret } from '@pinset/transport'
 
-import { preparedInvitation, type PreparedSecret } from '../bootstrap/prepared-secret.ts'
 import type { DataDirectory } from './data-directory.ts'
 import { readClusterKey, writeClusterKey } from './keys.ts'
+import { preparedInvitation, type PreparedSecret } from './prepared-secret.ts'
 
 export interface ClusterSecretComponents {
   readonly consensus: Pick<Consensus, 'changeSettings' | 'events' | 'settings' | 'status'>

@@ -12,7 +12,6 @@ import { createNode, type Node } from '@pinset/libp2p'
 import { peerIdOf } from '../keys.ts'
 import { isLocal, parsePeerMultiaddr, withoutPeerId } from '../multiaddrs.ts'
 import { NoticeLog } from '../notice-log.ts'
-import { TICKET_BYTES, TUNNEL_PREFIX } from '../tunnel/tickets.ts'
 import { CircuitRelay, endCircuits, type RelayComponents, relayOf } from './circuit-relay.ts'
 import { listenFailure, ownAddressError } from './dial-failure.ts'
 import { Libp2pByteStream } from './libp2p-stream.ts'
@@ -20,6 +19,7 @@ import { startDiscovery } from './local-discovery.ts'
 import { PROTOCOLS } from './network.ts'
 import type { ByteStream, DiscoveryInit, Link, Network, NetworkHandler, PeerAddress, Protocol } from './network.ts'
 import { dialInParallel } from './parallel-dial.ts'
+import { TICKET_BYTES, TUNNEL_PREFIX } from './tickets.ts'
 
 export interface Libp2pNetworkInit {
   readonly privateKey: PrivateKey

@@ -23,9 +23,9 @@ import * as z from 'zod'
 
 import type { TransportLimits } from '../limits.ts'
 import type { Route } from '../network/network.ts'
+import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from '../network/tickets.ts'
 import type { ProtocolTraffic } from '../traffic.ts'
 import { connectTo, connectToFirst, endpointOf, nodeEndpoints } from './endpoints.ts'
-import { createTicket, TICKET_BYTES, Tickets, TUNNEL_PREFIX } from './tickets.ts'
 import { Tunnel } from './tunnel.ts'
 import { Uplink } from './uplink.ts'
 

@@ -11,8 +11,8 @@ import { Pager } from './controls.tsx'
 import { NamePage } from './details/name-page.tsx'
 import { Finder } from './finder.tsx'
 import { NameTable } from './name-table.tsx'
-import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from './pin-list.ts'
-import { type Place, placeToHash } from './place.ts'
+import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from '../state/pin-list.ts'
+import { type Place, placeToHash } from '../state/place.ts'
 
 /** For domains, and for pins that become complete. Neither changes the pinset. */
 const REFRESH_MS = 10_000

@@ -9,7 +9,7 @@ import { type Copies, copiesOf } from '../copies.ts'
 import { StateMark } from '../parts/icons.tsx'
 import { titleOf } from '../text.ts'
 import { moveBetweenRows, Time } from './controls.tsx'
-import { placeOf, placeToHash } from './place.ts'
+import { placeOf, placeToHash } from '../state/place.ts'
 
 interface Row extends ListedName {
   readonly copies: Copies

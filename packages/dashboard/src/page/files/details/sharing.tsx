@@ -7,7 +7,7 @@ import { useState } from 'preact/hooks'
 import { useApp } from '../../app.ts'
 import { DAY_MS, readable, timeText, titleOf } from '../../text.ts'
 import { linkTo } from '../links.ts'
-import { isAddressable, type Place } from '../place.ts'
+import { isAddressable, type Place } from '../../state/place.ts'
 import { PublishButton, PublishedDomain } from './domains.tsx'
 
 interface Props {

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline/promises'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { wrapped } from './table.ts'
+import { wrapped } from '../output/table.ts'
 
 /**
  * Resolves when the user has said yes, or has used `--yes`.

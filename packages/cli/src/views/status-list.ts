@@ -14,8 +14,8 @@ import {
 } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import { arrivedText, byName, dateText, statusText, visible } from './format.ts'
-import type { Column } from './table.ts'
+import { arrivedText, byName, dateText, statusText, visible } from '../output/format.ts'
+import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column[] = [
   { title: 'NAME', least: 12 },

@@ -2,7 +2,7 @@
 import { InvalidRequestError, PREPARED_INVITATION, type StoredInvitation, TICKET_BYTES } from '@pinset/interface'
 import { hash, hkdfSync } from 'node:crypto'
 
-import { parseSecret } from '../repo/keys.ts'
+import { parseSecret } from './keys.ts'
 
 /** Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain the ticket. */
 export interface PreparedSecret {

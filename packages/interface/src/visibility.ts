@@ -1,6 +1,6 @@
 import type { CID } from 'multiformats/cid'
 
-import type { ReadOptions } from '../options.ts'
+import type { ReadOptions } from './options.ts'
 
 /** `private`: only members get the content and learn its CIDs. `public`: every IPFS node may. */
 export type Visibility = 'private' | 'public'

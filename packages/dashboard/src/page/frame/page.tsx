@@ -13,10 +13,10 @@ import { CONNECTING, othersText, summaryOf, type Summary, type Tone } from '../s
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
-import { Logo, StateMark } from './icons.tsx'
+import { Logo, StateMark } from '../parts/icons.tsx'
 import { showFiles, Tabs, useTab } from './tabs.tsx'
-import { Toast } from './toast.tsx'
-import { withCode } from './with-code.tsx'
+import { Toast } from '../parts/toast.tsx'
+import { withCode } from '../parts/with-code.tsx'
 
 export function Page(): JSX.Element {
   const { cluster, session, place } = useApp()

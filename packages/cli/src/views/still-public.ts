@@ -7,7 +7,7 @@ import type { CID } from 'multiformats/cid'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { PinNames } from '../options/pin-names.ts'
-import { commandText, requestText, versionText } from './format.ts'
+import { commandText, requestText, versionText } from '../output/format.ts'
 
 /** A CID, and how the person knows it. */
 interface Labelled {

@@ -14,15 +14,15 @@ import {
 } from '@pinset/interface'
 
 import type { RequestId } from '../codec/fields.ts'
+import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import { errorToResponse, type LeaderResponse } from '../codec/rpc-messages.ts'
 import type { Dropped } from '../driver/inbox.ts'
+import { encodeChange, type MembershipDecision, nextMembership } from '../membership/next-membership.ts'
+import { agreedVersion, whyNeeded } from '../membership/quorum.ts'
 import type { Replica } from '../replica.ts'
 import { delay, toError, type WaitOptions } from '../waiting.ts'
 import type { MemberClocks } from './member-clocks.ts'
-import { type MembershipChange, type Newcomer } from './membership-change.ts'
-import { encodeChange, type MembershipDecision, nextMembership } from './next-membership.ts'
-import { agreedVersion, whyNeeded } from './quorum.ts'
 
 /** A member must be silent for so many election timeouts before a new peer takes its place. */
 const SILENT_ELECTION_TIMEOUTS = 5

@@ -2,16 +2,20 @@
 import type { LeaderTask, LinkReport, Member, MembershipAt, PeerId } from '@pinset/interface'
 
 import { OPERATION_VERSION } from '../codec/limits.ts'
+import { type MembershipChange, type Newcomer } from '../codec/membership-change.ts'
+import { sameMember } from '../membership/next-membership.ts'
+import { type Health, nextVoterChange, type VoterView } from '../membership/voters.ts'
 import type { PinsetConsensusComponents } from '../ports.ts'
 import type { Replica } from '../replica.ts'
 import type { PinsetConsensusInit } from '../settings.ts'
 import { matchIndexesOf } from '../status.ts'
 import { delay, toError } from '../waiting.ts'
-import type { Requests } from '../writes/requests.ts'
 import type { MembershipChanges } from './changes.ts'
-import { type MembershipChange, type Newcomer } from './membership-change.ts'
-import { sameMember } from './next-membership.ts'
-import { type Health, nextVoterChange, type VoterView } from './voters.ts'
+
+/** Sends a change to the leader, and waits until it is applied. */
+interface Requests {
+  ask(request: { readonly change: MembershipChange }, signal: AbortSignal): Promise<unknown>
+}
 
 /** A leader task: chooses the voters, and removes an old secret that no member needs any more. Makes one change at a time. */
 export function promotions(replica: Replica, changes: MembershipChanges, requests: Requests): LeaderTask {

@@ -6,7 +6,7 @@ import { visibilityOf } from '@pinset/model'
 import type { Context } from '../context.ts'
 import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
-import { commandText, dateText, replicationText, requestText, versionText } from './format.ts'
+import { commandText, dateText, replicationText, requestText, versionText } from '../output/format.ts'
 
 /** A CID may have the requests of thousands of owners. */
 const MOST_NOTES = 3

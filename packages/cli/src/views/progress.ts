@@ -2,8 +2,8 @@
 import { bytesText } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import { arrivedText } from './format.ts'
-import { cut } from './table.ts'
+import { arrivedText } from '../output/format.ts'
+import { cut } from '../output/table.ts'
 
 const REDRAW_MS = 100
 const BAR_CELLS = 20

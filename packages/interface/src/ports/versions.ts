@@ -3,10 +3,10 @@ import type { CID } from 'multiformats/cid'
 
 import type { WriteOptions } from '../options.ts'
 import type { PeerId } from '../peer.ts'
-import type { Committed, PinOutcome } from '../ports/consensus.ts'
-import type { PinWriteOptions } from './pin-request.ts'
-import type { PinOptions } from './pin.ts'
-import type { Visibility } from './visibility.ts'
+import type { PinWriteOptions } from '../pins/pin-request.ts'
+import type { PinOptions } from '../pins/pin.ts'
+import type { Visibility } from '../visibility.ts'
+import type { Committed, PinOutcome } from './consensus.ts'
 
 /** A pin request, as lists show it. */
 export interface ListedRequest extends PinOptions {

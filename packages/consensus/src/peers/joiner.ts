@@ -10,12 +10,12 @@
  */
 import { InvalidRequestError, type MultiaddrText, NotAdmittedError, type PeerId, type Rpc } from '@pinset/interface'
 
+import type { Newcomer } from '../codec/membership-change.ts'
 import { type AdmissionRecord, encodeAdmissionRecord } from '../codec/membership-codec.ts'
 import { CONSENSUS_METHODS } from '../codec/rpc-codec.ts'
 import type { Replica } from '../replica.ts'
 import type { JoinInit } from '../settings.ts'
 import { delay, toError } from '../waiting.ts'
-import type { Newcomer } from './membership-change.ts'
 
 /** What the joiner uses of the replica. */
 type Own = Pick<Replica, 'storage' | 'clock' | 'logger' | 'random' | 'timing' | 'orHalt'>

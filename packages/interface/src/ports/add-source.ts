@@ -1,5 +1,5 @@
 /** Forms of content that callers may pass to `add()`. */
-import type { FileAttributes } from './ports/ipfs-connector.ts'
+import type { FileAttributes } from './ipfs-connector.ts'
 
 /** A file or directory to add. */
 export interface AddSourceEntry {
