@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 
-import { callIpfsNode, cidOf, ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { cidOf, findNodePin, ipfsNodeOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 it('content moves to the allocated peers of its pin, and leaves a peer only when they have it', async () => {
   await using cluster = await TestCluster.of(3)
@@ -40,7 +40,7 @@ it('a peer is removed only when another peer has the content of its pins', async
   expect(first?.value).toContain('"copies":1')
   while ((await progress?.read())?.done === false);
   expect((await staying.cluster()).members).toHaveLength(1)
-  expect(await callIpfsNode(staying, 'pin/ls')).toContain(cid)
+  expect(await findNodePin(staying, cid)).toBe('recursive')
 })
 
 it('a dead peer is removed although nobody has some pins, but not if a file was added only there', async () => {

@@ -1,3 +1,4 @@
+import { CID } from 'multiformats/cid'
 import { type ChildProcess, spawn, type SpawnOptions, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
@@ -5,7 +6,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 import { checkAbility, hasTools, isRoot } from '../tools.ts'
-import { callIpfsNode, type Host, inlineCidOf, ipfsNodeOf, pinset, TestCluster, TestPeer, until } from './harness.ts'
+import { connectIpfsNode, type Host, inlineCidOf, ipfsNodeOf, pinset, TestCluster, TestPeer, until } from './harness.ts'
 
 const MEGABYTE = 1 << 20
 /** The IPFS node always leaves 64 MiB free. Three files fit, with the index and the ballast. */
@@ -183,22 +184,22 @@ describe.skipIf(!canMount)('full disks', () => {
       writeFileSync(join(cluster.directory, 'file'), content)
       cids.push((await peer.must('add', '--quieter', '--wait', join(cluster.directory, 'file'))).trim())
     }
-    const socketPath = onDisk(peer, 'api')
-    const call = (command: string): Promise<string> =>
-      until(command, () => callIpfsNode(peer, command, socketPath), { timeoutMs: 20_000 })
+    const ipfs = await connectIpfsNode(peer, onDisk(peer, 'api'))
+    const retry = (what: string, call: () => Promise<unknown>): Promise<unknown> =>
+      until(what, () => call().then(() => true), { timeoutMs: 20_000 })
     const node = ipfsNodeOf(peer)
     fill(peer)
     if (life === 'restarts') {
       process.kill(node, 'SIGKILL')
       await until('another process runs', async () => ipfsNodeOf(peer) > 0 && ipfsNodeOf(peer) !== node)
-      await call('id')
+      await retry('the node answers', () => ipfs.id())
     }
     // The peer would pin the content again.
     process.kill(peer.pid ?? 0, 'SIGSTOP')
     try {
-      await call(`pinset/reconciled?arg=${(JSON.parse(await call('pinset/status')) as { Instance: string }).Instance}`)
-      await call(`pin/rm?arg=${cids[0]}`)
-      await call('repo/gc')
+      await retry('reconciled', async () => ipfs.reconciled((await ipfs.state()).store.instance))
+      await retry('unpinned', () => ipfs.unpin([CID.parse(cids[0] ?? '')]))
+      await retry('collected', () => ipfs.collectGarbage())
       expect(freeBytes(peer)).toBeGreaterThan(11 * MEGABYTE)
     } finally {
       process.kill(peer.pid ?? 0, 'SIGCONT')

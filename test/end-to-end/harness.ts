@@ -4,16 +4,16 @@
  *
  * A harness owns its directory and its processes. `await using` removes both.
  */
+import type { PinMode } from '@pinset/interface'
+import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { type IncomingMessage, request as httpRequest } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 
 import { childrenOf, isRunning, killProcess } from './processes.ts'
 
@@ -379,17 +379,26 @@ export function bytesOf(seed: string, length: number): Uint8Array {
   return bytes
 }
 
-/** What the owner of the machine can do. @param call - such as `pin/rm?arg=CID`. @returns the response of the built-in IPFS node. */
-export async function callIpfsNode(
-  peer: TestPeer,
-  call: string,
-  socketPath = join(peer.directory, 'ipfs', 'api'),
-): Promise<string> {
-  const request = httpRequest({ socketPath, path: `/api/v0/${call}`, method: 'POST' }).end()
-  const [res] = (await once(request, 'response')) as [IncomingMessage]
-  const response = await text(res)
-  if (res.statusCode !== 200) throw new Error(`${call}: ${response}`)
-  return response
+/** What the owner of the machine can do: call the built-in IPFS node of a running peer, as the peer does. Its idle sockets need no closing. */
+export async function connectIpfsNode(peer: TestPeer, api = join(peer.directory, 'ipfs', 'api')): Promise<BuiltInConnector> {
+  const { clusterId } = (await (await peer.fetch('STATUSPATH')).json()) as { readonly clusterId: string }
+  return new BuiltInConnector({ api, clusterId: () => clusterId })
+}
+
+/** Connects the built-in IPFS node of a peer to an outsider. */
+export async function connectNodeTo(peer: TestPeer, address: string): Promise<void> {
+  const node = await connectIpfsNode(peer)
+  await until('the nodes are connected', async () => {
+    await node.askOrigins([{ cid: CID.parse('bafkqaaa'), origins: [address] }])
+    return (await node.neighbours()).some((id) => address.endsWith(id))
+  })
+  await node.stop()
+}
+
+/** How the built-in IPFS node of a peer has pinned this CID. */
+export async function findNodePin(peer: TestPeer, cid: string): Promise<PinMode | undefined> {
+  const node = await connectIpfsNode(peer)
+  return (await node.findPins([CID.parse(cid)]).finally(() => node.stop()))[0]?.mode
 }
 
 export function login({ directory }: TestPeer): Record<string, string> {

@@ -1,9 +1,10 @@
+import { CID } from 'multiformats/cid'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import { callIpfsNode, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { cidOf, connectIpfsNode, findNodePin, TestCluster, type TestPeer, until } from './harness.ts'
 
 interface PinJson {
   readonly cid: string
@@ -29,7 +30,7 @@ async function pinWithout(peer: TestPeer, name: string, options = ''): Promise<s
 }
 
 async function isOnIpfsNode(peer: TestPeer, cid: string): Promise<boolean> {
-  return (await callIpfsNode(peer, 'pin/ls?type=recursive')).includes(cid)
+  return (await findNodePin(peer, cid)) === 'recursive'
 }
 
 describe('options of pins (N=3)', () => {
@@ -195,11 +196,11 @@ describe('options of pins (N=3)', () => {
   it('a direct pin can become recursive, but not the other way round', async () => {
     const cid = await add('first block', '--no-pin')
     await peer.must('pin', 'add', cid, '--mode', 'direct', '--wait')
-    expect(await callIpfsNode(peer, 'pin/ls?type=direct')).toContain(cid)
+    expect(await findNodePin(peer, cid)).toBe('direct')
     expect(await peer.must('status')).toMatch(new RegExp(`${cid}\t3 of 3`))
 
     await peer.must('pin', 'add', cid, '--wait')
-    expect(await callIpfsNode(peer, 'pin/ls?type=recursive')).toContain(cid)
+    expect(await findNodePin(peer, cid)).toBe('recursive')
     expect(await peer.cli('pin', 'add', cid, '--mode', 'direct')).toMatchObject({
       code: 2,
       stderr: expect.stringMatching(/unpin it first/) as string,
@@ -221,7 +222,7 @@ describe('options of pins (N=3)', () => {
 
   it('recover restores a pin that somebody has removed from the IPFS node', async () => {
     const cid = await add('removed behind the back', '--wait')
-    await callIpfsNode(peer, `pin/rm?arg=${cid}`)
+    await (await connectIpfsNode(peer)).unpin([CID.parse(cid)])
     expect(await isOnIpfsNode(peer, cid)).toBe(false)
     await cluster.peer(2).must('recover', cid)
     await until('the pin is back', () => isOnIpfsNode(peer, cid))

@@ -1,14 +1,15 @@
 /** What outsiders get: a connected Kubo, a removed member, and a routing server that records its requests. */
+import type { IpfsIdentity, PinMode, WantedPin } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer, request } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { bytesOf, callIpfsNode, callProxy, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { bytesOf, callProxy, cidOf, connectIpfsNode, connectNodeTo, TestCluster, type TestPeer, until } from './harness.ts'
 
 /** How long an outsider tries to get a block that it must not get. */
 const TRY = 'timeout=2s'
@@ -27,8 +28,8 @@ async function json<Value>(response: Promise<Response>): Promise<Value> {
   return JSON.parse(text.trim().split('\n').at(-1) ?? '') as Value
 }
 
-async function nodeOf(peer: TestPeer): Promise<{ readonly ID: string; readonly Addresses: readonly string[] }> {
-  return JSON.parse(await callIpfsNode(peer, 'id')) as Awaited<ReturnType<typeof nodeOf>>
+async function nodeOf(peer: TestPeer): Promise<IpfsIdentity> {
+  return await (await connectIpfsNode(peer)).id()
 }
 
 describe.skipIf(!hasKubo)('private content (N=3)', () => {
@@ -79,7 +80,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
 
   /** @returns the hashes that the node of this peer wants from Kubo. */
   async function recordWantlist(peer: TestPeer): Promise<string[]> {
-    const { Keys } = JSON.parse(await kubo.call(`bitswap/wantlist?peer=${(await nodeOf(peer)).ID}`)) as {
+    const { Keys } = JSON.parse(await kubo.call(`bitswap/wantlist?peer=${(await nodeOf(peer)).id}`)) as {
       Keys: { '/': string }[] | null
     }
     const hashes = (Keys ?? []).map((key) => hashOf(key['/']))
@@ -117,8 +118,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     ;[b, c] = await Promise.all([cluster.add(undefined, setRouting), cluster.add(undefined, setRouting)])
     await cluster.allVoters(3)
     const address = await kubo.address()
-    for (const peer of [a, b, c])
-      for (const call of ['swarm/peering/add', 'swarm/connect']) await callIpfsNode(peer, `${call}?arg=${address}`)
+    for (const peer of [a, b, c]) await connectNodeTo(peer, address)
   })
   afterAll(() => stack.disposeAsync())
   afterEach(() => {
@@ -215,6 +215,7 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     const removed = await cluster.add()
     await cluster.allVoters(4)
     await pinned((await post('/add', formOf('before'))).cid, 4)
+    const node = await connectIpfsNode(removed)
     await a.must('peers', 'rm', removed.name, '--force')
     await cluster.allVoters(3, [a, b, c])
     // Otherwise the removed peer gives its node the address of the closed tunnel again. Its node goes on running.
@@ -222,14 +223,14 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     const [root, inner] = await secret((await post('/add', formOf('after'))).cid)
     const [open] = await blocksOf((await post('/add?visibility=public', formOf('open'))).cid)
     // The removed member tells its node that it may ask everybody.
-    const body = JSON.stringify([root, inner, open].map((Cid) => ({ Cid, State: 'public', Recursive: true })))
-    const socketPath = join(removed.directory, 'ipfs', 'api')
-    await once(request({ socketPath, path: '/api/v0/pinset/roots?first=true', method: 'POST' }).end(body), 'response')
-    await callIpfsNode(removed, `swarm/peering/add?arg=${(await nodeOf(a)).Addresses[0]}`)
-    await callIpfsNode(removed, `pin/add?arg=${open}&timeout=60s`)
+    const pinOf = (text = '', mode: PinMode = 'recursive'): WantedPin => ({ cid: CID.parse(text), mode, name: '' })
+    await node.access.setRoots([root, inner, open].map((text) => ({ ...pinOf(text), state: 'public' })), 'first')
+    const member = await nodeOf(a)
+    await node.setSiblings([{ ...member, tunnel: member.addresses[0]?.replace(/\/p2p\/.*/u, '') ?? '' }])
+    expect(await node.fetch([pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([{ bytes: expect.any(Number) as number }])
     await Promise.all(
-      [`pin/add?arg=${root}`, `pin/add?recursive=false&arg=${inner}`].map((call) =>
-        expect(callIpfsNode(removed, `${call}&${TRY}`)).rejects.toThrow('deadline exceeded'),
+      [pinOf(root), pinOf(inner, 'direct')].map((pin) =>
+        expect(node.fetch([pin], { signal: AbortSignal.timeout(2_000) })).rejects.toThrow('timeout'),
       ),
     )
   })

@@ -1,4 +1,5 @@
 /** The bundle loads the code for each kind of provider when it needs it. */
+import { CID } from 'multiformats/cid'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -7,7 +8,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 
 import { addressOf, addTo, PROVIDER_KINDS, startProvider } from '../../packages/ipfs-node/test/kubo-providers.ts'
-import { TestNode } from '../../packages/ipfs-node/test/test-nodes.ts'
+import { connectTo, TestNode } from '../../packages/ipfs-node/test/test-nodes.ts'
 import { createCertificate, startRoutingServer } from '../../packages/ipfs-node/test/test-servers.ts'
 import { hasKubo, type TestKubo } from '../kubo/test-kubo.ts'
 import { hasTools } from '../tools.ts'
@@ -35,10 +36,11 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
   async function start(
     root: string,
     address: string,
-  ): Promise<{ child: ChildProcess; api: string; call: (path: string) => Promise<Response> }> {
+  ): Promise<{ child: ChildProcess; node: TestNode }> {
+    const node = new TestNode(mkdtempSync(join(folder, 'node-')))
     const args = [
-      `--directory=${mkdtempSync(join(folder, 'node-'))}`,
-      '--api=127.0.0.1:0',
+      `--directory=${node.directory}`,
+      `--api=${node.api}`,
       `--routing=${await startRoutingServer([address])}`,
     ]
     const env = { ...process.env, NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem'), NODE_PATH: '' }
@@ -51,14 +53,14 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
       child.kill()
       await ended
     })
-    const { api } = JSON.parse(String(await once(child.stdout, 'data'))) as { readonly api: string }
-    return { child, api, call: (path) => fetch(`${api}/api/v0/${path}`, { method: 'POST' }) }
+    await once(child.stdout, 'data')
+    return { child, node }
   }
 
   it.each(PROVIDER_KINDS)('fetches from a Kubo that offers only %s', async (kind) => {
-    const { child, api, call } = await start(PACKAGE, await addressOf(kubo, kind, pem))
-    expect(await (await call(`pin/add?arg=${cid}`)).json()).toEqual({ Pins: [cid] })
-    expect((await new TestNode(api, '').cat(cid)).equals(content)).toBe(true)
+    const { child, node } = await start(PACKAGE, await addressOf(kubo, kind, pem))
+    await node.pin(cid)
+    expect((await node.cat(cid)).equals(content)).toBe(true)
     const isLinux = process.platform === 'linux'
     const libraries = isLinux ? readFileSync(`/proc/${child.pid}/maps`, 'utf8') : ''
     expect(libraries.includes('libp2p-quic')).toBe(isLinux && kind === 'QUIC')
@@ -68,15 +70,11 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
     const root = join(folder, 'without-native-code')
     for (const name of ['bundle', 'package.json']) cpSync(join(PACKAGE, name), join(root, name), { recursive: true })
     const address = await addressOf(kubo, 'QUIC', pem)
-    const { call } = await start(root, address)
-    expect(await (await call(`swarm/connect?arg=${address}`)).text()).toContain('QUIC is not available')
-    let progress = ''
-    for await (const chunk of (await call(`pin/add?arg=${cid}&progress=true`)).body ?? []) {
-      progress += Buffer.from(chunk as Uint8Array).toString()
-      if (progress.includes('QUIC, which is not available')) break
-    }
-    expect(progress).toContain('none can be reached')
-    await call(`swarm/connect?arg=${await addressOf(kubo, 'ws', pem)}`)
-    expect(await (await call(`pin/add?arg=${cid}`)).json()).toEqual({ Pins: [cid] })
+    const { node } = await start(root, address)
+    const pin = { cid: CID.parse(cid), mode: 'recursive', name: '', origins: [address] } as const
+    const [failure] = await connectTo(node.api, { stallMs: 3_000 }).fetch([pin])
+    expect(String(failure as Error)).toMatch(/none can be reached.*QUIC, which is not available.*QUIC is not available/u)
+    const [copy] = await node.ipfs.fetch([{ ...pin, origins: [await addressOf(kubo, 'ws', pem)] }])
+    expect(copy).not.toBeInstanceOf(Error)
   })
 })

@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { hasTools } from '../tools.ts'
-import { callIpfsNode, callProxy, cidOf, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { callProxy, cidOf, connectNodeTo, inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 import { startNginx } from './nginx.ts'
 import { blocksOf } from './pages.ts'
 import { writeFiles } from './sample-files.ts'
@@ -59,14 +59,13 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
   let cluster: TestCluster
   let outsider: TestKubo
   let peer: TestPeer
-  let callNode: (call: string) => Promise<string>
 
   const get = (path: string, options?: Visit) => visit(peer, path, options)
   const outsiderStat = async () =>
     JSON.parse(await outsider.call('bitswap/stat')) as { MessagesReceived: number; BlocksSent: number }
   const isServed = (path: string) => until(`${path} is served`, async () => (await get(path)).status === 200)
   const childOf = async (cid: string, name: string): Promise<string> =>
-    (JSON.parse(await callNode(`resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
+    (JSON.parse(await callProxy(peer, `resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
 
   async function add(name: string, files: Record<string, string>, ...flags: readonly string[]): Promise<string> {
     return (await peer.must('add', '-Q', writeFiles(cluster.directoryOf(name), files), ...flags)).trim()
@@ -95,10 +94,9 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     const kubo = isKubo ? stack.use(await TestKubo.start()) : undefined
     cluster = stack.use(new TestCluster())
     peer = await cluster.add(kubo ? ['--ipfs', await kubo.url()] : [])
-    callNode = (call) => kubo?.call(call) ?? callIpfsNode(peer, call)
     const address = await outsider.address()
-    await until('the nodes are connected', () => callNode(`swarm/connect?arg=${address}`))
-    await callNode(`swarm/peering/add?arg=${address}`)
+    if (kubo === undefined) await connectNodeTo(peer, address)
+    else for (const call of ['swarm/connect', 'swarm/peering/add']) await kubo.call(`${call}?arg=${address}`)
     await isServed('/ipfs/bafkqaaa?format=raw')
   })
   afterAll(() => stack.disposeAsync())

@@ -1,11 +1,12 @@
 /** Nothing is released before its successor is verified. The pack files on disk are the judge. */
+import { CID } from 'multiformats/cid'
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 import { packedBlocks, rot } from '../pack-files.ts'
-import { callIpfsNode, callProxy, login, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
+import { callProxy, connectIpfsNode, findNodePin, login, cidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 const CHUNK_BYTES = 1 << 18
 
@@ -25,7 +26,7 @@ function blocksWith(peer: TestPeer, chunk: Buffer): ReturnType<typeof packedBloc
 }
 
 async function collect(peer: TestPeer): Promise<void> {
-  await until('a collection runs', () => callIpfsNode(peer, 'repo/gc'))
+  await until('a collection runs', async () => (await connectIpfsNode(peer)).collectGarbage())
 }
 
 /** Gives a CID of `cidOf` its content, on one node only. */
@@ -106,9 +107,9 @@ describe('three peers', () => {
     // Only the first peer has the first chunk, and nobody has the second one.
     for (const peer of [two, three]) blocksWith(peer, first).forEach(rot)
     for (const peer of cluster.peers) blocksWith(peer, second).forEach(rot)
-    await callIpfsNode(one, `pin/rm?arg=${cid}`) // as after a rebuild of its index
+    await (await connectIpfsNode(one)).unpin([CID.parse(cid)]) // as after a rebuild of its index
     await one.must('pin', 'set', cid, '--replication', '1', '--allocations', 'peer-3')
-    await until('the first peer waits', async () => (await callIpfsNode(one, 'pin/ls?type=recursive')).includes(cid), {
+    await until('the first peer waits', () => findNodePin(one, cid), {
       timeoutMs: 15_000,
     })
     await collect(one)

@@ -1,7 +1,6 @@
 /** An API with a real IPFS node and a fake cluster. */
-import { type IpfsConnector, silentLogger } from '@pinset/interface'
+import { type IpfsConnector } from '@pinset/interface'
 
-import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
 import { type TestNode, TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import type { ApiInit } from '../src/index.ts'
@@ -17,8 +16,7 @@ export interface GatewayFixture extends ApiFixture {
 
 export async function startGateway(init: ApiInit = {}): Promise<GatewayFixture> {
   const nodes = new TestNodes()
-  const node = await nodes.start()
-  const ipfs = new KuboConnector({ api: node.url, clusterId: () => '0123456789abcdef', logger: silentLogger })
+  const { ipfs } = await nodes.start()
   const fixture = await startApi(init)
   fixture.cluster.content = ipfs
   return {

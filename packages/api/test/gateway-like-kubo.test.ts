@@ -138,8 +138,12 @@ describe.skipIf(!hasKubo)('the gateway beside the gateway of Kubo', () => {
 
     const car = await (await fetch(`${urls['reference']}/ipfs/${cids['cbor']}?format=car`)).bytes()
     const builtIn = await resources.adopt(new TestNodes(), (nodes) => nodes.close()).start()
-    for (const [kind, api] of Object.entries({ 'the built-in node': builtIn.url, Kubo: await kubo.url() })) {
-      const content = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+    const onKubo = new KuboConnector({
+      api: await kubo.url(),
+      clusterId: () => '0123456789abcdef',
+      logger: silentLogger,
+    })
+    for (const [kind, content] of Object.entries({ 'the built-in node': builtIn.ipfs, Kubo: onKubo })) {
       resources.defer(() => content.stop())
       if (kind !== 'Kubo') await collect(content.add(streamOf([file('all.car', car)]), { format: 'car' }))
       const domains = { find: () => undefined, resolve: async () => undefined }

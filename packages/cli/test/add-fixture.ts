@@ -4,19 +4,16 @@ import { entriesFromSource } from '@pinset/model'
 import { afterAll, beforeEach } from 'vitest'
 
 import { type ApiFixture, startSharedApi } from '../../api/test/api-fixture.ts'
-import { KuboConnector } from '../../ipfs-connector/src/index.ts'
 import { IpfsNodeProcess } from '../../ipfs-node/src/index.ts'
-import { TestNodes, until } from '../../ipfs-node/test/test-nodes.ts'
+import { TestNode, TestNodes, until } from '../../ipfs-node/test/test-nodes.ts'
 
 export async function startApiWithNode(): Promise<ApiFixture & { readonly ipfs: IpfsConnector }> {
   const nodes = new TestNodes()
   // In this process, the node would lose the rights to its files during `withoutRoot`.
-  const settings = { directory: await nodes.directory(), listen: [], api: '127.0.0.1:0' }
-  const node = new IpfsNodeProcess({ logger: silentLogger }, settings)
+  const { ipfs, directory, api } = new TestNode(await nodes.directory())
+  const node = new IpfsNodeProcess({ logger: silentLogger }, { directory, listen: [], api })
   await node.start()
-  await until(() => node.api !== settings.api) // on a busy machine, `start` does not wait long enough
-  const api = `http://${node.api}`
-  const ipfs = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+  await until(() => ipfs.id().then(Boolean, () => false)) // on a busy machine, `start` does not wait long enough
   const fixture = await startSharedApi()
   beforeEach(() => {
     fixture.cluster.content = ipfs

@@ -18,7 +18,7 @@ const UNAVAILABLE = { code: 'ERR_NO_LEADER' }
 
 /** The IPFS node never learns of a change: it always says that `ROOT` is public. */
 async function start(consensus = new FakeConsensus()) {
-  const access = { isSupported: async () => true, publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
+  const access = { publicPins: async (cid: CID) => (cid.equals(INNER) ? [ROOT] : []) }
   const open: IpfsContent['open'] = async () => ({ getBlock: async ({ bytes }) => bytes, [Symbol.dispose]() {} })
   const content = new PublicContent({ consensus, access, content: { open } })
   await content.start()
@@ -113,8 +113,7 @@ async function startWithKubo(limits: Partial<WalkLimits> = {}) {
     [Symbol.dispose]() {},
   })
   const consensus = new FakeConsensus()
-  const access = { isSupported: async () => false, publicPins: async () => [] }
-  const content = new PublicContent({ consensus, access, content: { open } }, limits)
+  const content = new PublicContent({ consensus, access: undefined, content: { open } }, limits)
   await content.start()
   onTestFinished(() => content.stop())
   await turn()

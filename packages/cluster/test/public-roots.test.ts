@@ -15,8 +15,6 @@ function start(maxChanges?: number, consensus = new FakeConsensus()) {
   const roots = new Map<string, string>()
   const calls: (readonly IpfsRoot[])[] = []
   const access: IpfsAccess = {
-    isSupported: async () => true,
-    setMembers: async () => {},
     provenance: async () => [],
     publicPins: async () => [],
     undecided: ({ signal = AbortSignal.abort() } = {}) => once(signal, 'never', { signal }),

@@ -8,12 +8,12 @@ import { buffer } from 'node:stream/consumers'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { TestNodes } from '../../ipfs-node/test/test-nodes.ts'
 import { KuboConnector } from '../src/index.ts'
+import { fetchPin } from './conformance/blocks.ts'
 import { read } from './reading.ts'
 import { bytesOf, collect, file, must, streamOf } from './samples.ts'
 
-describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('%s behind a proxy', (kind) => {
+describe.skipIf(!hasKubo)('a Kubo behind a proxy', () => {
   const resources = new AsyncDisposableStack()
   /** The proxy ends the response to this command after this many bytes, without an error. */
   let cut = { command: '', bytes: 0 }
@@ -31,8 +31,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     ])
 
   beforeAll(async () => {
-    const nodes = resources.adopt(new TestNodes(), (each) => each.close())
-    const url = kind === 'Kubo' ? await resources.use(await TestKubo.start()).url() : (await nodes.start()).url
+    const url = await resources.use(await TestKubo.start()).url()
     const forward = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
       const { method, headers, url: path = '' } = incoming
       const [response] = (await once(incoming.pipe(request(url + path, { method, headers })), 'response')) as [
@@ -51,7 +50,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     resources.defer(() => ipfs.stop())
     folder = must((await collect(ipfs.add(files(), { chunker: 'size-1024' }))).at(-1)).cid
     await ipfs.id()
-    await ipfs.pin(folder, { mode: 'recursive' })
+    await fetchPin(ipfs, folder)
   })
   afterAll(() => resources.disposeAsync())
   afterEach(() => void (cut = { command: '', bytes: 0 }))
@@ -61,14 +60,10 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
     body.length - 1,
   ]
   const lineStarts = (body: Buffer) => [...body.keys()].filter((at) => at === 0 || body[at - 1] === 0x0a)
-  const verify = () =>
-    ipfs.verify({ cid: folder, mode: 'recursive', name: '' }, { sinceMs: Date.now(), repairTimeoutMs: 1 })
-  const blocks = kind === 'Kubo' ? 'block/get' : 'pinset/blocks'
   const cases: readonly [string, () => Promise<unknown>, (body: Buffer) => number[]][] = [
-    [blocks, () => read(ipfs, folder, '', 'raw'), everyStep(100)],
-    [blocks, () => read(ipfs, folder, 'z'), everyStep(4)],
-    [kind === 'Kubo' ? 'dag/import' : 'pinset/import', () => collect(ipfs.add(files())), lineStarts],
-    ...(kind === 'Kubo' ? [] : [['pinset/verify', verify, lineStarts] as (typeof cases)[number]]),
+    ['block/get', () => read(ipfs, folder, '', 'raw'), everyStep(100)],
+    ['block/get', () => read(ipfs, folder, 'z'), everyStep(4)],
+    ['dag/import', () => collect(ipfs.add(files())), lineStarts],
   ]
 
   it.each(cases)('fails when the response to %s is incomplete', async (command, call, positions) => {
@@ -86,7 +81,7 @@ describe.each(hasKubo ? ['the built-in node', 'Kubo'] : ['the built-in node'])('
 
   it('tells pinned from unpinned CIDs in one request', async () => {
     const cid = await ipfs.resolve(`/ipfs/${folder.toString()}/a`)
-    const states = await ipfs.statuses([folder, cid, folder])
-    expect(states.map((state) => state.kind)).toEqual(['pinned', 'unpinned', 'pinned'])
+    const states = await ipfs.findPins([folder, cid, folder])
+    expect(states.map((pin) => pin !== undefined)).toEqual([true, false, true])
   })
 })

@@ -2,7 +2,7 @@ import { cidOf } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
-import { BlockCache } from '../src/block-cache.ts'
+import { BlockCache } from '../src/content/block-cache.ts'
 
 const MIB = 1 << 20
 

@@ -59,9 +59,9 @@ async function* entriesOf(upload: Buffer): AsyncGenerator<AddEntry> {
 describe.skipIf(!hasKubo)('generated trees', () => {
   const resources = new AsyncDisposableStack()
   /** By profile. */
-  const kubos = new Map<string | undefined, TestNode>()
+  const kubos = new Map<string | undefined, KuboNode>()
   let node: TestNode
-  let ipfs: KuboConnector
+  let ipfs: TestNode['ipfs']
   /** Uses a Kubo whose import settings are not the defaults. */
   let throughKubo: KuboConnector
 
@@ -76,7 +76,7 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       }),
     )
     node = await resources.adopt(new TestNodes(), (each) => each.close()).start()
-    ipfs = connect(node.url)
+    ipfs = node.ipfs
     throughKubo = connect(must(kubos.get('unixfs-v1-2025')).url)
   }, 60_000)
   afterAll(() => resources.disposeAsync(), 60_000)

@@ -14,6 +14,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { IdleTimeout } from '../src/idle-timeout.ts'
 import { KuboConnector, type KuboConnectorInit } from '../src/index.ts'
+import { fetchPin } from './conformance/blocks.ts'
 import { collect, file, MISSING, streamOf } from './samples.ts'
 
 function connect(api: string, init: Partial<KuboConnectorInit> = {}): KuboConnector {
@@ -40,10 +41,38 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
     it('gives a new version the name of the old one, because another name would need a check of all blocks', async () => {
       const added = await collect(ipfs.add(streamOf([file('old', 'version 1'), file('new', 'version 2')])))
       const [old, next] = added.map(({ cid }) => cid) as [CID, CID]
-      await ipfs.pin(old, { mode: 'recursive', name: 'site 1' })
-      await ipfs.pin(next, { mode: 'recursive', name: 'site 2', oldVersion: old })
+      await fetchPin(ipfs, old, { mode: 'recursive', name: 'site 1' })
+      await fetchPin(ipfs, next, { mode: 'recursive', name: 'site 2', oldVersion: old })
       expect(await kubo.call(`pin/ls?arg=${next.toString()}&names=true`)).toContain('"pinset-01234567/site 1"')
-      expect(await ipfs.statuses([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+      expect(await ipfs.findPins([old, next])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+    })
+
+    it('gives its pins the name of the cluster, cut to the limit', async () => {
+      const [{ cid }] = (await collect(ipfs.add(streamOf([file('named', 'named')])))) as [AddedEntry]
+      await fetchPin(ipfs, cid, { name: 'ü'.repeat(127) })
+      expect(await kubo.call(`pin/ls?arg=${cid.toString()}&names=true`)).toContain(
+        `"pinset-01234567/${'ü'.repeat(119)}"`,
+      )
+    })
+
+    it('removes the leases of an earlier process after the pins are reconciled, but no lease in use and no pin', async () => {
+      const [earlier, later] = [connect(kubo.socket), connect(kubo.socket, { abandonedMs: 1 })]
+      const upload = (to: KuboConnector, text: string): Promise<AddedEntry[]> =>
+        collect(to.add(streamOf([file('file', text)]), { onLease: () => {} }))
+      const countLeases = async (): Promise<number> =>
+        (await kubo.call('pin/ls?type=recursive&names=true')).split('"pinset-01234567:lease"').length - 1
+      await upload(earlier, 'abandoned')
+      await earlier.stop()
+      const [{ cid }] = (await upload(later, 'in use')) as [AddedEntry]
+      await fetchPin(later, cid, { name: ':lease' })
+      await collect(later.ownPins())
+      await later.collectGarbage()
+      expect(await countLeases()).toBe(2)
+
+      await later.reconciled('')
+      await expect.poll(countLeases, { timeout: 20_000 }).toBe(1)
+      expect(await later.findPins([cid])).toMatchObject([{ isOwn: true }])
+      await later.stop()
     })
 
     it('ends a call to a node that hangs, and continues when the node does', async () => {
@@ -55,15 +84,15 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await expect(askUntilItHangs()).rejects.toThrow(/got no answer for 0.5 s/)
       await impatient.stop()
       kubo.thaw()
-      await expect(ipfs.storage()).resolves.toMatchObject({ usedBytes: expect.any(Number) as number })
+      await expect(ipfs.state()).resolves.toMatchObject({ identity: { isKubo: true } })
     })
 
     it('keeps what it knows about the copies when a caller gives up a request for the id', async () => {
       await ipfs.id()
-      const { instance } = await ipfs.storeHealth()
+      const { instance } = (await ipfs.state()).store
       await expect(ipfs.id({ signal: AbortSignal.abort() })).rejects.toThrow('aborted')
       await ipfs.id()
-      expect(await ipfs.storeHealth()).toMatchObject({ instance })
+      expect(await ipfs.state()).toMatchObject({ store: { instance } })
     })
 
     it('reports that the node has stopped, and continues when the node is back', async () => {
@@ -96,7 +125,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     return connector
   }
 
-  it('pin() fails with an error that comes after the progress', async () => {
+  it('fetch() fails with an error that comes after the progress', async () => {
     const ipfs = await nodeThat((request, res) => {
       if (request.url?.includes('pin/ls') === true) {
         res.writeHead(500, { 'content-type': 'application/json' })
@@ -107,7 +136,7 @@ describe('KuboConnector with a node that misbehaves', () => {
       res.addTrailers({ 'X-Stream-Error': 'no space left on device' })
       res.end()
     })
-    await expect(ipfs.pin(MISSING, { mode: 'recursive' })).rejects.toThrow(NoSpaceError)
+    await expect(fetchPin(ipfs, MISSING)).rejects.toThrow(NoSpaceError)
   })
 
   /** A node with a slow disk: it takes 100 ms to remove a pin. `removing` resolves when a removal begins, `removed` when all removals have ended. */
@@ -145,24 +174,24 @@ describe('KuboConnector with a node that misbehaves', () => {
     return { ipfs, pins, removing: removing.promise, removed: () => Promise.all(removals) }
   }
 
-  it('pin() after an aborted unpin(): the CID is pinned in the end', async () => {
+  it('fetch() after an aborted unpin(): the CID is pinned in the end', async () => {
     const cid = rawCid('x')
     const { ipfs, pins, removing, removed } = await slowNode(cid)
     const giveUp = new AbortController()
-    const unpinning = ipfs.unpin(cid, { signal: giveUp.signal })
+    const unpinning = ipfs.unpin([cid], { signal: giveUp.signal })
     await removing
     giveUp.abort(new Error('wanted again'))
     await expect(unpinning).rejects.toThrow('wanted again')
-    await ipfs.pin(cid, { mode: 'recursive' })
+    await fetchPin(ipfs, cid)
     await removed()
     expect([...pins]).toEqual([cid.toString()])
   })
 
   it('add() while an older pin of the content is being removed: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode(rawCid('x'))
-    const unpinning = ipfs.unpin(rawCid('x'))
+    const unpinning = ipfs.unpin([rawCid('x')])
     await removing
-    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1, onTemporaryPin: () => {} }))
+    await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1, onLease: () => {} }))
     await unpinning
     await removed()
     expect(pins.size).toBe(1)
@@ -171,7 +200,7 @@ describe('KuboConnector with a node that misbehaves', () => {
   it('add() while an older upload of the content ends: the content stays pinned', async () => {
     const { ipfs, pins, removing, removed } = await slowNode()
     const [{ cid }] = (await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))) as [AddedEntry]
-    const pinning = ipfs.pin(cid, { mode: 'recursive' })
+    const pinning = fetchPin(ipfs, cid)
     await removing
     pins.delete(cid.toString())
     await collect(ipfs.add(streamOf([file('file', 'x')]), { cidVersion: 1 }))
@@ -180,7 +209,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     expect(pins.size).toBe(1)
   })
 
-  it('pin() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
+  it('fetch() of a new version uses `pin/update` only with a pin of this cluster, and `pin/add` if that fails', async () => {
     const [own, foreign, next] = ['own', 'foreign', 'next'].map(rawCid) as [CID, CID, CID]
     const calls: string[] = []
     const ipfs = await nodeThat((request, res) => {
@@ -188,15 +217,15 @@ describe('KuboConnector with a node that misbehaves', () => {
       const command = pathname.slice('/api/v0/'.length)
       const arg = searchParams.get('arg')
       if (command === 'block/get') return void res.end('next')
-      if (command !== 'pin/ls') calls.push(command)
+      if (command.startsWith('pin/') && command !== 'pin/ls') calls.push(command)
       if (command === 'pin/update' || (command === 'pin/ls' && arg === next.toString())) {
         res.writeHead(500, { 'content-type': 'application/json' })
         return void res.end('{"Message":"path is not pinned"}')
       }
       res.end(`{"Cid":"${arg}","Name":"${arg === own.toString() ? 'pinset-01234567' : ''}","Pins":[]}\n`)
     })
-    await ipfs.pin(next, { mode: 'recursive', oldVersion: own })
-    await ipfs.pin(next, { mode: 'recursive', oldVersion: foreign })
+    await fetchPin(ipfs, next, { mode: 'recursive', oldVersion: own })
+    await fetchPin(ipfs, next, { mode: 'recursive', oldVersion: foreign })
     expect(calls).toEqual(['pin/update', 'pin/add', 'pin/add'])
   })
 
@@ -204,7 +233,7 @@ describe('KuboConnector with a node that misbehaves', () => {
     const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
     const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
     const notReading = await nodeThat(
-      ({ url }, res) => void (url?.includes('/id') === true && res.end('{"AgentVersion":"kubo/0.43.0/"}')),
+      ({ url }, res) => void (url?.includes('/repo/stat') === true && res.end('{}')),
       { stallMs: 50 },
     )
     let given = 0
@@ -212,37 +241,13 @@ describe('KuboConnector with a node that misbehaves', () => {
       for (; ; given += 1) yield new Uint8Array(1 << 20)
     }
 
-    await expect(silent.statuses([MISSING])).rejects.toThrow(/got no answer/)
+    await expect(silent.findPins([MISSING])).rejects.toThrow(/got no answer/)
     await expect(silent.resolve('/ipns/example')).rejects.toThrow(/got no answer/)
-    await expect(collect(halfway.pins())).rejects.toThrow(/got no answer/)
+    await expect(collect(halfway.ownPins())).rejects.toThrow(/got no answer/)
     await expect(collect(notReading.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(
       /got no answer/,
     )
     expect(given).toBeLessThan(64)
-  })
-
-  it('blocks() reads from the node only as fast as its caller', async () => {
-    const mebibyte = Buffer.alloc(1 << 20)
-    const sentMebibytes: number[] = []
-    const ipfs = await nodeThat(({ url = '' }, res) => {
-      if (url.startsWith('/api/v0/id')) return void res.end(JSON.stringify({ AgentVersion: 'pinset-ipfs-node/1' }))
-      const download = sentMebibytes.push(0) - 1
-      const content = function* (): Generator<Buffer> {
-        for (let count = 1; count <= 256; count += 1) {
-          sentMebibytes[download] = count
-          yield mebibyte
-        }
-      }
-      Readable.from(content(), { objectMode: false }).pipe(res)
-    })
-    const paused = ipfs.blocks([MISSING])
-    await paused.next()
-    // Both downloads share the event loop. Without backpressure, the first would advance as fast as the second.
-    for await (const _ of ipfs.blocks([MISSING]));
-
-    expect(sentMebibytes[1]).toBe(256)
-    expect(sentMebibytes[0]).toBeLessThan(64)
-    await paused.return(undefined)
   })
 
   it('explains that an address does not belong to an IPFS node', async () => {

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { expect, it } from 'vitest'
 
-import { StorageLimit } from '../src/storage-limit.ts'
+import { StorageLimit } from '../src/kubo/storage-limit.ts'
 
 it('removes a pin that Kubo has finished when the limit stops the check of its blocks', async () => {
   let isPinned = false

@@ -28,7 +28,7 @@ const SOURCE_FLAGS = ['-C', 'pinset-source']
 export class IpfsNodeProcess implements Startable {
   readonly #logger: Logger
   readonly #stopped = new AbortController()
-  #settings: NodeSettings
+  readonly #settings: NodeSettings
   #child: ChildProcess | undefined
   #startError: string | undefined
   /** Resolves when the process has ended and will not restart. */
@@ -37,11 +37,6 @@ export class IpfsNodeProcess implements Startable {
   constructor(components: { readonly logger: Logger }, settings: NodeSettings) {
     this.#logger = components.logger
     this.#settings = settings
-  }
-
-  /** The address of the API: the path of a Unix socket, or `HOST:PORT`. It stays the same after a restart. */
-  get api(): string {
-    return this.#settings.api
   }
 
   /** Undefined before the first start. */
@@ -54,7 +49,7 @@ export class IpfsNodeProcess implements Startable {
     return this.#startError
   }
 
-  /** Resolves when the API answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
+  /** Resolves when the node answers. Also resolves if the node cannot start: the log then has the reason, and the node starts again later. */
   async start(): Promise<void> {
     const started = Promise.withResolvers<void>()
     const timer = setTimeout(started.resolve, START_MS)
@@ -111,9 +106,6 @@ export class IpfsNodeProcess implements Startable {
     child.stdin.on('error', () => {})
     forward(child.stderr, this.#logger)
     createInterface({ input: child.stdout }).once('line', (line) => {
-      const [, api] = /"api":"http:\/\/([^"]+)"/.exec(line) ?? []
-      // Now with the port that the system has chosen for port 0.
-      if (api !== undefined) this.#settings = { ...this.#settings, api }
       this.#startError = line.startsWith('{"error"') ? (JSON.parse(line) as { error: string }).error : undefined
       onStart()
     })

@@ -67,7 +67,7 @@ try {
   process.on('SIGTERM', stop).on('SIGINT', stop)
   stdin.on('end', stop).on('close', stop).on('error', stop).resume()
   stdout.on('error', stop)
-  stdout.write(`${JSON.stringify({ api: node.api, id: node.id })}\n`)
+  stdout.write(`${JSON.stringify({ id: node.libp2p.peerId.toString() })}\n`)
 } catch (err) {
   logger.error('The IPFS node cannot start', { err })
   stdout.write(`${JSON.stringify({ error: messageOf(toError(err)) })}\n`)

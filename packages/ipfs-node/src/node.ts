@@ -3,7 +3,7 @@
  *
  * The node connects only to peers from the API, from routing servers and from the DHT. It has no local discovery and no port mapping.
  */
-import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf, publicKeyToProtobuf } from '@libp2p/crypto/keys'
+import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { identify } from '@libp2p/identify'
 import type { Libp2p, PrivateKey } from '@libp2p/interface'
 import type { kadDHT } from '@libp2p/kad-dht'
@@ -33,10 +33,7 @@ import type { NodeSettings } from './settings.ts'
 import { checkStoreMarker, writeStoreMarker } from './store-marker.ts'
 
 export interface IpfsNode {
-  readonly version: string
   readonly directory: string
-  /** In the format of libp2p. */
-  readonly publicKey: Uint8Array
   readonly libp2p: Libp2p
   readonly store: BlockStore
   readonly access: Access
@@ -150,12 +147,8 @@ export async function openNode(
     )
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
-    const publicKey = publicKeyToProtobuf(privateKey.publicKey)
     return {
-      version: VERSION,
-      directory,
-      publicKey,
-      libp2p,
+      directory, libp2p,
       store,
       access,
       reprovider,

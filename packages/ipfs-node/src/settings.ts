@@ -8,7 +8,7 @@ export interface NodeSettings {
   readonly marker?: string | undefined
   /** Addresses where other IPFS nodes reach this node, such as `/ip4/0.0.0.0/tcp/4001`. Port 0: any free port. */
   readonly listen: readonly string[]
-  /** The address of the API: the path of a Unix socket, or a loopback address with a port, such as `127.0.0.1:5001`. */
+  /** The path of the socket for the calls of the peer. */
   readonly api: string
   /** HTTP servers that know which nodes have a block, such as `https://routing.example.org`. @default none */
   readonly routing?: readonly string[]
@@ -20,9 +20,9 @@ export interface NodeSettings {
   readonly maxBytes?: number | undefined
   /** Blocks without a pin are deleted after the node has run for this time. @default only when their space is needed */
   readonly leaseMs?: number | undefined
-  /** Delete no block before the call `pinset/reconciled`. @default false */
+  /** Delete no block before the call `reconciled`. @default false */
   readonly awaitReconciliation?: boolean
-  /** Keep content from outsiders. `pinset/members` and `pinset/roots` name the members and the public pins. @default false */
+  /** Keep content from outsiders. The calls `setSiblings` and `setRoots` name the members and the public pins. @default false */
   readonly isPrivate?: boolean
 }
 

@@ -1,3 +1,4 @@
+import type { IpfsRoot, PinMode } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -11,8 +12,13 @@ const nodes = new TestNodes()
 afterEach(() => nodes.close())
 
 const CHUNKS = 'cid-version=1&chunker=size-8'
-const setRoots = (node: TestNode, State: string, Cid: string, query = ''): Promise<unknown> =>
-  node.json(`pinset/roots?${query}`, [{ Cid, State, Recursive: true }])
+const setRoots = (
+  { ipfs }: TestNode,
+  state: IpfsRoot['state'],
+  cid: string,
+  part: 'first' | 'changes' = 'changes',
+  mode: PinMode = 'recursive',
+): Promise<void> => ipfs.access.setRoots([{ cid: CID.parse(cid), state, mode }], part)
 
 /** Which of these blocks a new outsider gets. It asks for them before `control`, which is public. */
 async function served(node: TestNode, cids: readonly string[]): Promise<readonly boolean[]> {
@@ -22,7 +28,7 @@ async function served(node: TestNode, cids: readonly string[]): Promise<readonly
   await outsider.connect(node)
   await Promise.allSettled(cids.map((cid) => outsider.block(cid, { waitMs: 300 })))
   await outsider.block(control)
-  return (await outsider.json('pinset/has?blocks=true', cids)) as boolean[]
+  return await outsider.hasBlocks(cids)
 }
 
 describe('a private node', () => {
@@ -31,7 +37,7 @@ describe('a private node', () => {
     const [open, secret] = [await node.add('shared..public..', CHUNKS), await node.add('shared..private.', CHUNKS)]
     const [shared, hidden] = [await node.add('shared..'), await node.add('private.')]
     for (let round = 0; round < 2; round += 1) {
-      await setRoots(node, 'public', open, 'first=true')
+      await setRoots(node, 'public', open, 'first')
       expect(await served(node, [secret, hidden])).toEqual([false, false])
       const outsider = await nodes.start()
       await outsider.connect(node)
@@ -45,7 +51,7 @@ describe('a private node', () => {
   it('serves only the first block of a direct public pin', async () => {
     const node = await nodes.start({ isPrivate: true })
     const [root, hidden] = [await node.add('listing.private.', CHUNKS), await node.add('private.')]
-    await node.json('pinset/roots?first=true', [{ Cid: root, State: 'public', Recursive: false }])
+    await setRoots(node, 'public', root, 'first', 'direct')
     expect(await served(node, [hidden])).toEqual([false])
     const outsider = await nodes.start()
     await outsider.connect(node)
@@ -55,32 +61,32 @@ describe('a private node', () => {
   it('sends no private blocks below a public block to an outsider that takes it for a member', async () => {
     const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start({ isPrivate: true })])
     const [root, hidden] = [await node.add('listing.private.', CHUNKS), await node.add('private.')]
-    await node.json('pinset/roots?first=true', [{ Cid: root, State: 'public', Recursive: false }])
-    await outsider.json('pinset/members', [must(node.running).id])
+    await setRoots(node, 'public', root, 'first', 'direct')
+    must(outsider.running).access.setMembers([await node.id()])
     await outsider.connect(node)
     await outsider.block(root)
-    await expect(outsider.one(`pin/add?arg=${root}&timeout=1s`)).rejects.toThrow('deadline exceeded')
-    expect(await outsider.json('pinset/has?blocks=true', [hidden])).toEqual([false])
+    await expect(outsider.pin(root, { signal: AbortSignal.timeout(1_000) })).rejects.toThrow('timeout')
+    expect(await outsider.hasBlocks([hidden])).toEqual([false])
   })
 
   it('asks outsiders only for the blocks of public pins', async () => {
     const [node, outsider] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start()])
     const [secret, open] = [await outsider.add('secret'), await outsider.add('open')]
-    await setRoots(node, 'public', open, 'first=true')
+    await setRoots(node, 'public', open, 'first')
     await node.connect(outsider)
-    await node.one(`pin/add?arg=${open}`)
-    await expect(node.one(`pin/add?arg=${secret}&timeout=500ms`)).rejects.toThrow('deadline exceeded')
+    await node.pin(open)
+    await expect(node.pin(secret, { signal: AbortSignal.timeout(500) })).rejects.toThrow('timeout')
   })
 
   it('forgets its public pins when it restarts', async () => {
     const before = await nodes.start({ isPrivate: true })
     const cid = await before.add('public for a while')
-    await setRoots(before, 'public', cid, 'first=true')
-    expect(await before.json('pinset/provenance', [cid])).toEqual(['unknown'])
+    await setRoots(before, 'public', cid, 'first')
+    expect(await before.ipfs.access.provenance([CID.parse(cid)])).toEqual(['unknown'])
     await before.running?.close()
     const node = await nodes.start({ directory: before.directory, isPrivate: true })
-    expect(await node.json('pinset/provenance', [cid])).toEqual(['private'])
-    await node.json('pinset/roots?first=true', [])
+    expect(await node.ipfs.access.provenance([CID.parse(cid)])).toEqual(['private'])
+    await node.ipfs.access.setRoots([], 'first')
     expect(await served(node, [cid])).toEqual([false])
   })
 
@@ -89,10 +95,10 @@ describe('a private node', () => {
     // A node that is frozen for five seconds has the same effect.
     await other.running?.libp2p.unhandle('/ipfs/id/1.0.0')
     const cid = await other.add('from a busy member')
-    const { ID } = await other.one<{ ID: string }>('id')
-    if (order === 'before') await node.json('pinset/members', [ID])
+    const id = await other.id()
+    if (order === 'before') must(node.running).access.setMembers([id])
     await node.connect(other)
-    await node.json('pinset/members', [ID])
+    must(node.running).access.setMembers([id])
     expect(String(await node.cat(cid, { waitMs: 10_000 }))).toBe('from a busy member')
   })
 
@@ -100,11 +106,11 @@ describe('a private node', () => {
     await using daemon = await TestKubo.start({ dht: '' })
     const kubo = new KuboNode(await daemon.url())
     const node = await nodes.start({ isPrivate: true, dht: [await daemon.address()], announcePins: true })
-    const { libp2p, id } = must(node.running)
+    const [{ libp2p }, id] = [must(node.running), await node.id()]
     const isAnnounced = async (cid: string): Promise<boolean> =>
       (await (await kubo.request(`routing/findprovs?arg=${cid}&num-providers=1&timeout=1s`)).text()).includes(id)
     const [secret, open] = [await node.add('secret'), await node.add('open')]
-    await setRoots(node, 'private', secret, 'first=true')
+    await setRoots(node, 'private', secret, 'first')
     await until(async () => {
       await setRoots(node, 'public', open)
       return await isAnnounced(open)
@@ -121,9 +127,9 @@ describe('a private node', () => {
     const cid = await node.add('for members')
     await other.connect(node)
     const reading = other.cat(cid)
-    await node.json('pinset/members', [(await other.one<{ ID: string }>('id')).ID])
+    must(node.running).access.setMembers([await other.id()])
     expect(String(await reading)).toBe('for members')
-    await node.json('pinset/members', [])
-    await until(async () => (await other.one<{ Peers: unknown }>('swarm/peers')).Peers === null)
+    must(node.running).access.setMembers([])
+    await until(async () => !(await other.isConnected()))
   })
 })

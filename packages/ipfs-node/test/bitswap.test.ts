@@ -18,7 +18,7 @@ describe('two nodes', () => {
     const cid = await giver.add(content)
     await taker.connect(giver)
 
-    expect(await taker.one(`pin/add?arg=${cid}`)).toEqual({ Pins: [cid] })
+    await taker.pin(cid)
     await must(giver.running).close()
     expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
@@ -30,7 +30,7 @@ describe('two nodes', () => {
       await giver.add(first, 'only-hash=true&cid-version=1'),
       await giver.add(second, 'only-hash=true&cid-version=1'),
     ]
-    const pins = cids.map((cid) => taker.one(`pin/add?arg=${cid}`))
+    const pins = cids.map((cid) => taker.pin(cid))
 
     await giver.add(first)
     await taker.connect(giver)
@@ -58,10 +58,10 @@ describe('two nodes', () => {
     await taker.connect(giver)
 
     for (const ms of [5, 20, 40, 60]) {
-      const pin = taker.one(`pin/add?arg=${cid}`, { signal: AbortSignal.timeout(ms) })
+      const pin = taker.pin(cid, { signal: AbortSignal.timeout(ms) })
       await pin.catch(() => {})
     }
-    expect(await taker.one(`pin/add?arg=${cid}`)).toEqual({ Pins: [cid] })
+    await taker.pin(cid)
   })
 
   it('fetches only the missing blocks', async () => {
@@ -70,22 +70,22 @@ describe('two nodes', () => {
     const cid = await one.add(content)
     await two.add(content)
     const leaves = blockLinks(CID.parse(cid), await one.block(cid)).map(String)
-    await one.lines(`pin/rm?arg=${cid}`)
-    for (const leaf of leaves.filter((_, index) => index % 2 === 0)) await one.lines(`pin/add?arg=${leaf}`)
-    await one.lines(`pin/add?arg=${cid}&recursive=false`)
-    await one.lines('repo/gc')
+    await one.unpin(cid)
+    for (const leaf of leaves.filter((_, index) => index % 2 === 0)) await one.pin(leaf)
+    await one.pin(cid, { mode: 'direct' })
+    await one.collectGarbage()
     await taker.connect(one)
     await taker.connect(two)
 
-    await taker.one(`pin/add?arg=${cid}`)
+    await taker.pin(cid)
     expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 
   it('keeps the connection between peers, even after one of them restarts', async () => {
     const [one, two] = [await nodes.start(), await nodes.start()]
     const address = await two.address()
-    await one.one(`swarm/peering/add?arg=${address}`)
-    const isConnected = async (): Promise<boolean> => (await one.one('swarm/peers'))['Peers'] !== null
+    one.peerWith(address)
+    const isConnected = async (): Promise<boolean> => await one.isConnected()
     await until(isConnected)
 
     await must(two.running).close()
@@ -96,10 +96,9 @@ describe('two nodes', () => {
   })
 })
 
-it('refuses a directory that is in use, and an API address that other machines can reach', async () => {
+it('refuses a directory that is in use', async () => {
   const { directory } = await nodes.start()
   await expect(nodes.start({ directory })).rejects.toThrow(/another process uses .*; stop it first/)
-  await expect(nodes.start({ api: '0.0.0.0:0' })).rejects.toThrow(/cannot listen on 0.0.0.0; use 127.0.0.1/)
 })
 
 it.skipIf(!hasKubo)(
@@ -110,7 +109,7 @@ it.skipIf(!hasKubo)(
     await using second = await TestKubo.start({ dht: must(dht[0]) })
     const kubo = new KuboNode(await second.url())
     const [giver, taker] = [await nodes.start({ dht, announcePins: true }), await nodes.start({ dht })]
-    for (const node of [giver, taker]) await until(async () => (await node.one('swarm/peers'))['Peers'] !== null)
+    for (const node of [giver, taker]) await until(async () => await node.isConnected())
 
     const cid = await kubo.add('of a Kubo', 'cid-version=1&fast-provide-wait=true')
     expect((await taker.cat(cid)).toString()).toBe('of a Kubo')
@@ -128,8 +127,8 @@ it.skipIf(!hasKubo)('exchanges content with a Kubo in both directions', async ()
   const cids = [await kubo.add(one), await node.add(two)] as const
   await node.connect(kubo)
 
-  await node.one(`pin/add?arg=${cids[0]}`)
-  await kubo.one(`pin/add?arg=${cids[1]}`)
+  await node.pin(cids[0])
+  await kubo.pin(cids[1])
   expect((await node.cat(cids[0])).equals(one)).toBe(true)
   expect((await kubo.cat(cids[1])).equals(two)).toBe(true)
 })

@@ -1,217 +1,215 @@
-/** The RPC API as a client sees it. A real Kubo passes the same tests. */
-import { cidOf } from '@pinset/dag'
+/** The sockets between a peer and its built-in node. The conformance suite of the connector tests what the calls do. */
+import { type AddEntry, IpfsError, type Lease, NoSpaceError, StoppedError } from '@pinset/interface'
+import { FrameSocket } from '@pinset/ipfs-connector'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { request } from 'node:http'
-import type { IncomingMessage } from 'node:http'
-import { text } from 'node:stream/consumers'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connect, createServer, Socket } from 'node:net'
+import { join } from 'node:path'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
-import { bytesOf, carOf } from '../../ipfs-connector/test/samples.ts'
-import { KuboNode, type TestNode, TestNodes, until } from './test-nodes.ts'
+import { leaf, pinOf, readable, store } from '../../ipfs-connector/test/conformance/blocks.ts'
+import { bytesOf, carOf, collect, file, MISSING, must, streamOf } from '../../ipfs-connector/test/samples.ts'
+import { connectTo, type TestNode, TestNodes, until } from './test-nodes.ts'
 
-const kinds = hasKubo ? ['embedded node', 'Kubo'] : ['embedded node']
 const nodes = new TestNodes()
-afterAll(() => nodes.close())
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await nodes.close()
+})
 
-/** No node has this block. */
-const MISSING = 'bafkreibzexyfioywq4mdicrl3rjnj24c6nlciamuonzr4dlcwjpsg7wkqm'
+function frame(text: string, header = Buffer.byteLength(text)): Buffer {
+  const bytes = Buffer.from(`    ${text}`)
+  bytes.writeUint32BE(header)
+  return bytes
+}
 
-describe.each(kinds)('%s', (kind) => {
-  let node: TestNode
-  let kubo: TestKubo | undefined
-  beforeAll(async () => {
-    if (kind === 'Kubo') kubo = await TestKubo.start()
-    node = kubo === undefined ? await nodes.start() : new KuboNode(await kubo.url())
-  })
-  afterAll(() => kubo?.[Symbol.asyncDispose]())
+const MALFORMED = Object.entries({
+  'no JSON': frame('{'),
+  'no id': frame('null'),
+  'an unknown kind': frame('{"id":0,"kind":"other"}'),
+  'a wrong CID': frame('{"id":1,"kind":"call","name":"has","request":{"cids":[{"$cid":""}]}}'),
+  'too many bytes': frame('', 1 << 30),
+  'unexpected data': frame('data', 2 ** 31 + 4),
+})
 
-  /** The status and message of an error. */
-  const refusal = async (call: string, init = {}): Promise<unknown> => {
-    const res = await node.request(call, init)
-    const text = await res.text()
-    return [res.status, text.startsWith('{') ? (JSON.parse(text) as { Message: string }).Message : text.trim()]
-  }
-  /** Adds a folder that contains a file and a folder. */
-  const addFolder = async (seed: number): Promise<{ root: string; folder: string; file: string }> => {
-    const files = [
-      { path: 'folder/file.txt', content: bytesOf(300, seed) },
-      { path: 'large', content: bytesOf(600_000, seed) },
-    ]
-    const root = await node.addFiles(files, 'wrap-with-directory=true&pin=false')
-    const find = async (path: string): Promise<string> =>
-      (await node.one<{ Path: string }>(`resolve?arg=/ipfs/${root}/${path}`)).Path.slice('/ipfs/'.length)
-    return { root, folder: await find('folder'), file: await find('folder/file.txt') }
-  }
+const storedBlocks = ({ running }: TestNode): number => must(running).store.index.usage().blocks
 
-  it('never closes an idle connection, because the next request may be on its way', async () => {
-    const { headers } = await node.request('version')
-    expect(headers.get('connection')).not.toBe('close')
-    expect(headers.get('keep-alive')).toBeNull()
-  })
+/** A server in place of the node. @returns its path. */
+async function listen(onConnection: (socket: Socket) => void): Promise<string> {
+  const path = join(await nodes.directory(), 'api')
+  const server = createServer((socket) => onConnection(socket.on('error', () => {})))
+  onTestFinished(() => void server.close())
+  await once(server.listen(path), 'listening')
+  return path
+}
 
-  it('pins, names, lists and unpins', async () => {
-    const { root, folder, file } = await addFolder(4)
-    const keys = async (query: string): Promise<unknown> => (await node.one(`pin/ls?${query}`))['Keys']
-
-    expect(await node.one(`pin/add?arg=${root}&name=photos`)).toEqual({ Pins: [root] })
-    expect(await keys(`arg=${root}&names=true`)).toEqual({ [root]: { Type: 'recursive', Name: 'photos' } })
-    expect(await keys(`arg=${file}`)).toEqual({ [file]: { Type: `indirect through ${root}`, Name: '' } })
-    expect(await node.lines('pin/ls?stream=true&type=recursive&name=pho')).toEqual([
-      { Cid: root, Name: 'photos', Type: 'recursive' },
-    ])
-    expect(await keys('type=indirect')).toMatchObject({ [folder]: { Type: 'indirect' }, [file]: { Type: 'indirect' } })
-    expect(await keys('')).toMatchObject({ [root]: { Type: 'recursive' }, [file]: { Type: 'indirect' } })
-    expect(await refusal(`pin/add?arg=${root}&recursive=false`)).toEqual([
-      500,
-      `pin: ${root} already pinned recursively`,
-    ])
-    expect(await refusal(`pin/rm?arg=${file}`)).toEqual([500, 'not pinned or pinned indirectly'])
-
-    expect(await node.one(`pin/add?arg=/ipfs/${root}/folder/file.txt&recursive=false`)).toEqual({ Pins: [file] })
-    expect(await keys(`arg=${file}`)).toEqual({ [file]: { Type: 'direct', Name: '' } })
-    expect(await node.one(`pin/rm?arg=${root}&arg=${file}`)).toEqual({ Pins: [root, file] })
-    expect(await refusal(`pin/ls?arg=${root}`)).toEqual([500, `path '${root}' is not pinned`])
+describe('frames', () => {
+  it.each(MALFORMED)('the node answers a frame with %s with an error, and goes on', async (_, bytes) => {
+    const node = await nodes.start()
+    const cid = await node.add('kept')
+    const socket = connect(node.api)
+    onTestFinished(() => void socket.destroy())
+    socket.write(bytes)
+    expect(await new FrameSocket(socket).next()).toEqual({
+      kind: 'error',
+      id: 0,
+      error: expect.any(IpfsError) as unknown,
+    })
+    expect(await node.pinned()).toEqual([cid])
   })
 
-  it('pins a new version of a pin, with its name, and removes the old pin unless told otherwise', async () => {
-    const [first, second, third] = [await addFolder(20), await addFolder(21), await addFolder(22)].map(
-      ({ root }) => root,
+  it.each(MALFORMED)('a call fails after a frame with %s, and the next one connects again', async (_, bytes) => {
+    const node = await nodes.start()
+    let connections = 0
+    const ipfs = connectTo(
+      await listen((socket) => {
+        if ((connections += 1) === 1) socket.write(bytes)
+        else socket.pipe(connect(node.api).on('error', () => {})).pipe(socket)
+      }),
     )
-    await node.one(`pin/add?arg=${first}&name=site`)
-    expect(await refusal(`pin/update?arg=${second}&arg=${third}`)).toEqual([
-      500,
-      "'from' cid was not recursively pinned already",
-    ])
-    expect(await node.one(`pin/update?arg=${first}&arg=${second}&unpin=false`)).toEqual({ Pins: [first, second] })
-    expect(await refusal(`pin/update?arg=${first}&arg=${second}`)).toEqual([
-      500,
-      "'to' cid was already recursively pinned",
-    ])
-    await node.one(`pin/update?arg=${first}&arg=${third}`)
-    const pins = await node.lines('pin/ls?stream=true&type=recursive&name=site')
-    expect(new Set(pins.map(({ Cid }) => Cid))).toEqual(new Set([second, third]))
+    onTestFinished(() => ipfs.stop())
+    await expect(ipfs.id()).rejects.toMatchObject({
+      code: 'ERR_IPFS',
+      message: expect.stringContaining('malformed') as string,
+    })
+    expect(await ipfs.id()).toEqual(await node.ipfs.id())
   })
 
-  it('reports the progress of a pin, and an error after it in a trailer', async () => {
-    const cid = await node.add(bytesOf(300_000, 5), 'pin=false&cid-version=1')
-    const lines = await node.lines(`pin/add?arg=${cid}&progress=true`)
-    expect(lines.at(-1)).toEqual({ Pins: [cid] })
+  it('an unknown call and a wrong request fail alone', async () => {
+    const socket = new FrameSocket((await nodes.start()).api)
+    onTestFinished(() => socket.close(null))
+    for (const [at, name] of ['constructor', 'has', 'id'].entries())
+      socket.send({ kind: 'call', id: at + 1, name: name as 'id', request: {} })
+    const responses = [await socket.next(), await socket.next(), await socket.next()]
+    expect(responses).toMatchObject([1, 2, 3].map((id) => ({ id, kind: id === 3 ? 'result' : 'error' })))
+  })
 
-    const res = request(`${node.url}/api/v0/pin/add?arg=${MISSING}&progress=true&timeout=700ms`, {
-      method: 'POST',
-    }).end()
-    const [response] = (await once(res, 'response')) as [IncomingMessage]
-    expect((await text(response)).split('\n')).toContain('{}')
-    expect(response.trailers).toEqual({
-      'x-stream-error': expect.stringContaining('context deadline exceeded') as string,
+  it('may arrive in pieces of one byte', async () => {
+    const node = await nodes.start()
+    const trickle = async (from: Socket, to: Socket): Promise<void> => {
+      for await (const chunk of from as AsyncIterable<Buffer>)
+        for (const byte of chunk) await new Promise((resolve) => to.write(Buffer.of(byte), () => setImmediate(resolve)))
+    }
+    const ipfs = connectTo(
+      await listen((socket) => {
+        const other = connect(node.api).on('error', () => {})
+        Promise.race([trickle(socket, other), trickle(other, socket)]).catch(() => {})
+      }),
+    )
+    onTestFinished(() => ipfs.stop())
+    const blocks = [leaf(), leaf(0), leaf()]
+    await store(ipfs, ...blocks)
+    expect(await readable(ipfs, ...blocks)).toEqual([true, true, true])
+  })
+})
+
+describe('calls', () => {
+  it('share one write in a turn, and take effect in their order', async () => {
+    const { ipfs } = await nodes.start()
+    const [first, second] = [leaf(), leaf()]
+    await store(ipfs, first, second)
+    await ipfs.id()
+    const writev = vi.spyOn(Socket.prototype as Required<Socket>, '_writev')
+    await Promise.all([
+      ipfs.pinStored([pinOf(first)]),
+      ipfs.unpin([first.cid, second.cid]),
+      ipfs.pinStored([pinOf(second)]),
+    ])
+    expect(writev.mock.calls[0]?.[0]).toHaveLength(3)
+    expect(await ipfs.findPins([first.cid, second.cid])).toMatchObject([undefined, { isOwn: true }])
+  })
+
+  it('end when the node is silent, or the connector stops', async () => {
+    const ipfs = connectTo(await listen(() => {}), { responseTimeoutMs: 20, stallMs: 20 })
+    let given = 0
+    async function* endless(): AsyncGenerator<Uint8Array> {
+      for (; ; given += 1) yield randomBytes(1 << 20)
+    }
+    await expect(ipfs.id()).rejects.toThrow(/got no answer/u)
+    await expect(collect(ipfs.blocks([MISSING]))).rejects.toThrow(/got no answer/u)
+    await expect(collect(ipfs.add(streamOf([{ path: 'f', content: endless() }])))).rejects.toThrow(/got no answer/u)
+    expect(given).toBeLessThan(16)
+    await Promise.all([expect(ipfs.id()).rejects.toThrow(StoppedError), ipfs.stop()])
+    await expect(ipfs.id()).rejects.toThrow(StoppedError)
+  })
+
+  it('refuse a CID with a hash that is easy to forge', async () => {
+    const node = await nodes.start()
+    const { multihash } = CID.parse(await node.add('short'))
+    const short = CID.createV1(0x55, createDigest(0x12, multihash.digest.subarray(0, 4)))
+    await expect(node.pin(short)).rejects.toThrow(/hash of 4 bytes, which is not safe/u)
+  })
+
+  it('tell the size of the blocks after a restart', async () => {
+    const first = await nodes.start()
+    await first.add(bytesOf(1_000_000, 1))
+    const { storage } = await first.ipfs.state()
+    await first.running?.close()
+    await nodes.start({ directory: first.directory })
+    expect((await first.ipfs.state()).storage?.usedBytes).toBe(storage?.usedBytes)
+  })
+})
+
+describe('blocks', () => {
+  it('use one connection for many uploads and reads', async () => {
+    const node = await nodes.start()
+    let connections = 0
+    const ipfs = connectTo(
+      await listen((socket) => {
+        connections += 1
+        socket.pipe(connect(node.api).on('error', () => {})).pipe(socket)
+      }),
+    )
+    onTestFinished(() => ipfs.stop())
+    for (let at = 0; at < 20; at += 1) {
+      const { cid } = must((await collect(ipfs.add(streamOf([file('file', `upload ${at}`)])))).at(0))
+      await collect(ipfs.blocks([cid]))
+    }
+    expect(connections, 'one for calls, and one for blocks').toBe(2)
+  })
+
+  it('are read only as fast as the caller takes them, and a slow reader delays nobody', async () => {
+    const node = await nodes.start()
+    const block = leaf(1 << 20)
+    await store(node.ipfs, block)
+    const reads = vi.spyOn(must(node.running).store, 'readUnchecked')
+    const cids = Array.from({ length: 64 }, () => block.cid)
+    const paused = node.ipfs.blocks(cids)[Symbol.asyncIterator]()
+    await paused.next()
+    for await (const _ of node.ipfs.blocks(cids));
+    expect(reads.mock.calls.length - cids.length).toBeLessThanOrEqual(16)
+    await paused.return?.()
+  })
+
+  it('of an upload that does not fit get a typed error, and the next upload works', async () => {
+    const { ipfs } = await nodes.start({ maxBytes: 2_000_000 })
+    await expect(collect(ipfs.add(streamOf([file('large', bytesOf(20_000_000, 1))])))).rejects.toThrow(NoSpaceError)
+    expect(await collect(ipfs.add(streamOf([file('small', 'small')])))).toHaveLength(1)
+  })
+
+  it('of an upload that breaks off become garbage', async () => {
+    const node = await nodes.start()
+    async function* entries(): AsyncGenerator<AddEntry> {
+      yield file('first', bytesOf(4_000_000, 1))
+      await until(() => storedBlocks(node) >= 2)
+      throw new Error('the client has left')
+    }
+    await expect(collect(node.ipfs.add(entries()))).rejects.toThrow('the client has left')
+    await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
+  })
+
+  it('keep their lease until the peer disconnects', async () => {
+    const [node, block] = [await nodes.start(), leaf()]
+    const leases: Lease[] = []
+    const car = file('a.car', carOf([block], [block]))
+    await collect(node.ipfs.add(streamOf([car]), { format: 'car', onLease: (lease) => leases.push(lease) }))
+    expect(await node.collectGarbage()).toEqual([])
+    await node.ipfs.stop()
+    await until(async () => {
+      await collect(must(node.running).garbage.collect({ signal: new AbortController().signal }))
+      return storedBlocks(node) === 0
     })
   })
-
-  it('deletes unpinned blocks and frees their space', async () => {
-    await node.lines('repo/gc')
-    const before = await node.one<{ RepoSize: number; StorageMax: number }>('repo/stat')
-    const cid = await node.add(bytesOf(3_000_000, 10))
-    const full = await node.one<{ RepoSize: number }>('repo/stat')
-    expect(full.RepoSize - before.RepoSize).toBeGreaterThan(3_000_000)
-    expect(before.StorageMax).toBeGreaterThan(full.RepoSize)
-
-    await node.lines('repo/gc')
-    expect(await node.cat(cid)).toHaveLength(3_000_000)
-    await node.lines(`pin/rm?arg=${cid}`)
-    expect(await node.lines('repo/gc')).toHaveLength(13)
-    const after = await node.one<{ RepoSize: number }>('repo/stat')
-    expect(after.RepoSize - before.RepoSize).toBeLessThan(100_000)
-  })
-
-  it('lists the peers that it stays connected to', async () => {
-    const id = '12D3KooWPjceQrSwdWXPyLLeABRXmuqt69Rg3sBYbU1Nft9HyQ6X'
-    const success = { ID: id, Status: 'success' }
-    expect(await node.one(`swarm/peering/add?arg=/ip4/127.0.0.1/tcp/1/p2p/${id}`)).toEqual(success)
-    expect(await node.one('swarm/peering/ls')).toEqual({ Peers: [{ ID: id, Addrs: ['/ip4/127.0.0.1/tcp/1'] }] })
-    expect(await node.one(`swarm/peering/rm?arg=${id}`)).toEqual(success)
-    expect(await node.one('swarm/peering/ls')).toEqual({ Peers: [] })
-    expect(await node.one('swarm/peers')).toEqual({ Peers: null })
-    expect(await refusal('swarm/peering/add?arg=/ip4/127.0.0.1/tcp/1')).toEqual([500, 'invalid p2p multiaddr'])
-    expect(await refusal('swarm/connect?arg=nonsense')).toEqual([
-      500,
-      expect.stringContaining('failed to parse multiaddr "nonsense"'),
-    ])
-    expect(await refusal(`swarm/connect?arg=/ip4/127.0.0.1/tcp/1/p2p/${id}`)).toEqual([
-      500,
-      expect.stringContaining(`connect ${id} failure`),
-    ])
-  })
-
-  it('refuses browsers, other methods and wrong calls', async () => {
-    const get = async (init: RequestInit, call = 'version'): Promise<number> =>
-      (await fetch(`${node.url}/api/v0/${call}`, { method: 'POST', ...init })).status
-    expect(await get({ method: 'GET' })).toBe(405)
-    expect(await get({ headers: { origin: 'https://example.org' } })).toBe(403)
-    expect(await get({ headers: { referer: 'https://example.org/' } })).toBe(403)
-    expect(await get({ headers: { 'user-agent': 'Mozilla/5.0' } })).toBe(403)
-    expect(await get({}, 'nothing')).toBe(404)
-    expect(await refusal('pin/add')).toEqual([400, 'argument "ipfs-path" is required'])
-    expect(await refusal(`pin/add?arg=${MISSING}&recursive=maybe`)).toEqual([
-      400,
-      'could not convert value "maybe" to type "bool" (for option "-recursive")',
-    ])
-    expect(await refusal('pin/ls?type=nope')).toEqual([
-      500,
-      "invalid type 'nope', must be one of {direct, indirect, recursive, all}",
-    ])
-  })
-})
-
-it('knows the size of its blocks after a restart', async () => {
-  const first = await nodes.start()
-  await first.add(bytesOf(1_000_000, 1))
-  const before = await first.one('repo/stat')
-  await first.running?.close()
-  const again = await nodes.start({ directory: first.directory })
-  expect(await again.one('repo/stat')).toMatchObject({ RepoSize: before['RepoSize'], NumObjects: 5 })
-})
-
-it('survives a request with an invalid URL', async () => {
-  const node = await nodes.start()
-  const [response] = (await once(request(node.url, { path: '//', method: 'POST' }).end(), 'response')) as [
-    IncomingMessage,
-  ]
-  expect(response.statusCode).toBe(404)
-  response.resume()
-})
-
-it('pins and keeps nothing if the client disconnects during an upload', async () => {
-  const node = await nodes.start()
-  const upload = request(`${node.url}/api/v0/pinset/import`, { method: 'POST' })
-  upload.on('error', () => {})
-  const blocks = Array.from({ length: 16 }, (_, seed) => bytesOf(250_000, seed))
-  upload.write(
-    carOf(
-      [],
-      blocks.map((bytes) => ({ cid: cidOf(bytes, 'raw', 'sha2-256', 1), bytes })),
-    ),
-  )
-  await until(async () => (await node.one<{ NumObjects: number }>('repo/stat')).NumObjects >= 2)
-  upload.destroy()
-  await until(async () => {
-    await node.lines('repo/gc')
-    return (await node.one<{ NumObjects: number }>('repo/stat')).NumObjects === 0
-  })
-  expect(await node.pinned()).toEqual([])
-})
-
-it('refuses unknown options instead of ignoring them', async () => {
-  const node = await nodes.start()
-  const res = await node.request('pin/ls?inlined=true')
-  expect([res.status, await res.text()]).toEqual([400, 'unrecognized option "inlined"\n'])
-})
-
-it('refuses a CID with a hash that is easy to forge', async () => {
-  const node = await nodes.start()
-  const { multihash } = CID.parse(await node.add('short'))
-  const short = CID.createV1(0x55, createDigest(0x12, multihash.digest.subarray(0, 4))).toString()
-  await expect(node.one(`pin/add?arg=${short}&timeout=5s`)).rejects.toThrow(/hash of 4 bytes, which is not safe/)
 })

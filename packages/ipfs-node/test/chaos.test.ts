@@ -9,7 +9,7 @@ afterEach(() => nodes.close())
 
 const RUN_MS = 3_000
 /** Errors that are normal when calls interfere with each other. Any other error is a bug. */
-const EXPECTED = [/aborted/, /not pinned/, /deadline exceeded/]
+const EXPECTED = [/aborted/]
 
 /** Returns the same numbers for the same seed. The result also depends on the timing of the nodes. */
 function chooser(seed: number): (below: number) => number {
@@ -25,8 +25,7 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   const others = [await nodes.start(), await nodes.start()]
   const addresses = await Promise.all([allocatedPeer, ...others].map((node) => node.address()))
   const peer = async (node: TestNode): Promise<void> => {
-    for (const address of addresses)
-      if (address !== (await node.address())) await node.one(`swarm/peering/add?arg=${address}`)
+    for (const address of addresses) if (address !== (await node.address())) node.peerWith(address)
   }
   await Promise.all(others.map(peer))
   // The files share two blocks.
@@ -42,10 +41,10 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
     const index = choose(cids.length)
     const cid = must(cids[index])
     const action = choose(11)
-    if (action < 3) await node.one(`pin/add?arg=${cid}&timeout=20s`)
-    else if (action < 6) await node.one(`pin/add?arg=${cid}`, { signal: AbortSignal.timeout(1 + choose(100)) })
-    else if (action < 8) await node.one(`pin/rm?arg=${cid}`)
-    else if (action < 9) await node.lines('repo/gc')
+    if (action < 3) await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
+    else if (action < 6) await node.pin(cid, { signal: AbortSignal.timeout(1 + choose(100)) })
+    else if (action < 8) await node.unpin(cid)
+    else if (action < 9) await node.collectGarbage()
     else if (action < 10) {
       if (!(await node.cat(cid)).equals(must(contents[index]))) unexpected.push(`${cid} has other bytes`)
     } else if (choose(5) === 0)
@@ -62,9 +61,9 @@ it('every pin is complete after pins, aborts, unpins, collections and lost conne
   await Promise.all(Array.from({ length: 10 }, (_, seed) => work(seed)))
   expect(unexpected).toEqual([])
 
-  for (const node of others) for (const cid of cids) await node.one(`pin/add?arg=${cid}&timeout=20s`)
+  for (const node of others) for (const cid of cids) await node.pin(cid, { signal: AbortSignal.timeout(20_000) })
   await must(allocatedPeer.running).close()
-  for (const node of others) await node.lines('repo/gc')
+  for (const node of others) await node.collectGarbage()
   await must(must(others[0]).running).close()
   for (const [index, cid] of cids.entries())
     expect((await must(others[1]).cat(cid, { waitMs: 5000 })).equals(must(contents[index]))).toBe(true)

@@ -106,16 +106,15 @@ function hashes(blocks: Iterable<{ readonly cid: CID }>): Set<string> {
   return new Set([...blocks].filter(isStored).map(({ cid }) => Buffer.from(cid.multihash.bytes).toString('hex')))
 }
 
-async function importBlocks(node: TestNode, blocks: readonly Block[]): Promise<void> {
+async function importBlocks(node: TestNode | KuboNode, blocks: readonly Block[]): Promise<void> {
   const writer = CarBufferWriter.createWriter(new ArrayBuffer(1 << 16), { roots: [must(blocks[0]).cid] })
   for (const block of blocks.filter(isStored)) writer.write(block)
   await node.importCar(writer.close({ resize: true }))
 }
 
 /** @returns the multihashes of the deleted blocks. */
-async function collect(node: TestNode): Promise<Set<string>> {
-  const lines = await node.lines<{ Key: { '/': string } }>('repo/gc')
-  return hashes(lines.map(({ Key }) => ({ cid: CID.parse(Key['/']) })))
+async function collect(node: TestNode | KuboNode): Promise<Set<string>> {
+  return hashes((await node.collectGarbage()).map((cid) => ({ cid })))
 }
 
 function rootsOf({ blocks, pins }: typeof pinsets extends fc.Arbitrary<infer Pinset> ? Pinset : never) {
@@ -128,9 +127,7 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
     const [node, source] = [await nodes.start(), await nodes.start()]
     await node.connect(source)
     const property = fc.asyncProperty(pinsets, async (pinset) => {
-      for (const { Cid } of await node.lines<{ Cid: string }>('pin/ls?stream=true')) {
-        await node.bytes(`pin/rm?arg=${Cid}`).catch(() => {}) // an indirect pin
-      }
+      for (const cid of await node.pinned()) await node.unpin(cid)
       await collect(node)
       await importBlocks(source, pinset.blocks)
       const roots = rootsOf(pinset)
@@ -138,18 +135,18 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
       const pinned = hashes(dags.flatMap((dag) => [...dag.values()]))
 
       for (const { root, isRecursive } of roots)
-        await node.one(`pin/add?arg=${root.cid.toString()}&recursive=${isRecursive}`)
-      expect((await node.one('repo/stat'))['NumObjects']).toBe(pinned.size)
+        await node.pin(root.cid, { mode: isRecursive ? 'recursive' : 'direct' })
+      expect(node.running?.store.index.usage().blocks).toBe(pinned.size)
 
       await importBlocks(node, pinset.blocks)
       expect(await collect(node)).toEqual(new Set([...hashes(pinset.blocks)].filter((each) => !pinned.has(each))))
 
       for (const [at, { root, isRecursive }] of roots.entries()) {
         const dag = must(dags[at])
-        const lines = await node.lines<{ Progress?: number }>(`repo/verify?heal=true&arg=${root.cid.toString()}`)
+        const verified = await node.verify(root.cid, 30_000, isRecursive ? 'recursive' : 'direct')
         // Identity CIDs below the root have no block to read, and the version of a CID makes no difference.
         const read = [root, ...[...dag.values()].filter(isStored)].map(({ cid }) => cid.toV1().toString())
-        expect(Math.max(...lines.map(({ Progress = 0 }) => Progress))).toBe(new Set(read).size)
+        expect(verified.blocks).toBe(new Set(read).size)
         if (!isRecursive) continue
         const car = await CarBlockIterator.fromBytes(await node.exportDag(root.cid))
         const exported = (await toArray(car)).filter(isStored)
@@ -175,13 +172,13 @@ describe('DAGs with identity CIDs and with one block under several CIDs', () => 
             const archives: string[] = []
             try {
               for (const { root, isRecursive } of roots)
-                await node.one(`pin/add?arg=${root.cid.toString()}&recursive=${isRecursive}`)
+                await node.pin(root.cid, { mode: isRecursive ? 'recursive' : 'direct' })
               const deleted = await collect(node)
               for (const { root, isRecursive } of roots)
                 if (isRecursive) archives.push((await node.exportDag(root.cid)).toString('hex'))
               return { deleted, archives }
             } finally {
-              for (const { root } of roots) await node.request(`pin/rm?arg=${root.cid.toString()}`)
+              for (const { root } of roots) await node.unpin(root.cid)
             }
           }),
         )
@@ -223,7 +220,7 @@ describe('DAGs in which several paths lead to one block', () => {
         }
         const root = must(blocks.at(-1))
         for (const each of hasSource ? [node, source] : [node]) await importBlocks(each, blocks)
-        await node.one(`pin/add?arg=${root.cid.toString()}`)
+        await node.pin(root.cid)
         const damaged = hashes(blocks.filter((_block, at) => must(shape[at]).isDamaged))
         const isDamaged = (block: { readonly cid: CID }): boolean => damaged.has(must([...hashes([block])][0]))
         packedBlocks(node.directory).filter(isDamaged).forEach(rot)
@@ -235,13 +232,11 @@ describe('DAGs in which several paths lead to one block', () => {
         })
         const read = [...reachable(readable(root)).values()]
         const found = read.filter(isDamaged).map(({ cid }) => cid.toString())
-        const { Blocks, Repaired, Lost } = await node.one<{ Blocks: number; Repaired: number; Lost: string[] }>(
-          `pinset/verify?heal-timeout=${hasSource ? '1m' : '1ms'}&arg=${root.cid.toString()}`,
-        )
-        expect({ Blocks, Repaired, Lost: Lost.toSorted() }).toEqual({
-          Blocks: read.length,
-          Repaired: hasSource ? found.length : 0,
-          Lost: hasSource ? [] : found.toSorted(),
+        const verified = await node.verify(root.cid, hasSource ? 60_000 : 1)
+        expect({ ...verified, lost: verified.lost.map(String).toSorted() }).toMatchObject({
+          blocks: read.length,
+          repaired: hasSource ? found.length : 0,
+          lost: hasSource ? [] : found.toSorted(),
         })
       })
       await fc.assert(property, {

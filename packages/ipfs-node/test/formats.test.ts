@@ -13,7 +13,7 @@ afterAll(() => nodes.close())
 
 describe.skipIf(!hasKubo)('content of Kubo', () => {
   let daemon: TestKubo
-  let kubo: TestNode
+  let kubo: KuboNode
   let first: TestNode
   let second: TestNode
   beforeAll(async () => {
@@ -30,9 +30,9 @@ describe.skipIf(!hasKubo)('content of Kubo', () => {
   const expectHeld = async (cid: CID): Promise<void> => {
     const content = await kubo.exportDag(cid)
     await first.importCar(content)
-    await first.one(`pin/add?arg=${cid.toString()}&timeout=10s`)
-    await second.one(`pin/add?arg=${cid.toString()}&timeout=10s`)
-    for (const node of [first, second]) await node.lines('repo/gc')
+    await first.pin(cid, { signal: AbortSignal.timeout(10_000) })
+    await second.pin(cid, { signal: AbortSignal.timeout(10_000) })
+    for (const node of [first, second]) await node.collectGarbage()
     for (const node of [first, second]) expect(await node.exportDag(cid, { offline: true })).toEqual(content)
   }
 
@@ -100,8 +100,6 @@ describe('content that no IPFS node holds', () => {
     const { multihash } = CID.parse(await node.add(bytes))
     const unknown = CID.createV1(0xb0, multihash)
     await imported(unknown)
-    await expect(node.one(`pin/add?arg=${unknown.toString()}`)).rejects.toThrow(
-      /codec 0xb0, which this node cannot read/,
-    )
+    await expect(node.pin(unknown)).rejects.toThrow(/codec 0xb0, which this node cannot read/)
   })
 })

@@ -54,12 +54,12 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
 
   async function nodeWith({ address }: { readonly address: string }): Promise<TestNode> {
     const node = await nodes.start()
-    await node.one(`swarm/connect?arg=${address}`)
+    await node.connect(address)
     return node
   }
 
   async function expectPin(node: TestNode): Promise<void> {
-    await node.one(`pin/add?arg=${root.cid.toString()}`)
+    await node.pin(root.cid)
     for (const { cid, bytes } of DAG) expect((await node.block(cid, { offline: true })).equals(bytes)).toBe(true)
   }
 
@@ -92,8 +92,8 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     const liar = await start(respond)
     const node = await nodeWith(liar)
     const pinned = expectPin(node)
-    await until(async () => (await (await node.request(`swarm/connect?arg=${liar.address}`)).text()).includes('wrong'))
-    await node.one(`swarm/connect?arg=${(await start(honest)).address}`)
+    await until(async () => (await node.connect(liar.address).then(String, String)).includes('wrong'))
+    await node.connect((await start(honest)).address)
     await pinned
   })
 
@@ -109,7 +109,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     const node = await nodeWith(slow)
     const pinned = expectPin(node)
     await until(() => slow.requests.length > 2)
-    await node.one(`swarm/connect?arg=${(await start(honest)).address}`)
+    await node.connect((await start(honest)).address)
     await pinned
   })
 
@@ -129,7 +129,7 @@ describe.skipIf(!hasTools('openssl'))('a gateway', () => {
     const node = await nodeWith(gateway)
     const pinned = expectPin(node)
     await until(() => gateway.requests.some(({ socket }) => socket.destroyed))
-    await node.one(`swarm/connect?arg=${(await start(honest)).address}`)
+    await node.connect((await start(honest)).address)
     await pinned
     expect(redirected).toBe(0)
   })

@@ -26,9 +26,9 @@ describe('Pins.addPresent', () => {
     const { pins } = await openTestNode()
     const pin = { ...toPin(inline(one)), name: 'first' }
     await pins.addPresent([pin, { ...pin, isRecursive: false, name: 'second' }])
-    expect(pins.table.get(pin.cid)).toEqual(pin)
+    expect(pins.table.get(pin.cid)).toEqual({ ...pin, name: 'second' })
     await pins.addPresent([{ ...pin, isRecursive: false, name: 'third', mayWeaken: true }])
-    expect(pins.table.get(pin.cid)).toEqual({ ...pin, isRecursive: false })
+    expect(pins.table.get(pin.cid)).toEqual({ ...pin, isRecursive: false, name: 'third' })
   })
 })
 

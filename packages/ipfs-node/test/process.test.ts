@@ -3,10 +3,7 @@ import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rm, stat } from 'node:fs/promises'
-import { request } from 'node:http'
-import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
@@ -23,8 +20,11 @@ afterEach(async () => {
   await nodes.close()
 })
 
-async function start(directory: string, api = '127.0.0.1:0', logger: Logger = silentLogger): Promise<IpfsNodeProcess> {
-  const node = new IpfsNodeProcess({ logger }, { directory, listen: ['/ip4/127.0.0.1/tcp/0'], api })
+async function start(directory: string, logger: Logger = silentLogger): Promise<IpfsNodeProcess> {
+  const node = new IpfsNodeProcess(
+    { logger },
+    { directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: join(directory, 'api') },
+  )
   processes.push(node)
   await node.start()
   return node
@@ -34,20 +34,17 @@ describe('the IPFS node process', () => {
   it('answers on a Unix socket that only its user can open', async () => {
     const directory = await nodes.directory()
     const socketPath = join(directory, 'api')
-    await start(directory, socketPath)
+    await start(directory)
 
     expect((await stat(socketPath)).mode & 0o777).toBe(0o600)
-    const [res] = (await once(request({ socketPath, path: '/api/v0/id', method: 'POST' }).end(), 'response')) as [
-      IncomingMessage,
-    ]
-    expect(JSON.parse(await text(res))).toMatchObject({ ID: expect.any(String) as string })
+    expect(await new TestNode(directory).id()).toMatch(/^12D3/u)
   })
 
   it('logs why it cannot start, and retries with growing pauses', async () => {
     const directory = join(await nodes.directory(), 'not', 'there')
     const told: [string, LogFields?][] = []
     const tell = (...line: [string, LogFields?]): void => void told.push(line)
-    await start(directory, '127.0.0.1:0', {
+    await start(directory, {
       ...silentLogger,
       warn: tell,
       error: tell,
@@ -65,7 +62,7 @@ describe('the IPFS node process', () => {
     vi.stubEnv('NODE_OPTIONS', `--import=data:text/javascript,${encodeURIComponent(report)}`)
     const lines: string[] = []
     const warn = (_: string, fields?: LogFields): void => void lines.push(String(fields?.['line']))
-    const node = await start(await nodes.directory(), '127.0.0.1:0', { ...silentLogger, warn })
+    const node = await start(await nodes.directory(), { ...silentLogger, warn })
     process.kill(must(node.pid), 'SIGUSR2')
     await until(() => lines.length > 0)
     expect(Number(must(lines[0]).replace('bytes: ', ''))).toBeLessThanOrEqual(12 << 20)
@@ -81,7 +78,7 @@ describe('the IPFS node process', () => {
       main,
       `--directory=${directory}`,
       '--listen=/ip4/127.0.0.1/tcp/0',
-      '--api=127.0.0.1:0',
+      `--api=${join(directory, 'api')}`,
     ]
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'ignore'] })
     await once(child.stdout, 'data')
@@ -92,15 +89,12 @@ describe('the IPFS node process', () => {
   it('restarts after it was killed, with the same id and pins', async () => {
     const directory = await nodes.directory()
     const running = await start(directory)
-    const node = new TestNode(`http://${running.api}`, directory)
-    const { ID } = await node.one('id')
+    const node = new TestNode(directory)
+    const id = await node.id()
     const cid = await node.add('still here')
     process.kill(must(running.pid), 'SIGKILL')
 
-    const isBack = async (): Promise<boolean> => {
-      const response = await node.one('id').catch(() => undefined)
-      return response?.['ID'] === ID
-    }
+    const isBack = async (): Promise<boolean> => (await node.id().catch(() => undefined)) === id
     await until(async () => !(await isBack()))
     await until(isBack)
     expect(await node.pinned()).toEqual([cid])
@@ -113,7 +107,7 @@ describe('the IPFS node process', () => {
     const cids = await Promise.all(Array.from({ length: 8 }, (_, index) => before.add(bytesOf(20_000, index))))
     await before.running?.close()
     const running = await start(directory)
-    const node = new TestNode(`http://${running.api}`, directory)
+    const node = new TestNode(directory)
     for (const path of packFiles(directory)) {
       await rm(path)
       execFileSync('mkfifo', [path]) // a read of this pipe waits forever, because nobody writes
@@ -123,7 +117,7 @@ describe('the IPFS node process', () => {
     const reads = cids.map(async (cid) => await node.cat(cid, { signal: left.signal }).finally(() => (hanging -= 1)))
 
     const cid = await node.add('something else')
-    await node.one(`pin/add?arg=${cid}&name=new`)
+    await node.pin(cid)
     expect((await node.cat(cid)).toString()).toBe('something else')
     expect(hanging).toBe(cids.length)
     left.abort()

@@ -33,13 +33,13 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('a Kubo as the provider', () =
   it.each(PROVIDER_KINDS)('is used if a routing server names only %s', async (kind) => {
     const address = await addressOf(kind === 'TLS' ? withTls : withNoise, kind, pem)
     const node = await nodes.start({ routing: [await startRoutingServer([address])] })
-    await node.one(`pin/add?arg=${cid}`)
+    await node.pin(cid)
     expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
   it.each(PROVIDER_KINDS)('is used if it is an origin with %s', async (kind) => {
     const node = await nodes.start()
-    await node.one(`swarm/connect?arg=${await addressOf(withTls, kind, pem)}`)
+    await node.connect(await addressOf(withTls, kind, pem))
     expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 

@@ -20,13 +20,13 @@ describe('a copy whose connection has gone silent', () => {
     const content = bytesOf(8_000_000, 1)
     const cid = await giver.add(content)
     const proxy = await stallingProxy(await giver.address(), 1_000_000)
-    await taker.one(`swarm/peering/add?arg=${proxy.address}`)
-    await giver.one(`swarm/peering/add?arg=${(await taker.address()).replace(/\/tcp\/\d+/u, '/tcp/1')}`)
-    const pinned = taker.one(`pin/add?arg=${cid}`, { signal: AbortSignal.timeout(10_000) })
+    taker.peerWith(proxy.address)
+    giver.peerWith((await taker.address()).replace(/\/tcp\/\d+/u, '/tcp/1'))
+    const pinned = taker.pin(cid, { signal: AbortSignal.timeout(10_000) })
     await proxy.stalled
 
     const [one, other] = who === 'giver' ? [giver, taker] : [taker, giver]
-    await one.one(`swarm/peering/add?arg=${await other.address()}`)
+    one.peerWith(await other.address())
     await pinned
     expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
@@ -57,7 +57,7 @@ describe('requests in flight', () => {
     const block = dagPb.encode({ Links: links })
     const cid = cidOf(block, 'dag-pb', 'sha2-256', 1)
     await node.importCar(carOf([], [{ cid, bytes: block }]))
-    node.one(`pin/add?arg=${cid.toString()}`).catch(() => {})
+    node.pin(cid).catch(() => {})
   }
 
   it.each([
@@ -71,7 +71,7 @@ describe('requests in flight', () => {
     await expect.poll(() => requested.size, { timeout: 10_000 }).toBeGreaterThanOrEqual(min)
     // Requests leave in order, so none is still on its way when a later one has arrived.
     const last = cidOf(Buffer.from('last'), 'raw', 'sha2-256', 1).toString()
-    node.one(`pin/add?arg=${last}`).catch(() => {})
+    node.pin(last).catch(() => {})
     await until(() => requested.delete(last))
     expect(requested.size).toBeLessThanOrEqual(max)
   })

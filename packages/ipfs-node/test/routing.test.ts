@@ -2,7 +2,7 @@
 import type { RequestListener, ServerResponse } from 'node:http'
 import { afterEach, describe, expect, it } from 'vitest'
 
-import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
+import { bytesOf } from '../../ipfs-connector/test/samples.ts'
 import { TestNodes } from './test-nodes.ts'
 import type { TestNode } from './test-nodes.ts'
 import { NOBODY, startServer } from './test-servers.ts'
@@ -73,7 +73,7 @@ describe('content that only an unknown node has', () => {
       }),
     ])
     const taker = await nodes.start({ routing })
-    expect(await taker.one(`pin/add?arg=${cid}`)).toEqual({ Pins: [cid] })
+    await taker.pin(cid)
     expect((await taker.cat(cid)).equals(content)).toBe(true)
   })
 })
@@ -98,10 +98,5 @@ it('a pin without data explains the reason', async () => {
 
 /** The message of a waiting node about its search. */
 async function searchedBy(node: TestNode): Promise<string> {
-  const res = await node.request(`pin/add?arg=${MISSING}&progress=true`)
-  for await (const text of must(res.body ?? undefined).pipeThrough(new TextDecoderStream())) {
-    const [, searched] = /"Searched":"([^"]*)"/.exec(text) ?? []
-    if (searched !== undefined) return searched
-  }
-  throw new Error('the pin has ended')
+  return await new Promise((onSearch, reject) => void node.pin(MISSING, { onSearch }).catch(reject))
 }

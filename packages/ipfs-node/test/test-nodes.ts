@@ -1,6 +1,7 @@
 /** Starts real nodes on loopback with temporary directories, in this process, and closes all of them together. */
-import { type Block, createBlockReader, exportDag, type GetBlock } from '@pinset/dag'
-import { silentLogger } from '@pinset/interface'
+import { type Block, createBlockReader, exportDag, type GetBlock, readCar } from '@pinset/dag'
+import { type FetchOptions, type IpfsCopies, type PinMode, silentLogger } from '@pinset/interface'
+import { BuiltInConnector, type BuiltInConnectorInit } from '@pinset/ipfs-connector'
 import { asFile, buildTree, readFile, readNode } from '@pinset/unixfs'
 import { CID } from 'multiformats/cid'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -8,8 +9,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 import { carOf, collect, file, must, streamOf } from '../../ipfs-connector/test/samples.ts'
+import type { IpfsNode } from '../src/node.ts'
+import { parsePeerAddress } from '../src/routing/peering.ts'
 import { serve } from '../src/serve.ts'
-import type { RunningNode } from '../src/serve.ts'
 import type { NodeSettings } from '../src/settings.ts'
 
 export interface FormFile {
@@ -24,74 +26,43 @@ interface ReadOptions {
   readonly signal?: AbortSignal
 }
 
-/** An HTTP client of one built-in node. */
-export class TestNode {
-  readonly url: string
-  readonly directory: string
-  readonly running: RunningNode | undefined
+interface PinOptions extends FetchOptions {
+  readonly mode?: PinMode
+}
 
-  constructor(url: string, directory: string, running?: RunningNode) {
-    this.url = url
+const toCid = (cid: CID | string): CID => CID.parse(cid.toString())
+
+export function connectTo(api: string, init: Partial<BuiltInConnectorInit> = {}): BuiltInConnector {
+  return new BuiltInConnector({ api, clusterId: () => '0123456789abcdef', ...init })
+}
+
+/** One built-in node, as its peer sees it. */
+export class TestNode {
+  readonly ipfs: BuiltInConnector
+  readonly api: string
+  readonly directory: string
+  /** Undefined for a node in another process. */
+  readonly running: IpfsNode | undefined
+
+  constructor(directory: string, running?: IpfsNode, api = join(directory, 'api')) {
+    this.ipfs = connectTo(api)
+    this.api = api
     this.directory = directory
     this.running = running
   }
 
-  async request(
-    call: string,
-    init: { readonly files?: readonly FormFile[]; readonly signal?: AbortSignal } = {},
-  ): Promise<Response> {
-    return await fetch(`${this.url}/api/v0/${call}`, {
-      method: 'POST',
-      ...(init.files === undefined ? {} : { body: formOf(init.files) }),
-      ...(init.signal === undefined ? {} : { signal: init.signal }),
-    })
-  }
-
-  /** The lines of the response. @throws with the message of the node. */
-  async lines<T = Record<string, unknown>>(call: string, init: Parameters<TestNode['request']>[1] = {}): Promise<T[]> {
-    const response = await this.request(call, init)
-    const text = await response.text()
-    if (!response.ok) throw new Error(text)
-    return text
-      .split('\n')
-      .filter((line) => line !== '')
-      .map((line) => JSON.parse(line) as T)
-  }
-
-  async one<T = Record<string, unknown>>(call: string, init: Parameters<TestNode['request']>[1] = {}): Promise<T> {
-    return must((await this.lines<T>(call, init)).at(-1))
-  }
-
-  /** For commands with a JSON body. */
-  async json(call: string, body: unknown): Promise<unknown> {
-    return await (await fetch(`${this.url}/api/v0/${call}`, { method: 'POST', body: JSON.stringify(body) })).json()
-  }
-
-  async bytes(call: string): Promise<Buffer> {
-    const response = await this.request(call)
-    const bytes = Buffer.from(await response.arrayBuffer())
-    if (!response.ok) throw new Error(bytes.toString())
-    return bytes
-  }
-
-  /** Reads blocks, and fetches those that the node lacks. */
+  /** Reads blocks without the cache of the connector, and fetches those that the node lacks. */
   reader({ offline = false, waitMs = 600_000, signal }: ReadOptions = {}): GetBlock {
-    const request = async (cids: readonly CID[]): Promise<Uint8Array> => {
-      const arg = Buffer.concat(cids.map(({ bytes }) => bytes)).toString('base64url')
-      const call = `pinset/blocks?arg=${arg}&offline=${offline}&wait=${waitMs}ms`
-      return await (await this.request(call, signal && { signal })).bytes()
-    }
+    const options = { offline, waitMs, signal }
     return createBlockReader({
-      async *request(cids) {
-        yield await request(cids)
-      },
+      request: (cids) => this.ipfs.blocks(cids, options),
       unreadable: (cid) => new Error(`block ${cid.toString()} was not found`),
       broken: () => new Error('the response is incomplete'),
     })
   }
 
   async block(cid: CID | string, options?: ReadOptions): Promise<Buffer> {
-    return Buffer.from(await this.reader(options)(CID.parse(cid.toString())))
+    return Buffer.from(await this.reader(options)(toCid(cid)))
   }
 
   async cat(cid: string, options?: ReadOptions): Promise<Buffer> {
@@ -105,12 +76,8 @@ export class TestNode {
 
   /** Stores the blocks of a CAR file, without a pin. */
   async importCar(car: Uint8Array): Promise<void> {
-    const response = await fetch(`${this.url}/api/v0/dag/import`, {
-      method: 'POST',
-      body: car as Uint8Array<ArrayBuffer>,
-    })
-    const text = await response.text()
-    if (!response.ok) throw new Error(text)
+    const blocks = await collect((await readCar(streamOf([car]))).blocks)
+    await collect(this.ipfs.add(streamOf([file('', carOf([], blocks))]), { format: 'car' }))
   }
 
   /** Adds one file. @param query - options of `ipfs add`. @returns its CID. */
@@ -134,50 +101,130 @@ export class TestNode {
     const root = must(built.at(-1)).cid.toString()
     if (given.has('only-hash')) return root
     await this.importCar(carOf([], blocks))
-    if (given.get('pin') !== 'false') await this.one(`pin/add?arg=${root}`)
+    if (given.get('pin') !== 'false') await this.pin(root)
     return root
   }
 
-  async address(): Promise<string> {
-    const { Addresses } = await this.one<{ Addresses: string[] }>('id')
-    return must(Addresses[0])
+  /** Fetches and pins. @throws the error of the pin. */
+  async pin(cid: CID | string, { mode = 'recursive', ...options }: PinOptions = {}): Promise<void> {
+    const [result] = await this.ipfs.fetch([{ cid: toCid(cid), mode, name: '' }], options)
+    if (result instanceof Error) throw result
   }
 
-  async connect(other: TestNode): Promise<void> {
-    await this.one(`swarm/connect?arg=${encodeURIComponent(await other.address())}`)
+  async unpin(cid: CID | string): Promise<void> {
+    await this.ipfs.unpin([toCid(cid)])
   }
 
   async pinned(): Promise<string[]> {
-    const pins = await this.lines<{ Cid: string }>('pin/ls?stream=true&type=recursive')
-    return pins.map(({ Cid }) => Cid)
+    return (await collect(this.ipfs.ownPins())).flat().map(String)
+  }
+
+  /** @returns the deleted blocks. */
+  async collectGarbage(): Promise<readonly CID[]> {
+    return (await this.ipfs.collectGarbage()).cids
+  }
+
+  async hasBlocks(cids: readonly string[]): Promise<readonly boolean[]> {
+    return await this.ipfs.has(cids.map(toCid), { blocks: true })
+  }
+
+  /** Reads all blocks of a pin again. */
+  async verify(
+    cid: CID | string,
+    repairTimeoutMs = 30_000,
+    mode: PinMode = 'recursive',
+  ): ReturnType<IpfsCopies['verify']> {
+    return await this.ipfs.verify({ cid: toCid(cid), mode, name: '' }, { sinceMs: Infinity, repairTimeoutMs })
+  }
+
+  async id(): Promise<string> {
+    return (await this.ipfs.id()).id
+  }
+
+  async address(): Promise<string> {
+    return must((await this.ipfs.id()).addresses[0])
+  }
+
+  /** Connects once. */
+  async connect(other: Pick<TestNode, 'address'> | string): Promise<void> {
+    await must(this.running).origins.connect(typeof other === 'string' ? other : await other.address())
+  }
+
+  /** Stays connected to the node with this address. */
+  peerWith(text: string): void {
+    const { id, address } = parsePeerAddress(text)
+    must(this.running).peering.add(id, [address])
+  }
+
+  async isConnected(): Promise<boolean> {
+    return (await this.ipfs.neighbours()).length > 0
   }
 }
 
-/** The same calls for a Kubo. */
-export class KuboNode extends TestNode {
+/** Some of the same calls for a Kubo. */
+export class KuboNode {
+  readonly url: string
+
   constructor(url: string) {
-    super(url, '')
+    this.url = url
   }
 
-  override async cat(cid: string, { offline = false }: ReadOptions = {}): Promise<Buffer> {
+  async request(call: string, { files }: { readonly files?: readonly FormFile[] } = {}): Promise<Response> {
+    return await fetch(`${this.url}/api/v0/${call}`, { method: 'POST', ...(files && { body: formOf(files) }) })
+  }
+
+  /** @throws with the message of the node. */
+  async bytes(call: string, init?: Parameters<KuboNode['request']>[1]): Promise<Buffer> {
+    const response = await this.request(call, init)
+    const bytes = Buffer.from(await response.arrayBuffer())
+    if (!response.ok) throw new Error(bytes.toString())
+    return bytes
+  }
+
+  async lines<T = Record<string, unknown>>(call: string, init?: Parameters<KuboNode['request']>[1]): Promise<T[]> {
+    const lines = String(await this.bytes(call, init)).split('\n')
+    return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as T)
+  }
+
+  async one<T = Record<string, unknown>>(call: string, init?: Parameters<KuboNode['request']>[1]): Promise<T> {
+    return must((await this.lines<T>(call, init)).at(-1))
+  }
+
+  async cat(cid: string, { offline = false }: ReadOptions = {}): Promise<Buffer> {
     return await this.bytes(`cat?arg=${cid}&offline=${offline}`)
   }
 
-  override async exportDag(root: CID): Promise<Buffer> {
+  async exportDag(root: CID): Promise<Buffer> {
     return await this.bytes(`dag/export?arg=${root.toString()}`)
   }
 
-  override async importCar(content: Uint8Array): Promise<void> {
+  async importCar(content: Uint8Array): Promise<void> {
     await this.lines('dag/import?pin-roots=false', { files: [{ path: 'car', content }] })
   }
 
-  override async addFiles(files: readonly FormFile[], query = 'cid-version=1'): Promise<string> {
-    return (await this.one<{ Hash: string }>(`add?${query}`, { files })).Hash
+  async add(content: Uint8Array | string, query = 'cid-version=1'): Promise<string> {
+    return (await this.one<{ Hash: string }>(`add?${query}`, { files: [{ path: 'file', content }] })).Hash
+  }
+
+  async pin(cid: CID | string, { mode = 'recursive' }: PinOptions = {}): Promise<void> {
+    await this.one(`pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`)
+  }
+
+  async unpin(cid: CID | string): Promise<void> {
+    await this.request(`pin/rm?arg=${cid.toString()}`)
+  }
+
+  async collectGarbage(): Promise<readonly CID[]> {
+    return (await this.lines<{ Key: { '/': string } }>('repo/gc')).map(({ Key }) => CID.parse(Key['/']))
+  }
+
+  async address(): Promise<string> {
+    return must((await this.one<{ Addresses: string[] }>('id')).Addresses[0])
   }
 }
 
 export class TestNodes {
-  readonly #nodes: RunningNode[] = []
+  readonly #nodes: TestNode[] = []
   readonly #directories: string[] = []
 
   async directory(): Promise<string> {
@@ -188,16 +235,18 @@ export class TestNodes {
 
   async start(settings: Partial<NodeSettings> = {}): Promise<TestNode> {
     const directory = settings.directory ?? (await this.directory())
-    const node = await serve(
-      { logger: silentLogger },
-      { listen: ['/ip4/127.0.0.1/tcp/0'], api: '127.0.0.1:0', ...settings, directory },
+    const { api = join(directory, 'api'), listen = ['/ip4/127.0.0.1/tcp/0'] } = settings
+    const node = new TestNode(
+      directory,
+      await serve({ logger: silentLogger }, { ...settings, listen, api, directory }),
+      api,
     )
     this.#nodes.push(node)
-    return new TestNode(node.api, directory, node)
+    return node
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#nodes.splice(0).map((node) => node.close()))
+    await Promise.all(this.#nodes.splice(0).flatMap(({ ipfs, running }) => [ipfs.stop(), must(running).close()]))
     await Promise.all(this.#directories.splice(0).map((directory) => rm(directory, { recursive: true, force: true })))
   }
 }

@@ -12,22 +12,10 @@ import { KuboNode, type TestNode, TestNodes } from './test-nodes.ts'
 const nodes = new TestNodes()
 afterEach(() => nodes.close())
 
-interface Verified {
-  readonly Blocks: number
-  readonly Repaired: number
-  readonly Lost: readonly string[]
-  readonly Copy: { readonly Bytes: number; readonly CheckedMs: number } | null
-}
-
 /** Four leaves and their root. */
 const content = bytesOf(1_000_000, 1)
 
-/** Without the last message, which says that the check is complete. */
-const messages = async (node: TestNode, query = ''): Promise<string[]> =>
-  (await node.lines<{ Msg?: string }>(`repo/verify?heal=true${query}`)).flatMap(({ Msg }) => Msg ?? []).slice(0, -1)
-const verify = (node: TestNode, query: string): Promise<Verified> =>
-  node.one(`pinset/verify?heal-timeout=100ms&arg=${query}`)
-const damagedPins = async (node: TestNode): Promise<unknown> => (await node.one('pinset/status'))['DamagedPins']
+const damagedPins = async ({ ipfs }: TestNode): Promise<string[]> => (await ipfs.state()).store.damagedPins.map(String)
 
 async function restart(node: TestNode, change: () => void): Promise<TestNode> {
   await node.running?.close()
@@ -40,17 +28,14 @@ describe('verification', () => {
     const [node, other] = [await nodes.start(), await nodes.start()]
     const cid = await node.add(content)
     await other.connect(node)
-    await other.one(`pin/add?arg=${cid}`)
-    expect(await messages(node)).toEqual([])
+    await other.pin(cid)
+    expect(await node.verify(cid)).toMatchObject({ repaired: 0, lost: [] })
 
     const blocks = packedBlocks(node.directory)
     rot(must(blocks[0]))
     truncateSync(must(blocks.at(-1)).file, must(blocks.at(-1)).start)
-    expect(await messages(node, `&arg=${cid}`)).toEqual([
-      expect.stringMatching(/^block \S+ was corrupt, healed$/u),
-      expect.stringMatching(/^block \S+ was corrupt, healed$/u),
-    ])
-    expect(await messages(node)).toEqual([])
+    expect(await node.verify(cid)).toMatchObject({ repaired: 2, lost: [] })
+    expect(await node.verify(cid)).toMatchObject({ repaired: 0, lost: [] })
     await other.running?.close()
     expect((await node.cat(cid)).equals(content)).toBe(true)
   })
@@ -60,16 +45,15 @@ describe('verification', () => {
     const cid = await node.add(content)
     const damaged = must(packedBlocks(node.directory)[1])
     rot(damaged)
-    expect(await messages(node, '&heal-timeout=100ms')).toEqual([
-      `block ${damaged.cid.toString()} was corrupt, failed to heal`,
-    ])
+    expect((await node.verify(cid, 100)).lost.map(String)).toEqual([damaged.cid.toString()])
     node = await restart(node, () => {})
     expect(await damagedPins(node)).toEqual([cid])
-    expect(await verify(node, cid)).toMatchObject({ Lost: [damaged.cid.toString()], Copy: null })
+    const { lost, copy } = await node.verify(cid, 100)
+    expect([lost.join(), copy.state]).toEqual([damaged.cid.toString(), 'damaged'])
 
     await node.add(content)
     expect(await damagedPins(node)).toEqual([])
-    expect(await verify(node, cid)).toMatchObject({ Blocks: 5, Lost: [] })
+    expect(await node.verify(cid, 100)).toMatchObject({ blocks: 5, lost: [] })
   })
 
   it('keeps a block that could not be read for a while, and the blocks below it', async () => {
@@ -78,11 +62,11 @@ describe('verification', () => {
     const root = must(packedBlocks(node.directory).at(-1))
     const sound = readFileSync(root.file)
     rot(root)
-    expect((await verify(node, cid)).Lost).toEqual([cid])
-    expect(await node.lines('repo/gc')).toEqual([])
+    expect((await node.verify(cid, 100)).lost.map(String)).toEqual([cid])
+    expect(await node.collectGarbage()).toEqual([])
 
     writeFileSync(root.file, sound)
-    expect(await verify(node, cid)).toMatchObject({ Blocks: 5, Repaired: 0, Lost: [] })
+    expect(await node.verify(cid, 100)).toMatchObject({ blocks: 5, repaired: 0, lost: [] })
     expect(await damagedPins(node)).toEqual([])
   })
 })
@@ -102,14 +86,14 @@ describe('the directory of the blocks', () => {
     const node = await nodes.start()
     renameSync(join(node.directory, 'blocks'), join(node.directory, 'away'))
     mkdirSync(join(node.directory, 'blocks'))
-    await expect(node.one('pinset/status')).rejects.toThrow(/was deleted or replaced/u)
+    await expect(node.ipfs.state()).rejects.toThrow(/was deleted or replaced/u)
   })
 
   it('fails the health check when its disk refuses a write', async () => {
     const directory = await nodes.directory()
     mkdirSync(join(directory, 'blocks', 'disk-check'), { recursive: true })
     const node = await nodes.start({ directory })
-    const health = (): Promise<string> => node.one('pinset/status').then(() => 'works', String)
+    const health = (): Promise<string> => node.ipfs.state().then(() => 'works', String)
     await expect.poll(health, { timeout: 10_000 }).toMatch(/does not work/u)
   })
 
@@ -128,13 +112,13 @@ describe('the directory of the blocks', () => {
     let node = await nodes.start()
     const cid = await node.add(content)
     node = await restart(node, () => damage(join(node.directory, 'blocks', 'index.sqlite')))
-    await expect(node.lines('repo/gc')).rejects.toThrow(/has not compared its pins/u)
+    await expect(node.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
 
-    const missing = CID.parse('bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy').toString()
-    const pins = [cid, missing].map((Cid) => ({ Cid, Recursive: true, Name: '' }))
-    expect(await node.json('pinset/pin', pins)).toEqual([expect.objectContaining({}), null])
-    await node.one(`pinset/reconciled?arg=${String((await node.one('pinset/status'))['Instance'])}`)
-    expect(await node.lines('repo/gc')).toEqual([])
+    const missing = 'bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy'
+    const pins = [cid, missing].map((text) => ({ cid: CID.parse(text), mode: 'recursive' as const, name: '' }))
+    expect(await node.ipfs.pinStored(pins)).toEqual([expect.objectContaining({}), undefined])
+    await node.ipfs.reconciled((await node.ipfs.state()).store.instance)
+    expect(await node.collectGarbage()).toEqual([])
     expect((await node.cat(cid)).equals(content)).toBe(true)
   })
 
@@ -146,8 +130,8 @@ describe('the directory of the blocks', () => {
     await node.running?.close()
     cpSync(index, old)
     node = await nodes.start({ directory: node.directory })
-    await node.one(`pin/rm?arg=${removed}`)
-    await node.lines('repo/gc')
+    await node.unpin(removed)
+    await node.collectGarbage()
     expect(packedBlocks(node.directory)).toHaveLength(5)
 
     node = await restart(node, () => cpSync(old, index))

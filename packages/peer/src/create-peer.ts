@@ -21,7 +21,7 @@ import {
 import { type Config, OFF } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import { type Cluster, type LeaderTask, type IpfsRpc, type Logger, type PeerId } from '@pinset/interface'
-import { KuboConnector } from '@pinset/ipfs-connector'
+import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { IpfsNodeProcess } from '@pinset/ipfs-node'
 import { isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
@@ -248,16 +248,23 @@ async function startAboveConsensus(
 ): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
   const { peerId } = identity
   let clusterId: string | null = null
-  const ipfs = new KuboConnector({
+  // Each call about pins needs the id, and a status takes longer than the rest of the call.
+  const init = {
     api: ipfsApi,
-    authSecret: await readIpfsSecret(directory, config),
-    startError: () => node?.startError,
-    // The name of each pin needs it, and a status takes longer than the rest of the name.
     clusterId: () => (clusterId ??= consensus.status().clusterId),
-    logger,
-    onDamage: (): void => void watch.check(),
     maxBytes: maxBytesOf(config),
-  })
+  }
+  const ipfs: BuiltInConnector | KuboConnector =
+    node === undefined
+      ? new KuboConnector({
+          ...init,
+          authSecret: await readIpfsSecret(directory, config),
+          directory: new LevelEnvironment(directory.path),
+          logger,
+          onDamage: (): void => void watch.check(),
+        })
+      : new BuiltInConnector({ ...init, startError: () => node.startError })
+  const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   owned.push(() => ipfs.stop())
   forgetBlocksAtRemovals(consensus, ipfs)
   transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
@@ -288,7 +295,7 @@ async function startAboveConsensus(
     { directory: directory.backups, everyMs: parseDuration(every), keep },
   )
   owned.push(() => backups.stop())
-  const privacy = { consensus, rpc: transport, access: ipfs.access, watch, logger }
+  const privacy = { consensus, rpc: transport, access, watch, logger }
   const privateContent = new PrivateContent(privacy, peerId)
   const publicContent = new PublicContent({ ...privacy, content: ipfs, removal })
   const environment = new LevelEnvironment(directory.path)
@@ -339,7 +346,7 @@ async function startAboveConsensus(
     publicContent,
     cluster,
     followMembers(members, peerId),
-    followPublicRoots({ ...privacy, privateContent }),
+    ...(access === undefined ? [] : [followPublicRoots({ ...privacy, access, privateContent })]),
   ]
   for (const part of parts) {
     owned.push(() => part.stop())
@@ -348,7 +355,7 @@ async function startAboveConsensus(
   // The leader asks all peers, also itself. So this peer must respond first.
   consensus.whileLeading(allocator.leaderTask)
   consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
-  return { cluster, ipfs: node === undefined ? ipfs : undefined, publicContent, gateway, tracker }
+  return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, tracker }
 }
 
 function scrubSettings({
@@ -357,7 +364,7 @@ function scrubSettings({
   return every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond }
 }
 
-/** Starts the built-in IPFS node, unless the operator uses another one. @returns the address of the RPC API, even if the node cannot start. */
+/** Starts the built-in IPFS node, unless the operator uses another one. @returns the address of the node, even if the node cannot start. */
 async function startIpfsNode(
   { directory, config, logger }: CreatePeerOptions,
   owned: (() => Promise<unknown>)[],

@@ -1,5 +1,5 @@
-import { type ConsensusEvents, silentLogger } from '@pinset/interface'
-import { KuboConnector } from '@pinset/ipfs-connector'
+import { type ConsensusEvents } from '@pinset/interface'
+import { BuiltInConnector } from '@pinset/ipfs-connector'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
@@ -13,11 +13,11 @@ const WAIT = { timeout: 15_000 }
 describe('the block cache of a peer', () => {
   let peer: Awaited<ReturnType<typeof startOwnersPeer>>
   /** Changes the IPFS node without the knowledge of the peer. */
-  let node: KuboConnector
+  let node: BuiltInConnector
   beforeAll(async () => {
     peer = await startOwnersPeer()
     const api = join(peer.directory, 'ipfs', 'api')
-    node = new KuboConnector({ api, clusterId: () => '0123456789abcdef', logger: silentLogger })
+    node = new BuiltInConnector({ api, clusterId: () => '0123456789abcdef' })
   }, 120_000)
   afterAll(async () => {
     await node.stop()
@@ -33,8 +33,6 @@ describe('the block cache of a peer', () => {
   const cachedOnly = (text: string): Promise<string> =>
     vi.waitFor(async () => {
       const { cid } = must((await collect(node.add(streamOf([file('file', text)])))).at(0))
-      await node.pin(cid, { mode: 'recursive' })
-      await node.unpin(cid)
       expect(await statusOf('root', String(cid))).toBe(200)
       await node.collectGarbage()
       expect(await node.has([cid])).toEqual([false])

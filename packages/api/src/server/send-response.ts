@@ -13,7 +13,6 @@
  */
 import { LARGE_BYTES, release, takeTurn } from '@pinset/dag'
 import { CommitOutcomeUnknownError, InvalidRequestError, type Logger, messageOf, StoppedError } from '@pinset/interface'
-import { ResponseStream } from '@pinset/ipfs-connector'
 import type { FastifyReply } from 'fastify'
 import { addAbortListener } from 'node:events'
 import { PassThrough } from 'node:stream'
@@ -21,6 +20,7 @@ import { PassThrough } from 'node:stream'
 import type { ApiResponse } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
 import { isProxied } from '../plugins/fetch-metadata.ts'
+import { ResponseStream } from './response-stream.ts'
 
 interface SendInit {
   readonly logger: Logger

@@ -2,7 +2,7 @@
  * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content from them, and send private
  * content to them. Each member has one node, which counts only as long as the member does.
  */
-import type { Consensus, IpfsAccess, IpfsConnector, IpfsIdentity, Logger, PeerId, Startable } from '@pinset/interface'
+import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
 import type { Transport, Tunnels } from '@pinset/transport'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
@@ -21,7 +21,6 @@ export interface IpfsSiblingsComponents {
   readonly links: Pick<Transport, 'onRouteChange'>
   readonly tunnels: Pick<Tunnels, 'entrance' | 'onClose'>
   readonly ipfs: Pick<IpfsConnector, 'id' | 'setSiblings'>
-  readonly access: Pick<IpfsAccess, 'setMembers'>
   readonly watch: Pick<IpfsWatch, 'onCheck' | 'store'>
   readonly ipfsConnections: Pick<IpfsConnections, 'check'>
   readonly logger: Logger
@@ -29,7 +28,7 @@ export interface IpfsSiblingsComponents {
 
 /** Passes the nodes in the reports of the other members, and the tunnels to them, to the IPFS node of this peer. */
 export function followSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
-  const { consensus, reports, links, tunnels, access, watch, ipfsConnections, logger } = components
+  const { consensus, reports, links, tunnels, watch, ipfsConnections, logger } = components
   const ends: (() => void)[] = []
   let instance = watch.store?.instance
   let hasChanged = false
@@ -39,16 +38,8 @@ export function followSiblings(components: IpfsSiblingsComponents, self: PeerId)
     // After a change, the node may not have noticed yet that an old connection has ended.
     const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
     hasChanged = false
-    const nodes = consensus.peers().membership.members.flatMap(({ peerId }) => {
-      const { node } = reports.get(peerId)
-      return node === null || peerId === self ? [] : { ...node, peerId }
-    })
     try {
-      await access.setMembers(
-        nodes.map(({ id }) => id),
-        { signal },
-      )
-      await sendAddresses(components, nodes, signal)
+      await sendSiblings(components, self, signal)
     } finally {
       await ipfsConnections.check(
         reports.current.filter(({ peerId }) => peerId !== self),
@@ -83,25 +74,21 @@ export function followSiblings(components: IpfsSiblingsComponents, self: PeerId)
   }
 }
 
-/**
- * Two built-in nodes get only their tunnel, so that the rate limit and the removal of a member apply. A Kubo may be unable to use tunnels: it may
- * run on another host, or filter loopback addresses. So if one of two nodes is a Kubo, their own addresses are a fallback.
- */
-async function sendAddresses(
-  { ipfs, tunnels }: IpfsSiblingsComponents,
-  nodes: readonly (IpfsIdentity & { readonly peerId: PeerId })[],
+async function sendSiblings(
+  { consensus, reports, ipfs, tunnels }: IpfsSiblingsComponents,
+  self: PeerId,
   signal: AbortSignal,
 ): Promise<void> {
   const own = await ipfs.id({ signal })
-  const addresses: string[] = []
-  for (const node of nodes) {
+  const siblings: IpfsSibling[] = []
+  for (const { peerId } of consensus.peers().membership.members) {
+    const { node } = reports.get(peerId)
     // Two peers may share a Kubo.
-    if (node.id === own.id) continue
-    addresses.push(`${await tunnels.entrance(node.peerId)}/p2p/${node.id}`)
-    if (own.isKubo === true || node.isKubo === true) addresses.push(...node.addresses)
+    if (peerId === self || node === null || node.id === own.id) continue
+    siblings.push({ ...node, tunnel: await tunnels.entrance(peerId) })
   }
   signal.throwIfAborted()
-  await ipfs.setSiblings(addresses, { signal })
+  await ipfs.setSiblings(siblings, { signal })
 }
 
 /** The part of a report that concerns the connections between IPFS nodes. */

@@ -22,7 +22,7 @@ export interface IpfsWatchInit {
 }
 
 export interface IpfsWatchComponents {
-  readonly ipfs: Pick<IpfsConnector, 'id' | 'storage' | 'storeHealth'>
+  readonly ipfs: Pick<IpfsConnector, 'state'>
   /** The process of the built-in node. It knows why the node cannot start. */
   readonly node?: { readonly startError: string | undefined } | undefined
   readonly logger: Logger
@@ -61,7 +61,7 @@ export class IpfsWatch implements Startable {
     this.#responseTimeoutMs = responseTimeoutMs
     this.#storageMs = storageMs
     this.#worker = new Worker({ task: 'check the IPFS node', logger }, async () => {
-      await Promise.all([this.check(), this.#measure()])
+      await this.check()
       return intervalMs
     })
   }
@@ -131,22 +131,12 @@ export class IpfsWatch implements Startable {
     return this.#health
   }
 
-  async #measure(): Promise<void> {
-    try {
-      const signal = AbortSignal.any([AbortSignal.timeout(this.#responseTimeoutMs), this.#stopped.signal])
-      const value = await this.#ipfs.storage({ signal })
-      this.#storage = { value, atMs: performance.now() }
-    } catch {
-      // `check` reports a node that does not answer.
-    }
-  }
-
   async #respond(): Promise<IpfsHealth> {
     const limit = AbortSignal.timeout(this.#responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
     try {
-      const identity = await this.#ipfs.id(options)
-      const store = await this.#ipfs.storeHealth(options)
+      const { identity, store, storage } = await this.#ipfs.state(options)
+      if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
       return { identity, error: '' }

@@ -218,16 +218,16 @@ export function handleAdoption({
   rpc,
   tracker,
 }: {
-  readonly ipfs: Pick<IpfsConnector, 'namedPins' | 'sizes' | 'stat'>
+  readonly ipfs: Pick<IpfsConnector, 'findPins' | 'sizes' | 'stat'>
   readonly rpc: Pick<Rpc, 'handle'>
   readonly tracker: Pick<PinTracker, 'adopt'>
 }): readonly (() => void)[] {
   return [
     rpc.handle(HOLDINGS, async (all, { signal }) =>
-      (await ipfs.namedPins(all, { signal })).map((pin) => ({
+      (await ipfs.findPins(all, { signal })).map((pin) => ({
         isPinned: pin !== undefined,
         isRecursive: pin?.mode === 'recursive',
-        isUnnamed: pin?.name === '',
+        isUnnamed: pin?.isAdoptable === true,
       })),
     ),
     rpc.handle(ESTIMATE, async (items, given) => {
@@ -235,9 +235,9 @@ export function handleAdoption({
       const sizes: { readonly bytes: number | null }[] = []
       for (const { cid, isRecursive } of items) {
         // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
-        const declared = isRecursive ? await ipfs.stat(cid, options).catch(() => undefined) : undefined
+        const [declared = Infinity] = isRecursive ? await ipfs.stat([cid], options).catch(() => []) : []
         const pin = { cid, mode: isRecursive ? 'recursive' : 'direct' } as const
-        const [bytes = Infinity] = declared ? [declared.dagBytes] : await ipfs.sizes([pin], options).catch(() => [])
+        const [bytes = Infinity] = declared < Infinity ? [declared] : await ipfs.sizes([pin], options).catch(() => [])
         sizes.push({ bytes: bytes <= Number.MAX_SAFE_INTEGER ? bytes : null })
       }
       return sizes

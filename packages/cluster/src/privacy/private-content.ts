@@ -29,7 +29,8 @@ export type Verdict = 'private' | 'public' | 'foreign'
 export interface PrivateContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'state' | 'status'>
   readonly rpc: Rpc
-  readonly access: Pick<IpfsAccess, 'provenance'>
+  /** Undefined: the node knows nothing about privacy. */
+  readonly access: Pick<IpfsAccess, 'provenance'> | undefined
   readonly watch: Pick<IpfsWatch, 'error'>
 }
 
@@ -153,7 +154,7 @@ export class PrivateContent implements Startable {
   async #askOwnNode(cids: readonly CID[], signal: AbortSignal): Promise<readonly Provenance[]> {
     const { access, watch } = this.#components
     if (watch.error !== null) throw new Error(watch.error)
-    return await access.provenance(cids, { signal })
+    return (await access?.provenance(cids, { signal })) ?? cids.map(() => 'unknown')
   }
 
   /** Whether one of these members has a complete copy of each private pin. */

@@ -26,7 +26,8 @@ import { PublicBlocks, type WalkLimits } from './public-blocks.ts'
 
 export interface PublicContentComponents {
   readonly consensus: Pick<Consensus, 'events' | 'find' | 'ready' | 'state' | 'status'>
-  readonly access: Pick<IpfsAccess, 'isSupported' | 'publicPins'>
+  /** Undefined: the node has no index of links, so this peer walks the public pins. */
+  readonly access: Pick<IpfsAccess, 'publicPins'> | undefined
   readonly content: Pick<IpfsContent, 'open'>
   /** Remembers a removal across restarts, although the log of this peer may lack it. */
   readonly removal?: { readonly isRemoved: boolean }
@@ -109,7 +110,7 @@ export class PublicContent implements Startable {
   async open(root: CID, options: OpenOptions & { readonly isSite?: boolean } = {}): Promise<DagReader> {
     let cache = this.#cache
     let grant = await this.#grantOf(root, options)
-    const hasIndex = await this.#components.access.isSupported(options)
+    const hasIndex = this.#components.access !== undefined
     const reader = await this.#components.content.open(root, options)
     return {
       getBlock: async (cid) => {
@@ -164,8 +165,7 @@ export class PublicContent implements Startable {
       const grant = await this.#widest(pins, options)
       return grant?.mode === 'recursive' ? grant : undefined
     }
-    if (await access.isSupported(options))
-      return { grant: await among(await this.#limit(() => access.publicPins(cid, options))) }
+    if (access !== undefined) return { grant: await among(await this.#limit(() => access.publicPins(cid, options))) }
     const known = await among([...this.#blocks.pinsAbove(cid), ...(before ? [before.cid] : [])])
     if (known !== undefined) return { grant: known }
     await this.#blocks.refresh()

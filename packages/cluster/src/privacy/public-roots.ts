@@ -144,10 +144,6 @@ class RootSender {
     const { access, watch } = this.#components
     const instance = watch.store?.instance
     if (instance === undefined) return IDLE_MS
-    if (!(await access.isSupported({ signal }))) {
-      for (const changes of [this.#urgent, this.#published]) changes.clear()
-      return IDLE_MS
-    }
     if (instance !== this.#instance) {
       this.#instance = instance
       this.#pages = 'all'

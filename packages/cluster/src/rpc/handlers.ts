@@ -127,13 +127,13 @@ async function statusesOf(
   const subjects = cids.map((cid, at) => ({ cid, record: records[at], checkedSinceMs: checkedSinceMs?.[at] }))
   const responses = await (checkedSinceMs !== null ? tracker.check(subjects, signal) : tracker.statuses(subjects))
   // Kubo needs a request for each CID, so lists do not show this.
-  const single = cids.length === 1 && identity?.isKubo && responses[0]?.status === 'unpinned' ? cids[0] : undefined
-  const [state] = single
-    ? await ipfs.statuses([single], { signal: AbortSignal.timeout(KUBO_WAIT_MS) }).catch(() => [])
+  const single = cids.length === 1 && identity !== null && responses[0]?.status === 'unpinned' ? cids[0] : undefined
+  const [pin] = single
+    ? await ipfs.findPins([single], { signal: AbortSignal.timeout(KUBO_WAIT_MS) }).catch(() => [])
     : []
   return responses.map((response) => ({
     ...response,
-    ...(single && state?.kind === 'pinned' && !state.isOwn && { error: keptByKubo(single) }),
+    ...(single && pin?.isOwn === false && { error: keptByKubo(single) }),
     ipfsPeerId: identity?.id ?? '',
     ipfsAddresses: identity?.addresses ?? [],
   }))

@@ -14,17 +14,13 @@ export interface IpfsRoot {
 /** What a node knows about a block. `private`: it has or had the block, and nothing says that the block is public. */
 export type Provenance = 'private' | 'foreign' | 'unknown'
 
-/** The built-in node forgets the members and the public pins when it restarts. Kubo ignores these calls. */
+/** Only the built-in node has this port. It forgets the public pins when it restarts. */
 export interface IpfsAccess {
-  /** Whether the node has these calls. */
-  isSupported(options?: AbortOptions): Promise<boolean>
-  /** Names the nodes of all other members. The node closes its connections to former members. */
-  setMembers(nodeIds: readonly string[], options?: AbortOptions): Promise<void>
   /** @param part - `first` and `next` are pages of the whole pinset. `first` makes the node forget all public pins. */
   setRoots(roots: readonly IpfsRoot[], part: 'first' | 'next' | 'changes', options?: AbortOptions): Promise<void>
   /** One value for each CID, in order. Asks no other node. */
   provenance(cids: readonly CID[], options?: AbortOptions): Promise<readonly Provenance[]>
-  /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. A Kubo knows none. */
+  /** Some of the recursive public pins that contain this CID, as the node knows them. Asks no other node. */
   publicPins(cid: CID, options?: AbortOptions): Promise<readonly CID[]>
   /** Blocks that somebody reads, and that no member sends. Waits up to ten seconds for one. */
   undecided(options?: AbortOptions): Promise<readonly CID[]>

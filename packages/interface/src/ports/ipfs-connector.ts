@@ -4,61 +4,38 @@ import type { CID } from 'multiformats/cid'
 import type { AbortOptions } from '../options.ts'
 import type { MultiaddrText } from '../peer.ts'
 import type { PinMode } from '../pins/pin.ts'
-import type { CompleteCopy, PinProgress } from '../status.ts'
-import type { IpfsCopies } from './ipfs-copies.ts'
+import type { IpfsCopies, IpfsStoreHealth } from './ipfs-copies.ts'
 
 /** The libp2p peer id and the addresses of an IPFS node. They differ from those of its Pinset peer. */
 export interface IpfsIdentity {
   readonly id: string
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
-  /** The node is not the built-in one. */
+  /** The node is not the built-in one. People need to know this, because a Kubo keeps nothing private and has its own network settings. */
   readonly isKubo?: true
 }
 
-/** The options of `IpfsConnector.pin`. */
-export interface IpfsPinOptions extends AbortOptions {
-  readonly mode: PinMode
-  readonly name?: string
-  /** Addresses of IPFS nodes that are likely to have the content. */
-  readonly origins?: readonly MultiaddrText[]
-  /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. The old pin stays. */
-  readonly oldVersion?: CID | null
-  /** The result of an earlier check. If a Kubo still has the pin, its blocks are not read again. */
-  readonly verified?: CompleteCopy | undefined
-  /** Called while blocks arrive, with the totals so far. */
-  readonly onProgress?: (progress: PinProgress) => void
-  /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
-  readonly onSearch?: (found: string) => void
+/** The result of a health check of an IPFS node. */
+export interface IpfsState {
+  readonly identity: IpfsIdentity
+  readonly store: IpfsStoreHealth
+  /** Undefined if the node has not told it in time. */
+  readonly storage: IpfsStorage | undefined
 }
 
-/**
- * How one CID is pinned. `isOwn` is true if this cluster made the pin. Other pins belong to people or programs that use the same IPFS node, and are
- * never removed.
- */
-export type IpfsPinState =
-  | { readonly kind: 'pinned'; readonly mode: PinMode; readonly isOwn: boolean }
-  | { readonly kind: 'unpinned' }
+/** The IPFS node of another member. */
+export interface IpfsSibling extends IpfsIdentity {
+  /** The local end of the tunnel to this node, without a `/p2p/` part. */
+  readonly tunnel: MultiaddrText
+}
 
-/** A pin of the IPFS node. `isOwn` is true if this cluster made it. */
+/** A pin of the IPFS node. */
 export interface IpfsPin {
-  readonly cid: CID
   readonly mode: PinMode
+  /** This cluster has made or adopted the pin. */
   readonly isOwn: boolean
-  /** True for a temporary pin that no upload of this connector uses. */
-  readonly isUpload: boolean
-}
-
-/** A pin with the name that it has on the IPFS node. Empty: no name. */
-export interface NamedIpfsPin {
-  readonly mode: PinMode
-  readonly name: string
-}
-
-/** The options of `IpfsConnector.unpin`. */
-export interface IpfsUnpinOptions extends AbortOptions {
-  /** The cluster has taken over this pin of a Kubo. Remove it if it still has no name. */
-  readonly isAdopted?: boolean
+  /** `IpfsCopies.adopt` can take the pin over, or has done so. */
+  readonly isAdoptable: boolean
 }
 
 /** A file, symbolic link or directory to add. Directories come before their content. */
@@ -162,19 +139,19 @@ export interface ImportOptions extends AddOptions {
   readonly onProtected?: (protection: AsyncDisposable) => void
 }
 
-/** Protects the content of one upload from garbage collection. Call one of its two methods. */
-export interface TemporaryPin {
+/** Protects the content of one upload from garbage collection. Call one of its two methods. A restart of the built-in node ends its leases. */
+export interface Lease {
   readonly roots: readonly CID[]
   /** Never rejects. If the node fails, this is like `abandon`. */
-  remove(): Promise<void>
-  /** Leaves the pin on the node. From now on, it is in `IpfsConnector.pins`. */
+  release(): Promise<void>
+  /** Leaves the lease to the connector. It ends the lease ten minutes later, but not before `IpfsCopies.reconciled`. */
   abandon(): void
 }
 
 /** The options of `IpfsConnector.add`. */
 export interface IpfsAddOptions extends AddOptions {
-  /** Takes over the temporary pin, before the first root comes. Without this function, the pin ends with the stream. */
-  readonly onTemporaryPin?: (pin: TemporaryPin) => void
+  /** Takes over the lease, before the first root comes. Without this function, the lease ends with the stream. */
+  readonly onLease?: (lease: Lease) => void
 }
 
 /** A file or directory that was imported. The directory of `wrapWithDirectory` has an empty `path`. */
@@ -230,13 +207,7 @@ export interface HasOptions extends AbortOptions {
 }
 
 /** The limit for the CIDs in one request that asks which content is stored. */
-export const MAX_CIDS_ASKED = 500
-
-/** The size of a UnixFS file or directory, as its first block tells it. */
-export interface IpfsStat {
-  /** Bytes of all its blocks. Nothing proves this number. */
-  readonly dagBytes: number
-}
+export const MAX_CIDS_ASKED = 512
 
 /** An entry of a UnixFS directory. */
 export interface IpfsLink {
@@ -317,7 +288,7 @@ export interface IpfsResponse {
   readonly trailers: () => Readonly<Record<string, string>>
 }
 
-/** Direct access to the RPC API of the IPFS node, for clients of Kubo. */
+/** Direct access to the RPC API of a Kubo, for its clients. */
 export interface IpfsRpc {
   /** Sends the request as it is. Has no time limit. @throws {IpfsError} when the node does not respond. */
   call(request: IpfsCall): Promise<IpfsResponse>
@@ -334,47 +305,27 @@ export interface IpfsConnector extends IpfsContent, IpfsCopies {
   stop(): Promise<void>
   /** The id and the addresses of the node. This also shows whether the node runs. */
   id(options?: AbortOptions): Promise<IpfsIdentity>
-  /** Reads only the first block. @throws {IpfsError} when the content is neither a file nor a directory. */
-  stat(cid: CID, options?: AbortOptions): Promise<IpfsStat>
-
-  /**
-   * Resolves when all blocks are on the node, verified and pinned (for `direct`, only the first block). Repairs known damage.
-   *
-   * An existing pin keeps its owner. A direct pin may become recursive, but a recursive pin stays recursive.
-   */
-  pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy>
-  /**
-   * Removes the pin if this cluster made it. The next garbage collection deletes the blocks. Does nothing if there is no pin.
-   *
-   * @returns `kept` if a Kubo has a pin of somebody else.
-   */
-  unpin(cid: CID, options?: IpfsUnpinOptions): Promise<'unpinned' | 'kept'>
-  /** Turns a recursive pin of this cluster into a direct one. Garbage collection cannot delete its first block meanwhile. */
-  makeDirect(cid: CID, options: AbortOptions & { readonly name: string }): Promise<void>
-  /** The pin of each CID, in order. Ask for a few hundred at a time. @throws {IpfsError} when a Kubo is too old to tell the names. */
-  namedPins(cids: readonly CID[], options?: AbortOptions): Promise<readonly (NamedIpfsPin | undefined)[]>
-  /** One state for each CID, in order. Ask for a few hundred at a time. */
-  statuses(cids: readonly CID[], options?: AbortOptions): Promise<readonly IpfsPinState[]>
-  /** All direct and recursive pins of the node, in any order, except the temporary pins that are in use. */
-  pins(options?: AbortOptions): AsyncIterable<IpfsPin>
+  /** Cheap enough for every health check. @throws {IpfsError} also when the folder of the blocks is gone, or its disk does not work. */
+  state(options?: AbortOptions): Promise<IpfsState>
+  /** The pin of each CID, in order, whoever has made it. Reads no block. @throws {IpfsError} when a Kubo is too old to tell the names of pins. */
+  findPins(cids: readonly CID[], options?: AbortOptions): Promise<readonly (IpfsPin | undefined)[]>
 
   /**
    * Imports content. A directory comes after its content, and the roots come last.
    *
-   * A temporary pin protects the content from garbage collection. Each upload has its own, and no other call removes it.
+   * A lease protects the content from garbage collection. Each upload has its own, and no other call ends it.
    *
    * @throws {IncompleteDagError} when a root of a CAR file lacks blocks.
    */
   add(entries: AsyncIterable<AddEntry>, options?: IpfsAddOptions): AsyncIterable<AddedEntry>
-  /** How many bytes the node stores, and how many more fit. */
-  storage(options?: AbortOptions): Promise<IpfsStorage>
-  /** Deletes unpinned blocks. May take hours. */
+  /** Deletes the blocks that have neither a pin nor the lease of an upload. May take hours. */
   collectGarbage(options?: AbortOptions): Promise<IpfsGarbage>
 
   /** The ids of connected IPFS nodes, at most `MAX_NEIGHBOURS_LISTED`. */
   neighbours(options?: AbortOptions): Promise<readonly string[]>
-  /** Connects to another IPFS node once. */
-  connect(address: MultiaddrText, options?: AbortOptions): Promise<void>
-  /** Sets the addresses of the IPFS nodes of all other peers. The node stays connected to them. */
-  setSiblings(addresses: readonly MultiaddrText[], options?: AbortOptions): Promise<void>
+  /**
+   * Names the IPFS nodes of all other members. The node stays connected to them, until it restarts.
+   * The built-in node gives private content only to them, and closes its connections to former members.
+   */
+  setSiblings(siblings: readonly IpfsSibling[], options?: AbortOptions): Promise<void>
 }

@@ -1,21 +1,63 @@
-/** What an IPFS node really stores of its pins. */
+/** The part of the port that keeps pins. Only the pin tracker changes them. */
 import type { CID } from 'multiformats/cid'
 
+import type { IpfsError, NoSpaceError, NotArrivedError } from '../errors.ts'
 import type { AbortOptions } from '../options.ts'
+import type { MultiaddrText } from '../peer.ts'
 import type { Pin } from '../pins/pin.ts'
-import type { CompleteCopy } from '../status.ts'
+import type { CompleteCopy, PinProgress } from '../status.ts'
 
 /** The fields of a pin that an IPFS node needs. */
 export type WantedPin = Pick<Pin, 'cid' | 'mode' | 'name'>
+
+/** A pin to make, and what this peer knows about its copy. */
+export interface PinToMake extends WantedPin {
+  /** The result of an earlier check in this mode. If a Kubo still has the pin, its blocks are not read again. */
+  readonly verified?: CompleteCopy | undefined
+  /** Turn a recursive pin of this cluster into a direct one. Without this, it stays recursive. The first block is protected meanwhile. */
+  readonly mayWeaken?: boolean | undefined
+}
+
+/** A pin of `IpfsCopies.pinStored`. */
+export interface StoredPin extends PinToMake {
+  /** Also pin an incomplete copy, if the node can. It may have the only sound copy of some blocks. */
+  readonly keepsIncomplete?: boolean | undefined
+}
+
+/** A pin of `IpfsCopies.fetch`. */
+export interface FetchedPin extends PinToMake {
+  /** Addresses of IPFS nodes that are likely to have the content. */
+  readonly origins?: readonly MultiaddrText[] | undefined
+  /** An older version of the content. If it is pinned on the node, the node reads and fetches only what differs. */
+  readonly oldVersion?: CID | null | undefined
+}
+
+/** The options of `IpfsCopies.fetch`. */
+export interface FetchOptions extends AbortOptions {
+  /** The ids of members' IPFS nodes that have just said that they have the first blocks. The node asks them first. */
+  readonly sources?: readonly string[] | undefined
+  /** Called while blocks arrive, with the totals of the call so far. */
+  readonly onProgress?: (progress: PinProgress) => void
+  /** Called with a sentence for people about the search for nodes that have the content. Kubo does not report this. */
+  readonly onSearch?: (found: string) => void
+}
+
+/** The result of one pin of `IpfsCopies.fetch`. */
+export type Fetched = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
 
 /**
  * The content of one pin on the node.
  *
  * - `complete`: the node has the pin, and no damage is known. `checkedMs` is 0 if the blocks of a Kubo were not checked yet.
  * - `damaged`: the node has the pin, but a block is missing or does not match its hash.
- * - `missing`: the node does not have the pin.
+ * - `missing`: the node has no pin, or only a direct one for a recursive pin.
+ *
+ * `isOwn`: this cluster has made or adopted the pin. Other pins belong to people who use the same Kubo, and are never removed.
  */
-export type IpfsCopy = ({ readonly state: 'complete' } & CompleteCopy) | { readonly state: 'damaged' | 'missing' }
+export type IpfsCopy =
+  | ({ readonly state: 'complete'; readonly isOwn: boolean } & CompleteCopy)
+  | { readonly state: 'damaged'; readonly isOwn: boolean }
+  | { readonly state: 'missing' }
 
 /** The health of the blocks of a node. */
 export interface IpfsStoreHealth {
@@ -50,12 +92,47 @@ export interface IpfsVerification {
   readonly lost: readonly CID[]
 }
 
-/** The part of an `IpfsConnector` that knows whether content is there. Methods with a list take a few hundred items, and keep their order. */
+/**
+ * Keeps pins on the node. A method with a list takes up to `MAX_CIDS_ASKED` items, and returns one result for each, in order.
+ *
+ * Calls for one CID take effect in their order. After its signal is aborted, a call begins no further change.
+ */
 export interface IpfsCopies {
-  /** Cheap enough for every health check. @throws {IpfsError} when the folder of the blocks is gone, or its disk does not work. */
-  storeHealth(options?: AbortOptions): Promise<IpfsStoreHealth>
   /** What is known about these pins. Reads at most the first block of each. */
   copies(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly IpfsCopy[]>
+  /**
+   * Pins the content that the node stores completely, within its storage limit. Fetches nothing. An existing pin keeps its owner.
+   *
+   * Every new pin waits for this call. So a Kubo reads only a few megabytes to check a DAG, unless `isThorough` is set.
+   *
+   * @returns undefined if no verified copy is pinned now. Then `fetch` has to do it.
+   */
+  pinStored(
+    pins: readonly StoredPin[],
+    options?: AbortOptions & { readonly isThorough?: boolean },
+  ): Promise<readonly (CompleteCopy | undefined)[]>
+  /**
+   * Fetches missing and damaged blocks, verifies them, and pins. Give one pin of any size, or many small ones.
+   * A pin fails with `NotArrivedError` when no block has come for two minutes.
+   *
+   * @throws only when the node fails or the signal is aborted. Some pins may have been made.
+   */
+  fetch(pins: readonly FetchedPin[], options?: FetchOptions): Promise<readonly Fetched[]>
+  /** Removes the pins that this cluster has made or adopted. @returns `kept` where a Kubo has a pin of somebody else. */
+  unpin(cids: readonly CID[], options?: AbortOptions): Promise<readonly ('unpinned' | 'kept')[]>
+  /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are no pins. */
+  ownPins(options?: AbortOptions): AsyncIterable<readonly CID[]>
+  /** Takes over the pins of a Kubo that have this mode and no name, durably. @returns true for these, also if they were adopted before. */
+  adopt(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly boolean[]>
+
+  /**
+   * An estimate of the bytes of each DAG, from the index or from its first block. Nothing proves this number. Asks no other node.
+   *
+   * @returns undefined if the node lacks the first block. Infinity if the size is not known.
+   */
+  stat(cids: readonly CID[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
+  /** Connects to the origins, and asks them whether they have the first blocks. Takes at most two seconds; a slower dial goes on for the next call. */
+  askOrigins(pins: readonly Pick<Pin, 'cid' | 'origins'>[], options?: AbortOptions): Promise<readonly boolean[]>
   /**
    * The size of stored content in bytes. Each block counts once, as in `ipfs dag stat`. Fetches nothing. A Kubo reads all blocks for this.
    *
@@ -64,15 +141,10 @@ export interface IpfsCopies {
   sizes(pins: readonly Omit<WantedPin, 'name'>[], options?: AbortOptions): Promise<readonly (number | undefined)[]>
   /** Reads and hashes the blocks of a pin, follows their links, and fetches damaged and missing blocks from other nodes. May take hours. */
   verify(pin: WantedPin, options: VerifyOptions): Promise<IpfsVerification & { readonly copy: IpfsCopy }>
-  /** Pins the content that is known to be complete, in one call. Undefined: use `pin` for this CID. Kubo has no such call. */
-  pinPresent(pins: readonly WantedPin[], options?: AbortOptions): Promise<readonly (CompleteCopy | undefined)[]>
-  /** Does the same as `unpin`, in one call. @returns false if the node has no such call. Then nothing has changed. */
-  unpinMany(cids: readonly CID[], options?: AbortOptions): Promise<boolean>
   /**
-   * Pins stored content again after the node has lost its pins, and fetches nothing. The built-in node also keeps the
-   * sound blocks of an incomplete copy with `wasComplete`.
+   * Says that the node has all pins that it should have. Before this, the built-in node collects no garbage, and abandoned leases stay.
+   *
+   * @throws {IpfsError} when the built-in node has restarted since it had this `instance`.
    */
-  restorePins(pins: readonly (WantedPin & { readonly wasComplete: boolean })[], options?: AbortOptions): Promise<void>
-  /** Lets the built-in node collect garbage. @throws {IpfsError} when the node has restarted since it had this `instance`. */
   reconciled(instance: string, options?: AbortOptions): Promise<void>
 }

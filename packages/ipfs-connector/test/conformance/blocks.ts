@@ -1,11 +1,11 @@
 /** Small DAGs of random blocks. They are made without Pinset's code. */
 import type { Block } from '@pinset/dag'
-import type { IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
+import type { CompleteCopy, FetchedPin, FetchOptions, IpfsConnector, PinMode, WantedPin } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { createHash, randomBytes } from 'node:crypto'
 
-import { carOf, collect, file, streamOf } from '../samples.ts'
+import { carOf, collect, file, must, streamOf } from '../samples.ts'
 
 export function blockOf(codec: number, bytes: Uint8Array): Block {
   return { cid: CID.createV1(codec, createDigest(0x12, createHash('sha256').update(bytes).digest())), bytes }
@@ -17,6 +17,17 @@ export const parent = (...children: readonly Pick<Block, 'cid'>[]): Block =>
 
 export const pinOf = ({ cid }: Pick<Block, 'cid'>, mode: PinMode = 'recursive'): WantedPin => ({ cid, mode, name: '' })
 
+/** Fetches and pins one CID. @throws the error of the pin. */
+export async function fetchPin(
+  ipfs: IpfsConnector,
+  cid: CID,
+  options: Partial<FetchedPin> & FetchOptions = {},
+): Promise<CompleteCopy> {
+  const [result] = await ipfs.fetch([{ ...pinOf({ cid }), ...options }], options)
+  if (result instanceof Error) throw result
+  return must(result)
+}
+
 /** Stores blocks without a pin. */
 export async function store(ipfs: IpfsConnector, ...blocks: readonly Block[]): Promise<void> {
   await collect(ipfs.add(streamOf([file('a.car', carOf([], blocks))]), { format: 'car' }))
@@ -25,7 +36,7 @@ export async function store(ipfs: IpfsConnector, ...blocks: readonly Block[]): P
 /** Stores the blocks, and pins the first one. */
 export async function storeAndPin(ipfs: IpfsConnector, root: Block, ...below: readonly Block[]): Promise<WantedPin> {
   await store(ipfs, root, ...below)
-  await ipfs.pin(root.cid, pinOf(root))
+  await fetchPin(ipfs, root.cid)
   return pinOf(root)
 }
 

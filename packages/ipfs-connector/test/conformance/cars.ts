@@ -32,13 +32,13 @@ export function describeCars(kind: NodeKind): void {
         ipfs.add(streamOf(cars.map((car, at) => file(`${at}.car`, car))), {
           ...options,
           format: 'car',
-          onTemporaryPin: (pin) => pin.abandon(),
+          onLease: (lease) => lease.abandon(),
         }),
       )
     const rootsOf = async (...cars: readonly Buffer[]): Promise<string[]> =>
       (await add(cars)).map(({ cid }) => cid.toString())
     const cids = (...blocks: readonly Block[]): string[] => blocks.map(({ cid }) => cid.toString())
-    const pinCount = async (): Promise<number> => (await collect(ipfs.pins())).length
+    const pinCount = async (): Promise<number> => (await collect(ipfs.ownPins())).flat().length
     const expectKept = async (...blocks: readonly Block[]): Promise<void> => {
       await ipfs.collectGarbage()
       expect(await readable(ipfs, ...blocks)).not.toContain(false)
@@ -60,14 +60,14 @@ export function describeCars(kind: NodeKind): void {
       expect(await ipfs.sizes(direct)).toEqual([root.bytes.length, undefined])
     })
 
-    it('imports a file with several roots, and protects all of them with one pin', async () => {
+    it('imports a file with several roots, and protects all of them with one lease', async () => {
       const [one, two] = [leaf(), leaf(2 << 20)]
       const top = parent(two)
       const [before, onImported] = [await pinCount(), vi.fn<() => void>()]
       const added = await add([carOf([one, top, one], [top, one, two])], { onImported })
       expect(added.map(({ cid }) => cid.toString())).toEqual(cids(one, top))
       expect(onImported).toHaveBeenCalledWith({ blocks: 3, blockBytes: 100 + (2 << 20) + top.bytes.length })
-      expect(await pinCount()).toBe(before + 1)
+      expect(await pinCount()).toBe(before)
       await expectKept(one, two, top)
     })
 
@@ -126,7 +126,7 @@ export function describeCars(kind: NodeKind): void {
         for (let count = 0; count < 48; count += 1) yield randomBytes(1 << 20)
         collecting = ipfs.collectGarbage()
         // The collection makes this call first. It has begun when the second one has ended.
-        for (const _ of [1, 2]) await ipfs.storage()
+        for (const _ of [1, 2]) await ipfs.state()
         yield randomBytes(1 << 20)
       }
       const { cid } = must((await collect(ipfs.add(streamOf([{ path: 'f', content: content() }])))).at(0))

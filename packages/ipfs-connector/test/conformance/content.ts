@@ -5,9 +5,10 @@ import {
   type IpfsAddOptions,
   type IpfsConnector,
   IpfsError,
+  NotArrivedError,
   NotFoundError,
   NotStoredError,
-  type TemporaryPin,
+  type Lease,
 } from '@pinset/interface'
 import { extract } from 'it-tar'
 import type { CID } from 'multiformats/cid'
@@ -15,10 +16,8 @@ import { describe, expect, it } from 'vitest'
 
 import { read } from '../reading.ts'
 import { bytesOf, collect, file, MISSING, must, streamOf } from '../samples.ts'
-import { blockOf, store } from './blocks.ts'
+import { blockOf, fetchPin, leaf, parent, pinOf, store } from './blocks.ts'
 import { type NodeKind, type NodeUnderTest, useNodes } from './node.ts'
-
-const RECURSIVE = { mode: 'recursive' } as const
 
 export function describeContent(kind: NodeKind): void {
   describe('content', () => {
@@ -58,8 +57,8 @@ export function describeContent(kind: NodeKind): void {
 
     it('does not serve a cached block after garbage collection has deleted it', async () => {
       const cid = await addFile(Buffer.from('cached, then deleted'))
-      await ipfs.pin(cid, RECURSIVE)
-      await ipfs.unpin(cid)
+      await fetchPin(ipfs, cid)
+      await ipfs.unpin([cid])
       using reader = await ipfs.open(cid, { offline: true })
       await reader.getBlock(cid)
       await ipfs.collectGarbage()
@@ -200,13 +199,15 @@ export function describeContent(kind: NodeKind): void {
       const resolved = await ipfs.resolve(`/ipfs/${album.toString()}/disc/two.jpg`)
       expect(resolved.equals(cidOf('album/disc/two.jpg'))).toBe(true)
       const { cid, dagBytes } = must(added.find(({ path }) => path === 'album/one.jpg'))
-      expect(await ipfs.stat(cid)).toEqual({ dagBytes })
+      const list = parent(leaf())
+      await store(ipfs, list)
+      expect(await ipfs.stat([cid, MISSING, list.cid])).toEqual([dagBytes, undefined, Infinity])
     })
 
     it('checks the content that it stores, skips what was checked lately, and keeps its rate', async () => {
       const pin = { cid: await addFile(bytesOf(600_000, 9)), mode: 'recursive', name: '' } as const
-      const { bytes } = await ipfs.pin(pin.cid, pin)
-      expect(bytes).toBe((await ipfs.stat(pin.cid)).dagBytes)
+      const { bytes } = await fetchPin(ipfs, pin.cid, pin)
+      expect(bytes).toBe((await ipfs.stat([pin.cid]))[0])
       const options = { sinceMs: Date.now(), repairTimeoutMs: 1, maxBytesPerSecond: 3_000_000 }
       const startMs = performance.now()
       expect(await ipfs.verify(pin, options)).toMatchObject({
@@ -217,23 +218,23 @@ export function describeContent(kind: NodeKind): void {
       })
       expect(performance.now() - startMs).toBeGreaterThan(190)
       expect(await ipfs.verify(pin, { ...options, sinceMs: options.sinceMs - 1 })).toMatchObject({ blocks: 0 })
-      await ipfs.unpin(pin.cid)
+      await ipfs.unpin([pin.cid])
       expect(await ipfs.verify(pin, options)).toMatchObject({ blocks: 0, copy: { state: 'missing' } })
     })
 
-    it('protects added content from garbage collection until its temporary pin is removed, and pinned content for longer', async () => {
-      const temporary: TemporaryPin[] = []
+    it('protects added content from garbage collection until its lease is released, and pinned content for longer', async () => {
+      const leases: Lease[] = []
       const files = [file('kept', bytesOf(500_000, 5)), file('dropped', bytesOf(500_000, 6))]
-      const added = await add(files, { onTemporaryPin: (pin) => temporary.push(pin) })
+      const added = await add(files, { onLease: (lease) => leases.push(lease) })
       const [kept, dropped] = added.map(({ cid }) => cid) as [CID, CID]
       await ipfs.collectGarbage()
       expect(await read(ipfs, dropped)).toHaveLength(500_000)
 
-      await ipfs.pin(kept, RECURSIVE)
-      const before = await ipfs.storage()
-      await must(temporary[0]).remove()
+      await fetchPin(ipfs, kept)
+      const before = must((await ipfs.state()).storage)
+      await must(leases[0]).release()
       const { blocks, cids, freedBytes } = await ipfs.collectGarbage()
-      const after = await ipfs.storage()
+      const after = must((await ipfs.state()).storage)
 
       expect(blocks).toBeGreaterThan(2)
       expect(cids).toHaveLength(blocks)
@@ -247,11 +248,11 @@ export function describeContent(kind: NodeKind): void {
     it('keeps an upload while other pins and uploads of its content come and go', async () => {
       const bytes = bytesOf(1000, 15)
       const cid = await addFile(bytes)
-      await ipfs.pin(cid, RECURSIVE)
+      await fetchPin(ipfs, cid)
       for await (const _ of ipfs.add(streamOf([file('file', bytes)]))) {
         await addFile(bytes)
-        await ipfs.pin(cid, RECURSIVE)
-        for await (const pin of ipfs.pins()) if (pin.isOwn) await ipfs.unpin(pin.cid)
+        await fetchPin(ipfs, cid)
+        for await (const page of ipfs.ownPins()) await ipfs.unpin(page)
         await ipfs.collectGarbage()
         expect(await ipfs.has([cid])).toEqual([true])
       }
@@ -259,15 +260,20 @@ export function describeContent(kind: NodeKind): void {
       expect(await ipfs.has([cid])).toEqual([false])
     })
 
-    it('makes a pin direct, and keeps only its first block', async () => {
-      const cid = await addFile(bytesOf(600_000, 16))
-      await ipfs.pin(cid, RECURSIVE)
-      await ipfs.makeDirect(cid, { name: '' })
-      await ipfs.collectGarbage()
-      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'direct', isOwn: true }])
-      expect([await ipfs.has([cid], { blocks: true }), await ipfs.has([cid])]).toEqual([[true], [false]])
-      expect((await collect(ipfs.pins())).filter(({ isUpload }) => isUpload)).toEqual([])
-    })
+    it.each(['pinStored', 'fetch'] as const)(
+      '%s() makes a pin direct, and keeps only its first block',
+      async (method) => {
+        const cid = await addFile(bytesOf(600_000, 16))
+        await fetchPin(ipfs, cid)
+        await ipfs[method]([{ ...pinOf({ cid }, 'direct'), mayWeaken: true }])
+        await ipfs.collectGarbage()
+        expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'direct', isOwn: true }])
+        expect([await ipfs.has([cid], { blocks: true }), await ipfs.has([cid])]).toEqual([[true], [false]])
+        await ipfs.unpin([cid])
+        await ipfs.collectGarbage()
+        expect(await ipfs.has([cid], { blocks: true })).toEqual([false])
+      },
+    )
 
     it('exports a directory as a CAR file, and imports the file, safe from garbage collection', async () => {
       const bytes = bytesOf(600_000, 10)
@@ -275,24 +281,25 @@ export function describeContent(kind: NodeKind): void {
       const root = must(added.at(-1)).cid
       const car = await read(ipfs, root, '', 'car')
 
-      const options: IpfsAddOptions = { format: 'car', onTemporaryPin: (pin) => pin.abandon() }
+      const options: IpfsAddOptions = { format: 'car', onLease: (lease) => lease.abandon() }
       const [entry] = (await collect(other.add(streamOf([file('a.car', car)]), options))) as [AddedEntry]
       await other.collectGarbage()
       expect(entry.path).toBe('a.car')
       expect(entry.cid.equals(root)).toBe(true)
       expect((await read(other, root, 'one.bin')).equals(bytes)).toBe(true)
-      const temporary = (await collect(other.pins())).filter(({ isOwn }) => isOwn)
-      expect(temporary).toHaveLength(1)
-      expect(must(temporary[0]).cid.equals(root)).toBe(false)
+      expect((await collect(other.ownPins())).flat()).toEqual([])
     })
 
-    it('does not change a pin of the user when it imports the same content from a CAR file', async () => {
-      const cid = await addFile(bytesOf(1000, 11))
-      await node.pinAsUser(cid, 'recursive')
-      const car = await read(ipfs, cid, '', 'car')
-      await add([file('a.car', car)], { format: 'car' })
-      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
-    })
+    it.runIf(kind.isShared)(
+      'does not change a pin of the user when it imports the same content from a CAR file',
+      async () => {
+        const cid = await addFile(bytesOf(1000, 11))
+        await node.pinAsUser(cid, 'recursive')
+        const car = await read(ipfs, cid, '', 'car')
+        await add([file('a.car', car)], { format: 'car' })
+        expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'recursive', isOwn: false }])
+      },
+    )
 
     it('refuses an invalid or incomplete CAR file', async () => {
       const root = must((await add([file('d/a', bytesOf(300_000, 12)), file('d/b', bytesOf(300_000, 13))])).at(-1)).cid
@@ -304,30 +311,40 @@ export function describeContent(kind: NodeKind): void {
       await expect(taken(car.subarray(0, car.length - 100))).rejects.toThrow(/a\.car is not a CAR file, or is damaged/)
     })
 
-    it('does not change a pin of the user when it adds the same content', async () => {
+    it.runIf(kind.isShared)('does not change a pin of the user when it adds the same content', async () => {
       const cid = await addFile(bytesOf(1000, 7))
       await node.pinAsUser(cid, 'recursive')
       expect((await addFile(bytesOf(1000, 7))).equals(cid)).toBe(true)
-      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: false }])
+      expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'recursive', isOwn: false }])
     })
 
     it('pins from an origin, then from a node of another peer, and reports the progress', async () => {
       const [first, second] = [await addFile(bytesOf(2_000_000, 8)), await addFile(bytesOf(2_000_000, 9))]
       const { id, addresses } = await ipfs.id()
       const blocks: number[] = []
-      await other.pin(first, {
-        ...RECURSIVE,
+      await fetchPin(other, first, {
         origins: addresses,
         onProgress: (progress) => blocks.push(progress.blocks),
       })
       expect((await read(other, first)).equals(bytesOf(2_000_000, 8))).toBe(true)
       expect(blocks.at(-1)).toBeGreaterThan(1)
 
-      await other.setSiblings(addresses)
-      await other.pin(second, RECURSIVE)
+      await other.setSiblings([{ id, addresses, tunnel: must(addresses[0]).replace(/\/p2p\/.*/u, '') }])
+      await fetchPin(other, second)
       expect(await other.neighbours()).toContain(id)
       await other.setSiblings([])
-      expect(await other.statuses([first, second])).toMatchObject([{ kind: 'pinned' }, { kind: 'pinned' }])
+      expect(await other.findPins([first, second])).toMatchObject([{ isOwn: true }, { isOwn: true }])
+    })
+
+    it('asks origins for first blocks, and fetches many pins with one result for each', async () => {
+      const blocks = [leaf(), leaf(), leaf()]
+      await store(other, ...blocks)
+      const { id, addresses: origins } = await other.id()
+      const pins = [...blocks, { cid: MISSING }].map((block) => ({ ...pinOf(block), origins }))
+      await expect.poll(() => ipfs.askOrigins(pins), { timeout: 20_000 }).toEqual([true, true, true, false])
+      const patient = await node.connect({ stallMs: 2000 })
+      const copy = expect.objectContaining({ bytes: 100 }) as unknown
+      expect(await patient.fetch(pins, { sources: [id] })).toEqual([copy, copy, copy, expect.any(NotArrivedError)])
     })
 
     it('pins a new version and fetches only what differs', async () => {
@@ -336,28 +353,26 @@ export function describeContent(kind: NodeKind): void {
         return [must(added.at(-1)).cid, must(added.find(({ path }) => path === 'v/text')).cid]
       }
       const [oldVersion] = await version(other, 'old')
-      await other.pin(oldVersion, RECURSIVE)
+      await fetchPin(other, oldVersion)
       const [newVersion, text] = await version(ipfs, 'new')
-      await ipfs.pin(text, RECURSIVE)
-      await ipfs.pin(newVersion, { mode: 'direct' })
+      await fetchPin(ipfs, text)
+      await fetchPin(ipfs, newVersion, { mode: 'direct' })
       const { blocks } = await ipfs.collectGarbage()
       expect(blocks, 'the blocks of `same` are deleted').toBeGreaterThan(3)
       const { addresses } = await ipfs.id()
-      await other.pin(newVersion, { ...RECURSIVE, oldVersion, origins: addresses })
-      const pinned = { kind: 'pinned', mode: 'recursive', isOwn: true }
-      expect(await other.statuses([oldVersion, newVersion])).toEqual([pinned, pinned])
+      await fetchPin(other, newVersion, { oldVersion, origins: addresses })
+      const pinned = { mode: 'recursive', isOwn: true, isAdoptable: false }
+      expect(await other.findPins([oldVersion, newVersion])).toEqual([pinned, pinned])
       expect(await read(other, newVersion, 'same')).toHaveLength(600_000)
       expect(String(await read(other, newVersion, 'text'))).toBe('new')
     })
 
     it('says what to do if no node has the content, or an address is wrong', async () => {
       const nobody = '/ip4/127.0.0.1/tcp/1/p2p/12D3KooWQrX56nG3yLbNk1xxrCc8XcUxgCVXT1GsGGYrRdTt5pCA'
-      await expect(impatient.pin(MISSING, { ...RECURSIVE, origins: [nobody] })).rejects.toThrow(
-        /name a node that has the content/,
-      )
+      await expect(fetchPin(impatient, MISSING, { origins: [nobody] })).rejects.toThrow(NotArrivedError)
       await expect(read(impatient, MISSING)).rejects.toThrow(/name a node that has the content/)
-      expect(await ipfs.statuses([MISSING])).toEqual([{ kind: 'unpinned' }])
-      await expect(ipfs.connect(nobody)).rejects.toThrow(IpfsError)
+      expect(await ipfs.findPins([MISSING])).toEqual([undefined])
+      expect(await ipfs.askOrigins([{ cid: MISSING, origins: [nobody] }])).toEqual([false])
     })
   })
 }

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest'
 
 import { read } from '../reading.ts'
 import { bytesOf, collect, file, must, streamOf } from '../samples.ts'
-import { leaf, parent, pinOf, readable, store, storeAndPin } from './blocks.ts'
+import { fetchPin, leaf, parent, pinOf, readable, store, storeAndPin } from './blocks.ts'
 import { type NodeKind, type NodeUnderTest, useNodes } from './node.ts'
 
 /** Reads all blocks again. The time is in the future, because an earlier check may have run in this millisecond. */
@@ -23,11 +23,11 @@ export function describeDamage(kind: NodeKind): void {
       impatient = await node.connect({ stallMs: 500, onDamage: (pin) => reported.push(pin.toString()) })
     })
 
-    const damagedPins = async (of = ipfs): Promise<string[]> => (await of.storeHealth()).damagedPins.map(String)
+    const damagedPins = async (of = ipfs): Promise<string[]> => (await of.state()).store.damagedPins.map(String)
     /** The tracker repairs a pin. Without a pin, the first read would let Kubo drop the block. */
     const addAndPin = async (...entries: Parameters<typeof file>[]): Promise<CID> => {
       const { cid } = must((await collect(ipfs.add(streamOf(entries.map((each) => file(...each)))))).at(-1))
-      await ipfs.pin(cid, { mode: 'recursive' })
+      await fetchPin(ipfs, cid)
       return cid
     }
 
@@ -36,11 +36,12 @@ export function describeDamage(kind: NodeKind): void {
       const pin = await storeAndPin(ipfs, parent(sound, rotten), sound, rotten)
       node.damage(rotten.bytes)
       const { lost, ...result } = await ipfs.verify(pin, everything(100))
-      expect(result).toEqual({ blocks: 3, repaired: 0, copy: { state: 'damaged' } })
+      expect(result).toEqual({ blocks: 3, repaired: 0, copy: { state: 'damaged', isOwn: true } })
       expect(lost.map(String)).toEqual([rotten.cid.toString()])
-      expect(await ipfs.copies([pin])).toEqual([{ state: 'damaged' }])
+      expect(await ipfs.copies([pin])).toEqual([{ state: 'damaged', isOwn: true }])
       expect(await damagedPins()).toContain(pin.cid.toString())
       expect(await ipfs.has([pin.cid])).toEqual([false])
+      expect(await ipfs.pinStored([{ ...pin, verified: { bytes: 1, checkedMs: 1 } }])).toEqual([undefined])
       expect(await ipfs.sizes([pin])).toEqual([undefined])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, sound, rotten)).toEqual([true, false])
@@ -53,7 +54,7 @@ export function describeDamage(kind: NodeKind): void {
     it('verify() repairs a damaged block from another node', async () => {
       const rotten = leaf()
       const pin = await storeAndPin(other, parent(rotten), rotten)
-      await ipfs.pin(pin.cid, { ...pin, origins: (await other.id()).addresses })
+      await fetchPin(ipfs, pin.cid, { ...pin, origins: (await other.id()).addresses })
       node.damage(rotten.bytes)
       expect(await ipfs.verify(pin, everything(15_000))).toMatchObject({
         repaired: 1,

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto'
 import { describe, expect, it } from 'vitest'
 
 import { carOf, collect, file, streamOf } from '../samples.ts'
-import { blockOf, leaf, parent, pinOf, readable, store, storeAndPin } from './blocks.ts'
+import { blockOf, fetchPin, leaf, parent, pinOf, readable, store, storeAndPin } from './blocks.ts'
 import { type NodeKind, type NodeUnderTest, useNodes } from './node.ts'
 
 export function describeKeeping(kind: NodeKind): void {
@@ -17,8 +17,9 @@ export function describeKeeping(kind: NodeKind): void {
 
     const statesOf = async (...pins: readonly WantedPin[]): Promise<string[]> =>
       (await ipfs.copies(pins)).map(({ state }) => state)
+    const ownPins = async (): Promise<string[]> => (await collect(ipfs.ownPins())).flat().map(String)
     /** Does what a peer does after each start of its node. */
-    const reconcile = async (): Promise<void> => await ipfs.reconciled((await ipfs.storeHealth()).instance)
+    const reconcile = async (): Promise<void> => await ipfs.reconciled((await ipfs.state()).store.instance)
 
     it('garbage collection keeps shared blocks until the last pin is removed', async () => {
       const [shared, onlyOld, onlyNew] = [leaf(), leaf(), leaf()]
@@ -27,11 +28,11 @@ export function describeKeeping(kind: NodeKind): void {
       await storeAndPin(ipfs, old, folder, shared, onlyOld)
       await storeAndPin(ipfs, next, onlyNew)
 
-      await ipfs.unpin(old.cid)
+      await ipfs.unpin([old.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, next, folder, shared, onlyNew)).toEqual([true, true, true, true])
       expect(await readable(ipfs, old, onlyOld)).toEqual([false, false])
-      await ipfs.unpin(next.cid)
+      await ipfs.unpin([next.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, next, folder, shared, onlyNew)).toEqual([false, false, false, false])
     })
@@ -40,9 +41,9 @@ export function describeKeeping(kind: NodeKind): void {
       const [kept, dropped] = [leaf(), leaf()]
       const [whole, direct] = [parent(kept), parent(dropped)]
       const { cid } = await storeAndPin(ipfs, parent(whole, direct), whole, direct, kept, dropped)
-      await ipfs.pin(whole.cid, { mode: 'recursive' })
-      await ipfs.pin(direct.cid, { mode: 'direct' })
-      await ipfs.unpin(cid)
+      await fetchPin(ipfs, whole.cid)
+      await fetchPin(ipfs, direct.cid, { mode: 'direct' })
+      await ipfs.unpin([cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, whole, kept, direct, dropped)).toEqual([true, true, true, false])
       expect(await statesOf(pinOf(direct, 'direct'), pinOf(direct), pinOf(kept))).toEqual([
@@ -57,44 +58,55 @@ export function describeKeeping(kind: NodeKind): void {
       const top = parent(child)
       const asRaw = blockOf(0x55, top.bytes)
       await storeAndPin(ipfs, top, child)
-      await ipfs.pin(asRaw.cid, { mode: 'recursive' })
-      await ipfs.unpin(top.cid)
+      await fetchPin(ipfs, asRaw.cid)
+      await ipfs.unpin([top.cid])
       await ipfs.collectGarbage()
       expect(await readable(ipfs, asRaw, child)).toEqual([true, false])
     })
 
-    it('gives its pins the name of the cluster, and does not change pins of another cluster', async () => {
+    it('neither lists nor removes the pins of another cluster', async () => {
       const block = leaf()
-      const { cid } = block
-      await store(ipfs, block)
-      await ipfs.pin(cid, { mode: 'recursive', name: 'ü'.repeat(127) })
-      expect(await ipfs.namedPins([cid])).toEqual([{ mode: 'recursive', name: `pinset-01234567/${'ü'.repeat(119)}` }])
-
+      const { cid } = await storeAndPin(ipfs, block)
       const neighbour = await node.connect({ clusterId: () => 'fedcba98' })
-      await neighbour.pin(cid, { mode: 'recursive' })
-      await neighbour.unpin(cid)
-      expect(await ipfs.statuses([cid])).toEqual([{ kind: 'pinned', mode: 'recursive', isOwn: true }])
+      expect((await collect(neighbour.ownPins())).flat()).toEqual([])
+      await neighbour.unpin([cid])
+      await neighbour.collectGarbage()
+      expect(await ipfs.findPins([cid])).toMatchObject([{ mode: 'recursive', isOwn: true }])
+      expect(await readable(ipfs, block)).toEqual([true])
+
+      // A shared node may still serve the other cluster. A built-in node has left it.
+      await neighbour.pinStored([pinOf(block)])
+      expect(await neighbour.unpin([cid])).toEqual([kind.isShared ? 'kept' : 'unpinned'])
+      expect(await statesOf(pinOf(block))).toEqual([kind.isShared ? 'complete' : 'missing'])
     })
 
-    it('reports in batches only what it has done, pins nothing incomplete, and leaves the pins of users', async () => {
-      const [own, foreign, present] = [leaf(), leaf(), leaf()]
-      const incomplete = parent(present, leaf())
-      await store(ipfs, own, foreign, present, incomplete)
-      await node.pinAsUser(foreign.cid, 'recursive')
-      const [copy, none] = await ipfs.pinPresent([pinOf(own), pinOf(incomplete)])
-      expect(none).toBeUndefined()
-      expect(await statesOf(pinOf(own), pinOf(incomplete))).toEqual([copy ? 'complete' : 'missing', 'missing'])
+    it('pins nothing incomplete, and large content only if it is asked to be thorough or knows it', async () => {
+      const [small, present] = [leaf(), leaf()]
+      const leaves = Array.from({ length: 100 }, () => leaf())
+      const [incomplete, large] = [parent(present, leaf()), parent(...leaves)]
+      await store(ipfs, small, present, incomplete, large, ...leaves)
+      const pins = [small, incomplete, large].map((block) => pinOf(block))
+      const copies = await ipfs.pinStored(pins)
+      expect(copies.slice(0, 2)).toMatchObject([{ bytes: 100 }, undefined])
+      expect(await statesOf(...pins)).toEqual(['complete', 'missing', copies[2] ? 'complete' : 'missing'])
+      await ipfs.pinStored(pins, { isThorough: true })
+      expect(await statesOf(...pins)).toEqual(['complete', 'missing', 'complete'])
+    })
 
-      await ipfs.pin(own.cid, { mode: 'recursive' })
-      const isDone = await ipfs.unpinMany([own.cid, foreign.cid, incomplete.cid])
-      await ipfs.collectGarbage()
-      expect(await readable(ipfs, own, foreign)).toEqual([!isDone, true])
+    it('ends an abandoned lease by itself, after the pins are reconciled', async () => {
+      const [block, hasty] = [leaf(), await node.connect({ abandonedMs: 1 })]
+      const car = file('a.car', carOf([block], [block]))
+      await collect(hasty.add(streamOf([car]), { format: 'car', onLease: (lease) => lease.abandon() }))
+      await hasty.reconciled((await hasty.state()).store.instance)
+      await expect
+        .poll(async () => (await ipfs.collectGarbage(), await readable(ipfs, block)), { timeout: 20_000 })
+        .toEqual([false])
     })
 
     it('keeps an identity CID with 128 bytes of data, as a root and as a link', async () => {
       const bytes = new Uint8Array(randomBytes(128))
       const inline = { cid: CID.createV1(0x55, identity.digest(bytes)), bytes }
-      await ipfs.pin(inline.cid, { mode: 'recursive' })
+      await fetchPin(ipfs, inline.cid)
       expect(await statesOf(pinOf(inline), await storeAndPin(ipfs, parent(inline)))).toEqual(['complete', 'complete'])
       expect(await readable(ipfs, inline)).toEqual([true])
     })
@@ -105,7 +117,7 @@ export function describeKeeping(kind: NodeKind): void {
       for (const root of [top, inline]) {
         const car = file('a.car', carOf([root], [top]))
         await expect(collect(ipfs.add(streamOf([car]), { format: 'car' }))).rejects.toThrow(/129 bytes.*128/u)
-        await expect(ipfs.pin(root.cid, { mode: 'recursive' })).rejects.toThrow(/129 bytes.*128/u)
+        await expect(fetchPin(ipfs, root.cid)).rejects.toThrow(/129 bytes.*128/u)
       }
       expect(await statesOf(pinOf(top), pinOf(inline))).toEqual(['missing', 'missing'])
     })
@@ -113,10 +125,10 @@ export function describeKeeping(kind: NodeKind): void {
     it('has the same pins and blocks after a restart', async () => {
       const [child, direct] = [leaf(), leaf()]
       const pin = await storeAndPin(ipfs, parent(child), child, direct)
-      await ipfs.pin(direct.cid, { mode: 'direct' })
-      const before = new Set(await collect(ipfs.pins()))
+      await fetchPin(ipfs, direct.cid, { mode: 'direct' })
+      const before = new Set(await ownPins())
       await node.restart()
-      expect(new Set(await collect(ipfs.pins()))).toEqual(before)
+      expect(new Set(await ownPins())).toEqual(before)
       await reconcile()
       await ipfs.collectGarbage()
       expect(await statesOf(pin, pinOf(direct, 'direct'))).toEqual(['complete', 'complete'])
@@ -127,16 +139,16 @@ export function describeKeeping(kind: NodeKind): void {
       const [child, removed, absent] = [leaf(), leaf(5), leaf()]
       const [pin, incomplete] = [await storeAndPin(ipfs, parent(child), child), parent(absent)]
       await storeAndPin(ipfs, removed, incomplete)
-      await ipfs.unpin(removed.cid)
-      const { instance } = await ipfs.storeHealth()
-      expect((await ipfs.storeHealth()).instance).toBe(instance)
+      await ipfs.unpin([removed.cid])
+      const { instance } = (await ipfs.state()).store
+      expect((await ipfs.state()).store.instance).toBe(instance)
       await node.losePins()
-      expect((await ipfs.storeHealth()).instance).not.toBe(instance)
+      expect((await ipfs.state()).store.instance).not.toBe(instance)
       expect(await statesOf(pin)).toEqual(['missing'])
 
       // A search for the absent block would last longer than the test may take.
       const wanted = [pin, pinOf(absent), pinOf(incomplete)]
-      await ipfs.restorePins(wanted.map((each, at) => ({ ...each, wasComplete: at < 2 })))
+      await ipfs.pinStored(wanted.map((each, at) => ({ ...each, keepsIncomplete: at < 2 })))
       expect(await statesOf(...wanted)).toEqual(['complete', 'missing', 'missing'])
       await reconcile()
       await ipfs.collectGarbage()
@@ -146,13 +158,13 @@ export function describeKeeping(kind: NodeKind): void {
     it.runIf(kind.guardsLostPins)('deletes nothing before lost pins are back, also of a damaged copy', async () => {
       const [sound, rotten] = [leaf(), leaf()]
       const pin = await storeAndPin(ipfs, parent(sound, rotten), sound, rotten)
-      const { instance } = await ipfs.storeHealth()
+      const { instance } = (await ipfs.state()).store
       node.damage(rotten.bytes)
       await node.losePins()
       await expect(ipfs.reconciled(instance)).rejects.toThrow(/has restarted/u)
       await expect(ipfs.collectGarbage()).rejects.toThrow(/has not compared its pins/u)
 
-      await ipfs.restorePins([{ ...pin, wasComplete: true }])
+      await ipfs.pinStored([{ ...pin, keepsIncomplete: true }])
       expect(await statesOf(pin)).toEqual(['damaged'])
       await reconcile()
       await ipfs.collectGarbage()

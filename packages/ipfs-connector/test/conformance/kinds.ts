@@ -1,18 +1,19 @@
 /** The two kinds of IPFS node. Only this file of the suite knows their connector, their RPC API and their files. */
-import { silentLogger } from '@pinset/interface'
+import { type IpfsConnector, silentLogger } from '@pinset/interface'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
 import { TestKubo } from '../../../../test/kubo/test-kubo.ts'
-import { TestNodes } from '../../../ipfs-node/test/test-nodes.ts'
+import { connectTo as connectToBuiltIn, TestNodes } from '../../../ipfs-node/test/test-nodes.ts'
 import { KuboConnector } from '../../src/index.ts'
-import { collect, streamOf } from '../samples.ts'
 import type { ConnectorInit, NodeKind, NodeUnderTest } from './node.ts'
 
 interface Daemon {
   readonly socket: string
   /** The files with the pins, relative to the directory of the socket. */
   readonly pinFiles: readonly string[]
+  readonly connect: (init: ConnectorInit) => IpfsConnector
+  readonly pinAsUser: NodeUnderTest['pinAsUser']
   stop(): Promise<void>
   resume(): Promise<void>
   close(): Promise<void>
@@ -20,6 +21,7 @@ interface Daemon {
 
 export const builtInNode: NodeKind = {
   name: 'the built-in node',
+  isShared: false,
   guardsLostPins: true,
   callsOnDamage: false,
   damageError: /name a node that has the content/u,
@@ -30,6 +32,8 @@ export const builtInNode: NodeKind = {
     let node = await nodes.start({ directory, api })
     return await connectTo({
       socket: api,
+      connect: (init) => connectToBuiltIn(api, init),
+      pinAsUser: () => Promise.reject(new Error('the node has no other users')),
       pinFiles: ['blocks/index.sqlite', 'blocks/index.sqlite-wal'],
       stop: async () => await node.running?.close(),
       resume: async () => void (node = await nodes.start({ directory, api, awaitReconciliation: true })),
@@ -40,6 +44,7 @@ export const builtInNode: NodeKind = {
 
 export const kubo: NodeKind = {
   name: 'Kubo',
+  isShared: true,
   guardsLostPins: false,
   callsOnDamage: true,
   damageError: /is damaged in the IPFS node/u,
@@ -47,6 +52,10 @@ export const kubo: NodeKind = {
     const daemon = await TestKubo.start()
     return await connectTo({
       socket: daemon.socket,
+      connect: (init) =>
+        new KuboConnector({ api: daemon.socket, clusterId: () => '0123456789abcdef', logger: silentLogger, ...init }),
+      pinAsUser: async (cid, mode) =>
+        void (await daemon.call(`pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`)),
       pinFiles: ['datastore'],
       stop: () => daemon.stop(),
       resume: () => daemon.resume(),
@@ -57,10 +66,9 @@ export const kubo: NodeKind = {
 
 async function connectTo(daemon: Daemon): Promise<NodeUnderTest> {
   const directory = dirname(daemon.socket)
-  const connectors: KuboConnector[] = []
-  const connect = async (init: ConnectorInit): Promise<KuboConnector> => {
-    const clusterId = (): string => '0123456789abcdef'
-    const connector = new KuboConnector({ api: daemon.socket, clusterId, logger: silentLogger, ...init })
+  const connectors: IpfsConnector[] = []
+  const connect = async (init: ConnectorInit): Promise<IpfsConnector> => {
+    const connector = daemon.connect(init)
     connectors.push(connector)
     await connector.id()
     return connector
@@ -74,12 +82,7 @@ async function connectTo(daemon: Daemon): Promise<NodeUnderTest> {
   return {
     connector,
     connect,
-    async pinAsUser(cid, mode) {
-      const command = `pin/add?arg=${cid.toString()}&recursive=${mode === 'recursive'}`
-      const { status, bytes } = await connector.call({ command, headers: {}, body: streamOf([]) })
-      const text = Buffer.concat(await collect(bytes)).toString()
-      if (status !== 200) throw new Error(text)
-    },
+    pinAsUser: daemon.pinAsUser,
     damage: (bytes) => flipBit(join(directory, 'blocks'), bytes),
     restart: () => restart([]),
     losePins: () => restart(daemon.pinFiles),

@@ -7,6 +7,8 @@ export interface NodeKind {
   readonly name: string
   /** Starts an empty node that is connected to nobody. */
   start(): Promise<NodeUnderTest>
+  /** Other people can make pins on the node. */
+  readonly isShared: boolean
   /** The node keeps a damaged copy when its pins are restored, and collects no garbage before that. */
   readonly guardsLostPins: boolean
   /** The connector has to find damage in a read, and reports it with `onDamage`. */
@@ -18,6 +20,7 @@ export interface NodeKind {
 export interface ConnectorInit {
   readonly clusterId?: () => string
   readonly stallMs?: number
+  readonly abandonedMs?: number
   readonly onDamage?: (pin: CID) => void
 }
 
@@ -25,7 +28,7 @@ export interface NodeUnderTest {
   readonly connector: IpfsConnector
   /** One more connector. It stops with the node. */
   connect(init: ConnectorInit): Promise<IpfsConnector>
-  /** Pins a CID as another user of the node. */
+  /** Pins a CID as another user of the node. Only with `isShared`. */
   pinAsUser(cid: CID, mode: PinMode): Promise<void>
   /** Flips one bit of these bytes on the disk. */
   damage(bytes: Uint8Array): void

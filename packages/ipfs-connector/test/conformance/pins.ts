@@ -3,9 +3,12 @@
  *
  * The nodes may have other pins, and several tests may use them.
  */
-import type { IpfsConnector, IpfsPin, PinMode } from '@pinset/interface'
+import type { IpfsConnector, PinMode } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { collect } from '../samples.ts'
+import { fetchPin, pinOf } from './blocks.ts'
 
 export interface PinsFixture {
   readonly connector: IpfsConnector
@@ -18,11 +21,10 @@ export interface PinsFixture {
   close(): Promise<void>
 }
 
-const UNPINNED = { kind: 'unpinned' }
-const own = (mode: PinMode): unknown => ({ kind: 'pinned', mode, isOwn: true })
-const foreign = (mode: PinMode): unknown => ({ kind: 'pinned', mode, isOwn: false })
+const own = (mode: PinMode): unknown => ({ mode, isOwn: true, isAdoptable: false })
+const foreign = (mode: PinMode): unknown => ({ mode, isOwn: false, isAdoptable: true })
 
-export function describePins(name: string, open: () => Promise<PinsFixture>): void {
+export function describePins(name: string, open: () => Promise<PinsFixture>, { isShared } = { isShared: true }): void {
   describe(`${name}: pins`, () => {
     let fixture: PinsFixture
     let ipfs: IpfsConnector
@@ -32,60 +34,68 @@ export function describePins(name: string, open: () => Promise<PinsFixture>): vo
     })
     afterAll(() => fixture.close())
 
-    const find = async (cid: CID): Promise<IpfsPin | undefined> => {
-      let found: IpfsPin | undefined
-      for await (const pin of ipfs.pins()) if (pin.cid.equals(cid)) found = pin
-      return found
-    }
+    const isListed = async (cid: CID): Promise<boolean> =>
+      (await collect(ipfs.ownPins())).flat().some((each) => each.equals(cid))
 
     it('pins and unpins, even if this was already done', async () => {
       const cid = await fixture.store('once and again')
       for (const _ of [1, 2]) {
-        await ipfs.pin(cid, { mode: 'recursive', name: 'holiday' })
-        expect(await ipfs.statuses([cid])).toEqual([own('recursive')])
-        expect(await find(cid)).toMatchObject({ mode: 'recursive', isOwn: true })
+        await fetchPin(ipfs, cid, { mode: 'recursive', name: 'holiday' })
+        expect(await ipfs.findPins([cid])).toEqual([own('recursive')])
+        expect(await isListed(cid)).toBe(true)
       }
       for (const _ of [1, 2]) {
-        await ipfs.unpin(cid)
-        expect(await ipfs.statuses([cid])).toEqual([UNPINNED])
-        expect(await find(cid)).toBeUndefined()
+        await ipfs.unpin([cid])
+        expect(await ipfs.findPins([cid])).toEqual([undefined])
+        expect(await isListed(cid)).toBe(false)
       }
     })
 
     it('returns the states of many CIDs in their order', async () => {
       const cids = await Promise.all(['a', 'b', 'c', 'd', 'e', 'f'].map((text) => fixture.store(`many ${text}`)))
       const [a, b, , d, , f] = cids as [CID, CID, CID, CID, CID, CID]
-      await ipfs.pin(b, { mode: 'recursive' })
-      await ipfs.pin(d, { mode: 'direct' })
-      await ipfs.pin(f, { mode: 'recursive' })
+      await fetchPin(ipfs, b)
+      await fetchPin(ipfs, d, { mode: 'direct' })
+      await fetchPin(ipfs, f)
 
-      expect(await ipfs.statuses(cids)).toEqual([
-        UNPINNED,
+      expect(await ipfs.findPins(cids)).toEqual([
+        undefined,
         own('recursive'),
-        UNPINNED,
+        undefined,
         own('direct'),
-        UNPINNED,
+        undefined,
         own('recursive'),
       ])
-      expect(await ipfs.statuses([f, a, f])).toEqual([own('recursive'), UNPINNED, own('recursive')])
-      expect(await ipfs.statuses([])).toEqual([])
-      await ipfs.unpin(d)
-      expect(await ipfs.statuses([d])).toEqual([UNPINNED])
+      expect(await ipfs.findPins([f, a, f])).toEqual([own('recursive'), undefined, own('recursive')])
+      expect(await ipfs.findPins([])).toEqual([])
+      await ipfs.unpin([d])
+      expect(await ipfs.findPins([d])).toEqual([undefined])
+    })
+
+    it('pins stored content in a batch, fetches nothing, and unpins in a batch', async () => {
+      const [whole, direct] = [await fixture.store('stored 1'), await fixture.store('stored 2')]
+      const pins = [pinOf({ cid: whole }), pinOf({ cid: fixture.missing }), pinOf({ cid: direct }, 'direct')]
+      const cids = pins.map(({ cid }) => cid)
+      expect((await ipfs.pinStored(pins)).map((copy) => copy !== undefined)).toEqual([true, false, true])
+      const complete = { state: 'complete', isOwn: true }
+      expect(await ipfs.copies(pins)).toMatchObject([complete, { state: 'missing' }, complete])
+      expect(await ipfs.unpin(cids)).toEqual(['unpinned', 'unpinned', 'unpinned'])
+      expect(await ipfs.findPins(cids)).toEqual([undefined, undefined, undefined])
     })
 
     it('makes a direct pin recursive, but does not make a recursive pin direct', async () => {
       const cid = await fixture.store('modes')
-      await ipfs.pin(cid, { mode: 'direct' })
-      expect(await ipfs.statuses([cid])).toEqual([own('direct')])
-      await ipfs.pin(cid, { mode: 'recursive' })
-      expect(await ipfs.statuses([cid])).toEqual([own('recursive')])
-      await ipfs.pin(cid, { mode: 'direct' })
-      expect(await ipfs.statuses([cid])).toEqual([own('recursive')])
-      await ipfs.unpin(cid)
-      expect(await ipfs.statuses([cid])).toEqual([UNPINNED])
+      await fetchPin(ipfs, cid, { mode: 'direct' })
+      expect(await ipfs.findPins([cid])).toEqual([own('direct')])
+      await fetchPin(ipfs, cid)
+      expect(await ipfs.findPins([cid])).toEqual([own('recursive')])
+      await fetchPin(ipfs, cid, { mode: 'direct' })
+      expect(await ipfs.findPins([cid])).toEqual([own('recursive')])
+      await ipfs.unpin([cid])
+      expect(await ipfs.findPins([cid])).toEqual([undefined])
     })
 
-    it("does not change a user's pin, even if the pinset has the same CID for a while", async () => {
+    it.runIf(isShared)("does not change a user's pin, even if the pinset has the same CID for a while", async () => {
       for (const [userMode, mode, after] of [
         ['recursive', 'recursive', 'recursive'],
         ['recursive', 'direct', 'recursive'],
@@ -94,31 +104,31 @@ export function describePins(name: string, open: () => Promise<PinsFixture>): vo
       ] as const) {
         const cid = await fixture.store(`of the user: ${userMode} ${mode}`)
         await fixture.pinAsUser(cid, userMode)
-        expect(await ipfs.statuses([cid])).toEqual([foreign(userMode)])
-        await ipfs.pin(cid, { mode })
-        await ipfs.unpin(cid)
-        expect(await ipfs.statuses([cid])).toEqual([foreign(after)])
-        expect(await find(cid)).toMatchObject({ mode: after, isOwn: false })
+        expect(await ipfs.findPins([cid])).toEqual([foreign(userMode)])
+        await fetchPin(ipfs, cid, { mode, mayWeaken: true })
+        expect(await ipfs.unpin([cid])).toEqual(['kept'])
+        expect(await ipfs.findPins([cid])).toEqual([foreign(after)])
+        expect(await isListed(cid)).toBe(false)
       }
     })
 
-    it('does not remove a pin that a user has made again', async () => {
+    it.runIf(isShared)('does not remove a pin that a user has made again', async () => {
       const cid = await fixture.store('adopted')
-      await ipfs.pin(cid, { mode: 'recursive' })
+      await fetchPin(ipfs, cid)
       await fixture.pinAsUser(cid, 'recursive')
-      await ipfs.unpin(cid)
-      expect(await ipfs.statuses([cid])).toEqual([foreign('recursive')])
+      await ipfs.unpin([cid])
+      expect(await ipfs.findPins([cid])).toEqual([foreign('recursive')])
     })
 
-    it('pin() ends with its signal, and then pins nothing', async () => {
+    it('fetch() ends with its signal, and then pins nothing', async () => {
       const { missing } = fixture
       const reason = new Error('no longer wanted')
       const abort = new AbortController()
-      const pinning = ipfs.pin(missing, { mode: 'recursive', signal: abort.signal })
+      const pinning = fetchPin(ipfs, missing, { mode: 'recursive', signal: abort.signal })
       setImmediate(() => abort.abort(reason))
       await expect(pinning).rejects.toBe(reason)
-      await expect(ipfs.pin(missing, { mode: 'recursive', signal: abort.signal })).rejects.toBe(reason)
-      expect(await ipfs.statuses([missing])).toEqual([UNPINNED])
+      await expect(fetchPin(ipfs, missing, { mode: 'recursive', signal: abort.signal })).rejects.toBe(reason)
+      expect(await ipfs.findPins([missing])).toEqual([undefined])
     })
   })
 }

@@ -10,14 +10,18 @@ import type { NodeKind } from './node.ts'
 import { describePins } from './pins.ts'
 
 export function describeConformance(kind: NodeKind): void {
-  describePins(kind.name, async () => {
-    const node = await kind.start()
-    return {
-      ...node,
-      missing: MISSING,
-      store: async (text) => must((await collect(node.connector.add(streamOf([file('file', text)])))).at(0)).cid,
-    }
-  })
+  describePins(
+    kind.name,
+    async () => {
+      const node = await kind.start()
+      return {
+        ...node,
+        missing: MISSING,
+        store: async (text) => must((await collect(node.connector.add(streamOf([file('file', text)])))).at(0)).cid,
+      }
+    },
+    kind,
+  )
   describe(`${kind.name}:`, () => {
     describeCars(kind)
     describeContent(kind)

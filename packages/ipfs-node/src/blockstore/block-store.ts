@@ -352,9 +352,11 @@ export class BlockStore {
     const { maxBytes = Infinity, reservedBytes = RESERVED_BYTES } = this.#init
     if (maxBytes - this.index.usage().bytes <= (await this.#diskBytes()) - reservedBytes)
       return new NoSpaceError(
-        `no space left below the storage limit of ${bytesText(maxBytes)}; remove pins or raise the limit`,
+        `The IPFS node would exceed the storage limit of ${bytesText(maxBytes)} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
       )
-    return new NoSpaceError('no space left on the disk of the IPFS node; remove pins or free some disk space')
+    return new NoSpaceError(
+      'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
+    )
   }
 
   async #diskBytes(): Promise<number> {

@@ -58,18 +58,16 @@ export class PinTable {
     }
   }
 
+  /** The CIDs of the next pins with this name. */
+  page(name: string, after: CID | undefined, limit: number): CID[] {
+    const sql = 'SELECT cid FROM pins WHERE cid > ? AND name = ? ORDER BY cid LIMIT ?'
+    return this.#store.db.all<Row>(sql, after?.toString() ?? '', name, limit).map(({ cid }) => CID.parse(cid))
+  }
+
   /** The CIDs of pins with missing or damaged blocks. */
   damaged(limit: number): string[] {
     const sql = `SELECT cid FROM blocks INDEXED BY incompleteBlocks CROSS JOIN pins ON block = id
       WHERE pending > 0 AND (isRecursive OR pack IS NULL OR isDamaged) LIMIT ?`
     return this.#store.db.all<Row>(sql, limit).map(({ cid }) => cid)
-  }
-
-  /** A recursive pin that links to the block, directly or indirectly. */
-  above(cid: CID): CID | undefined {
-    const sql = `WITH RECURSIVE above (id) AS (VALUES (?) UNION SELECT parent FROM links JOIN above ON child = id)
-      SELECT cid FROM above CROSS JOIN pins ON block = id WHERE isRecursive LIMIT 1`
-    const row = this.#store.db.get<Row>(sql, this.#store.index.find(cid)?.id ?? 0)
-    return row && CID.parse(row.cid)
   }
 }

@@ -4,7 +4,7 @@
  * A pin is written only after all its blocks are synced. If blocks are lost later, the pin stays and keeps the other
  * blocks. Pinning it again fetches the lost blocks.
  */
-import { blockLinks, CidSet, RAW, storedLinks } from '@pinset/dag'
+import { CidSet, storedLinks } from '@pinset/dag'
 import { IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -28,7 +28,7 @@ const ASK_ORIGINS_MS = 2_000
 const FOUND = new Error('a member has the block')
 const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
-/** A pin that may exist already. Then it keeps its name, and stays recursive unless `mayWeaken` is set. */
+/** A pin that may exist already. Then it gets the new name, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
   readonly mayWeaken?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
@@ -182,14 +182,6 @@ export class Pins {
     return pins.map(({ cid }) => found.has(cid))
   }
 
-  /** Pins a new version of a recursive pin, with its name. The old pin stays. */
-  async update(from: CID, to: CID, signal: AbortSignal): Promise<void> {
-    if (this.table.get(to)?.isRecursive === true) throw new NodeError(`'to' cid was already recursively pinned`)
-    const old = this.table.get(from)
-    if (old?.isRecursive !== true) throw new NodeError(`'from' cid was not recursively pinned already`)
-    await this.add(to, { isRecursive: true, name: old.name, signal })
-  }
-
   remove(cid: CID, isRecursive: boolean): void {
     const pin = this.table.get(cid)
     if (pin === undefined) throw new NodeError('not pinned or pinned indirectly')
@@ -198,25 +190,10 @@ export class Pins {
     this.#onUnpin()
   }
 
-  /** Blocks that are pinned only because a recursive pin links to them. Reads no faster than the consumer. */
-  async *indirect(signal: AbortSignal): AsyncGenerator<CID> {
-    const visited = new CidSet()
-    for (const { cid: root, isRecursive } of this.table.list()) {
-      const waiting = isRecursive && visited.add(root) ? [root] : []
-      for (let cid = waiting.pop(); cid !== undefined; cid = waiting.pop()) {
-        signal.throwIfAborted()
-        if (this.table.get(cid) === undefined) yield cid
-        if (cid.code === RAW) continue
-        const bytes = await this.#components.store.get(cid)
-        if (bytes === undefined) throw new NodeError(`pin ${root.toString()} lacks block ${cid.toString()}`)
-        for (const link of blockLinks(cid, bytes)) if (visited.add(link)) waiting.push(link)
-      }
-    }
-  }
-
   #record(pin: PinToAdd): void {
     const known = this.table.get(pin.cid)
-    if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put({ ...pin, name: known?.name ?? pin.name })
+    if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put(pin)
+    else if (known.name !== pin.name) this.table.put({ ...known, name: pin.name })
     if (known?.isRecursive === true && pin.mayWeaken === true) this.#onUnpin()
   }
 

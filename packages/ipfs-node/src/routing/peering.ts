@@ -78,10 +78,6 @@ export class Peering {
     return addresses.map((address) => multiaddrToEndpoint(address)).find((endpoint) => endpoint?.kind === 'tcp')
   }
 
-  list(): readonly { readonly id: PeerId; readonly addresses: readonly Multiaddr[] }[] {
-    return [...this.#targets.values()]
-  }
-
   stop(): void {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
     this.#libp2p.removeEventListener('peer:disconnect', this.#onDisconnect)

@@ -1,7 +1,7 @@
 /** Advice about the IPFS nodes on this machine, for a person who creates a peer. */
 import type { Config } from '@pinset/config'
-import { messageOf, silentLogger } from '@pinset/interface'
-import { KuboConnector } from '@pinset/ipfs-connector'
+import { InvalidRequestError, silentLogger } from '@pinset/interface'
+import { KuboConnector, KuboDeniedError } from '@pinset/ipfs-connector'
 import { hidePassword } from '@pinset/model'
 
 import type { DataDirectory } from '../repo/data-directory.ts'
@@ -17,7 +17,7 @@ export async function ipfsHint(directory: DataDirectory, config: Config): Promis
   if (ipfs.api !== undefined) {
     const problem = await problemOf(ipfs.api, readIpfsSecret(directory, config))
     if (problem === null) return null
-    if (problem.includes('ipfs.authFile')) return problem
+    if (problem instanceof KuboDeniedError || problem instanceof InvalidRequestError) return problem.message
     return `No IPFS node answers at ${hidePassword(ipfs.api)}. The peer can start, but it pins nothing until one does.`
   }
   const [, host = '', port = ''] = /^\/ip[46]\/([^/]+)\/tcp\/([1-9]\d*)/.exec(ipfs.listen[0] ?? '') ?? []
@@ -28,15 +28,15 @@ export async function ipfsHint(directory: DataDirectory, config: Config): Promis
   return `Another program uses port ${port}, on which the IPFS node of this peer listens. Only public content needs this port: give it up with \`pinset config ipfs.listen off\`, or choose another one with \`pinset config ipfs.listen /ip4/0.0.0.0/tcp/PORT\`. If it is another peer, run \`pinset init\` again with \`--force --listen /ip4/0.0.0.0/tcp/0 --api 127.0.0.1:0\`.`
 }
 
-/** @returns null if the node responds. */
-async function problemOf(api: string, secret?: Promise<string | undefined>): Promise<string | null> {
+/** @returns the error, or null if the node responds. */
+async function problemOf(api: string, secret?: Promise<string | undefined>): Promise<unknown> {
   let ipfs: KuboConnector | undefined
   try {
     ipfs = new KuboConnector({ api, authSecret: await secret, clusterId: () => null, logger: silentLogger })
     await ipfs.id({ signal: AbortSignal.timeout(RESPONSE_MS) })
     return null
   } catch (error) {
-    return messageOf(error)
+    return error
   } finally {
     await ipfs?.stop()
   }

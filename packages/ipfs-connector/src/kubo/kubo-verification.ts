@@ -15,6 +15,8 @@ import type { KuboBlocks } from './kubo-blocks.ts'
 export interface VerificationInit extends VerifyOptions {
   /** Called for each damaged or missing block, before its repair. */
   readonly onDamage: (block: CID) => void
+  /** Give up after this many bytes or blocks. Then the DAG counts as incomplete. @default no limit */
+  readonly budget?: { readonly bytes: number; readonly blocks: number } | undefined
   readonly onProgress?: ((progress: PinProgress) => void) | undefined
 }
 
@@ -60,7 +62,7 @@ export class KuboVerification {
   #bytes = 0
   #repairTimeoutMs: number
 
-  /** @param init - with a `repairTimeoutMs` of 0, the check repairs nothing. */
+  /** @param init - with a `repairTimeoutMs` of 0, the check repairs nothing, and ends at the first lost block. */
   constructor(kubo: KuboBlocks, checked: CheckedDags, init: VerificationInit) {
     this.#kubo = kubo
     this.#checked = checked
@@ -74,6 +76,7 @@ export class KuboVerification {
     const distinct = roots.filter((cid) => seen.add(cid))
     let sum: CompleteCopy | undefined = { bytes: 0, checkedMs: Infinity }
     for (let at = 0; at < distinct.length; at += BATCH_BLOCKS) {
+      if (this.#hasGivenUp) return undefined
       const checkedMs = Date.now()
       const due: CID[] = []
       for (const cid of distinct.slice(at, at + BATCH_BLOCKS)) {
@@ -91,6 +94,12 @@ export class KuboVerification {
       }
     }
     return sum
+  }
+
+  get #hasGivenUp(): boolean {
+    const { budget, repairTimeoutMs } = this.#init
+    if (repairTimeoutMs === 0 && this.lost.length > 0) return true
+    return budget !== undefined && (this.#bytes > budget.bytes || this.blocks > budget.blocks)
   }
 
   /** A time in the future comes from a clock that was wrong. */

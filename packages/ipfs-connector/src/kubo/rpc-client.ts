@@ -5,26 +5,24 @@
  * nginx drops trailers. So callers also check that a streamed response is complete, and throw `incomplete` if it is not. `repo/gc` and
  * the list of all pins have no end marker and are not checked.
  */
+import { release } from '@pinset/dag'
 import {
   type IpfsResponse,
   type IpfsCall,
   InvalidRequestError,
   IpfsError,
-  isErrorCode,
   NoSpaceError,
   NotFoundError,
-  NotImplementedError,
-  StoppedError,
 } from '@pinset/interface'
 import { hidePassword, readLines } from '@pinset/model'
 import { once } from 'node:events'
 import { Agent, request as httpRequest } from 'node:http'
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
-import { pipeline } from 'node:stream/promises'
 import { urlToHttpOptions } from 'node:url'
 
-import { IdleTimeout } from './idle-timeout.ts'
+import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
+import { IdleTimeout } from '../idle-timeout.ts'
 
 const MAX_LINE_CHARACTERS = 1 << 20
 const MAX_ERROR_BYTES = 64 << 10
@@ -44,6 +42,12 @@ export interface RpcCall {
   readonly signal?: AbortSignal | undefined
 }
 
+/** Kubo has responded with an error. The message has Kubo's own words, which only this adapter may look at. */
+export class KuboError extends IpfsError {}
+
+/** Kubo needs a secret, or refuses the one that this peer has. */
+export class KuboDeniedError extends IpfsError {}
+
 export class RpcClient {
   /** The address, for messages. */
   readonly api: string
@@ -52,12 +56,10 @@ export class RpcClient {
   readonly #agent: Agent
   readonly #authorization: { readonly authorization?: string }
   readonly #running = new Set<(reason: unknown) => void>()
-  readonly #startError: () => string | undefined
   #isClosed = false
 
   /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
-  constructor(api: string, authSecret?: string, startError: () => string | undefined = () => undefined) {
-    this.#startError = startError
+  constructor(api: string, authSecret?: string) {
     const url = parseApi(api)
     const isSecure = url?.protocol === 'https:'
     this.api = url?.origin ?? api
@@ -83,8 +85,7 @@ export class RpcClient {
     this.#running.add(end)
     const request = this.#request(command, headers, AbortSignal.any([closing.signal, ...(signal ? [signal] : [])]))
     request.once('close', () => this.#running.delete(end))
-    // The response explains the error better.
-    void pipeline(upload(body, end), request).catch(() => {})
+    void upload(body, request, end)
     try {
       const [response] = (await once(request, 'response')) as [IncomingMessage]
       return {
@@ -96,7 +97,7 @@ export class RpcClient {
     } catch (err) {
       signal?.throwIfAborted()
       closing.signal.throwIfAborted()
-      throw isConnectionError(err) ? this.#unreachable(err) : err
+      throw isConnectionError(err) ? unreachable(this.api, err) : err
     }
   }
 
@@ -134,7 +135,7 @@ export class RpcClient {
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
   async *bytes(
     command: string,
-    { query = {}, body, idleTimeoutMs, idleAfterBodyMs, idleHint = 'Does the node still work?', signal }: RpcCall,
+    { query = {}, body, idleTimeoutMs, idleAfterBodyMs, idleHint, signal }: RpcCall,
   ): AsyncGenerator<Buffer> {
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()
@@ -150,14 +151,12 @@ export class RpcClient {
     signal?.addEventListener('abort', abort)
     this.#running.add(end)
     const idleTimeout: IdleTimeout = new IdleTimeout(idleTimeoutMs, () =>
-      end(new IpfsError(`${this.#name(command)} got no answer for ${idleTimeout.limitMs / 1000} s. ${idleHint}`)),
+      end(silence(this.#name(command), idleTimeout.limitMs, idleHint)),
     )
     try {
       const responded = once(request, 'response') as Promise<[IncomingMessage]>
       if (body === undefined) request.end()
-      else
-        // The response explains the error better.
-        void pipeline(upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), end), request).catch(() => {})
+      else void upload(idleTimeout.sent(body.bytes, idleAfterBodyMs), request, end)
       ;[response] = await responded
       if (response.statusCode !== 200) throw await this.#refusal(command, response)
       yield* idleTimeout.received(response as AsyncIterable<Buffer>)
@@ -165,7 +164,7 @@ export class RpcClient {
       if (error !== undefined) throw toError(Buffer.from(error, 'latin1').toString())
     } catch (err) {
       if (ending !== undefined) throw ending.reason
-      throw isConnectionError(err) ? this.#unreachable(err) : err
+      throw isConnectionError(err) ? unreachable(this.api, err) : err
     } finally {
       idleTimeout.end()
       this.#running.delete(end)
@@ -196,7 +195,7 @@ export class RpcClient {
   }
 
   #denied(command: string): IpfsError {
-    return new IpfsError(
+    return new KuboDeniedError(
       this.#authorization.authorization === undefined && typeof this.#target.auth !== 'string'
         ? `The IPFS node at ${this.api} needs a secret. Write an AuthSecret of its API.Authorizations to a file, run \`pinset config ipfs.authFile FILE\`, and restart this peer.`
         : `The IPFS node at ${this.api} refuses the secret of this peer for the call ${command}. Compare the settings ipfs.authFile and ipfs.api with API.Authorizations of the node. Its AllowedPaths must contain "/api/v0".`,
@@ -211,17 +210,6 @@ export class RpcClient {
       // treat the text like a JSON value of a wrong type
     }
     throw new IpfsError(`${this.#name(command)} gave an answer that is not JSON. Is this an IPFS node's RPC API?`)
-  }
-
-  #unreachable(cause: NodeJS.ErrnoException): IpfsError {
-    const startError = this.#startError()
-    if (startError !== undefined)
-      return new IpfsError(`The IPFS node of this peer cannot start: ${startError}`, { cause })
-    const why =
-      cause.code === 'ECONNRESET' || cause.code === 'EPIPE' ? 'ended the connection' : `does not answer (${cause.code})`
-    return new IpfsError(`The IPFS node at ${this.api} ${why}. Is it running? The log of this peer may say more.`, {
-      cause,
-    })
   }
 
   #name(command: string): string {
@@ -270,33 +258,33 @@ function toError(message: string): Error {
   if (/LookupBySegment/.test(message)) return new NotFoundError(`there is nothing at this path: ${message}`)
   if (/is a directory/.test(message))
     return new InvalidRequestError('this is a directory; give the path of a file in it')
-  if (/has no IPNS/.test(message)) return new NotImplementedError(message)
-  const [, limit] = /no space left below (the storage limit of [^;]+)/.exec(message) ?? []
-  if (limit !== undefined)
-    return new NoSpaceError(
-      `The IPFS node would exceed ${limit} (the setting ipfs.storageMax). Raise the limit, or remove pins.`,
-    )
   if (/no space left/.test(message))
     return new NoSpaceError(
       'The disk of the IPFS node is full. Remove pins that you no longer need, or make room on it.',
     )
-  return new IpfsError(`The IPFS node says: ${message}`)
+  return new KuboError(`The IPFS node says: ${message}`)
 }
 
-function stopped(): StoppedError {
-  return new StoppedError('The connection to the IPFS node is closed, because this peer stops.')
-}
-
-/** Sends the bytes. If `bytes` throws, the call ends with the same error. */
-async function* upload<Item>(bytes: AsyncIterable<Item>, end: (reason: unknown) => void): AsyncGenerator<Item> {
+/** Sends the bytes, and asks for a chunk only when the last one is sent. If `bytes` throws, the call ends with the same error. */
+async function upload(
+  bytes: AsyncIterable<Uint8Array>,
+  request: ClientRequest,
+  end: (reason: unknown) => void,
+): Promise<void> {
+  let wake = (_isSent: boolean): void => {}
+  request.once('close', () => wake(false))
   try {
-    yield* bytes
+    for await (const chunk of bytes) {
+      const isSent = await new Promise<boolean>((resolve) => {
+        wake = resolve
+        request.write(chunk, (err) => resolve(!err))
+      })
+      // The response explains the error better.
+      if (!isSent) return
+      release(chunk)
+    }
+    request.end()
   } catch (err) {
     end(err)
-    throw err
   }
-}
-
-function isConnectionError(error: unknown): error is NodeJS.ErrnoException {
-  return error instanceof Error && 'code' in error && !isErrorCode(error.code)
 }

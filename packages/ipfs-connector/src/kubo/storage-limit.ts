@@ -5,7 +5,6 @@
  * stops a pin. The blocks of a stopped pin stay until a garbage collection, because the node may have other users.
  */
 import { type AbortOptions, type AddEntry, type IpfsStorage, NoSpaceError } from '@pinset/interface'
-import { bytesText } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { raceSignal } from 'race-signal'
 
@@ -102,11 +101,6 @@ export class StorageLimit {
     }
     return await this.#last.storage
   }
-}
-
-/** Names a limit for people. */
-export function limitText(bytes: number, setting: string): string {
-  return `the storage limit of ${bytesText(bytes)} (${setting})`
 }
 
 function validMs({ freeBytes }: IpfsStorage): number {

@@ -3,22 +3,28 @@
  *
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
-import { checkHash, isBlockOf, storedLinks } from '@pinset/dag'
-import { messageOf, type PinMode } from '@pinset/interface'
+import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
+import { type HasOptions, messageOf, type PinMode } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
+import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
-import type { RpcClient } from './rpc-client.ts'
+import type { SourceOptions } from '../content/node-content.ts'
+import { KuboError, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
 export type BlockRead = Uint8Array | 'missing' | 'corrupt'
 
-export const IS_MISSING = /not found locally|could not find/u
+const IS_MISSING = /not found locally|could not find/u
 /** Other errors, such as too many open files, say nothing about the block. */
 const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
 const PURGE_PAUSE = 10
+/** Kubo needs one call for each CID. */
+export const PARALLEL_CALLS = 8
+/** Kubo sends nothing while it reads a DAG. */
+const READ_DAG_MS = 24 * 3_600_000
 
 export class KuboBlocks {
   readonly #rpc: RpcClient
@@ -35,6 +41,43 @@ export class KuboBlocks {
   /** Reads a stored block. Never asks other nodes. */
   async read(cid: CID, signal: AbortSignal | undefined): Promise<BlockRead> {
     return await this.#get(cid, true, signal)
+  }
+
+  /** A block stream. Unless it is offline, Kubo fetches the missing blocks. */
+  stream(cids: readonly CID[], options: SourceOptions): AsyncIterable<Uint8Array> {
+    const { offline, idleTimeoutMs, onDamaged } = options
+    const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
+      const chunks: Uint8Array[] = []
+      const call = { query: { arg: cid.toString(), offline }, idleTimeoutMs, signal }
+      try {
+        for await (const chunk of this.#rpc.bytes('block/get', call)) chunks.push(chunk)
+      } catch (err) {
+        if (!(err instanceof KuboError)) throw err
+        if (offline && IS_MISSING.test(err.message)) return undefined
+      }
+      const block = Buffer.concat(chunks)
+      if (isBlockOf(cid, block)) return block
+      onDamaged?.(cid)
+      return undefined
+    }
+    return writeBlockStream(cids, read, options)
+  }
+
+  /** See `IpfsContent.has`. Kubo reads all blocks of a DAG, because even a pinned DAG may lack some. */
+  async has(cids: readonly CID[], { blocks = false, signal }: HasOptions): Promise<readonly boolean[]> {
+    return await pLimit(PARALLEL_CALLS).map(cids, async (cid) => {
+      const query = { arg: cid.toString(), offline: true }
+      try {
+        await (blocks
+          ? this.#rpc.value('block/stat', { query, idleTimeoutMs: this.#idleTimeoutMs, signal })
+          : this.#rpc.value('dag/stat', { query: { ...query, progress: false }, idleTimeoutMs: READ_DAG_MS, signal }))
+        return true
+      } catch (err) {
+        // Kubo cannot find or decode a block.
+        if (err instanceof KuboError) return false
+        throw err
+      }
+    })
   }
 
   /** Gets a block again from other nodes. Undefined if none has sent it in time. The pins stay. */

@@ -1,69 +1,41 @@
 /**
- * Sends blocks to the IPFS node, and protects their roots with a temporary pin.
+ * Sends blocks to a Kubo, and protects their roots with a lease.
  *
- * The pin is on a new *wrapper* block that links to the roots. Nobody else has this block, so a pin of the same content keeps its name.
+ * The lease is a pin on a new *wrapper* block that links to the roots. Nobody else has this block, so a pin of the same content keeps its name.
  */
-import { type Block, carHeader, carSection, cidOf } from '@pinset/dag'
+import { type Block, carHeader, carSection, cidOf, RAW } from '@pinset/dag'
 import {
+  type AbortOptions,
   type AddEntry,
-  CAR_TYPE,
-  IncompleteDagError,
   type ImportStats,
   InvalidRequestError,
   IpfsError,
+  type Lease,
 } from '@pinset/interface'
 import { encodeUpload } from '@pinset/model'
-import type { CID } from 'multiformats/cid'
+import { CID } from 'multiformats/cid'
 import { randomUUID } from 'node:crypto'
+import { Readable } from 'node:stream'
 
-import type { RpcClient } from '../rpc-client.ts'
+import { importAndLease, type Imported, type Upload } from '../content/uploads.ts'
+import { incompleteDag } from '../errors.ts'
+import type { KuboLeases } from './kubo-leases.ts'
+import { KuboError, type RpcClient } from './rpc-client.ts'
 
 /** Kubo sends nothing while it reads a DAG. */
 const READ_DAG_MS = 3_600_000
 /** More roots get a chain of wrappers, so that no block is too large. */
 const ROOTS_PER_WRAPPER = 10_000
 
-export interface Import {
-  /** CAR sections, without a header. */
-  readonly sections: AsyncIterable<Uint8Array>
-  /** Read after the last section. */
-  readonly roots: () => readonly CID[]
-  /** The sections have all blocks of the roots. */
-  readonly isComplete: boolean
-  readonly pinName: string
-  readonly idleTimeoutMs: number
-  readonly signal: AbortSignal
-}
-
-export interface Imported extends ImportStats {
-  /** The block with the temporary pin. Undefined if there are no roots. */
-  readonly wrapper: CID | undefined
+export interface KuboUploadsComponents {
+  readonly rpc: RpcClient
+  readonly leases: KuboLeases
+  readonly stallMs: number
 }
 
 interface ImportLine {
   readonly Root?: { readonly PinErrorMsg: string }
   readonly Stats?: { readonly BlockCount: number; readonly BlockBytesCount: number }
-  /** Only from the built-in node. */
-  readonly Missing?: string
-}
-
-/** The built-in node stores, checks and pins in one call. @throws {IncompleteDagError} */
-export async function importToBuiltIn(rpc: RpcClient, upload: Import): Promise<Imported> {
-  const { pinName, idleTimeoutMs, signal } = upload
-  let wrappers: readonly Block[] = []
-  async function* bytes(): AsyncGenerator<Uint8Array> {
-    yield* withoutRoots(upload.sections)
-    // The node pins the last block if it has links.
-    const roots = upload.roots()
-    wrappers = roots.length === 0 ? [jsonBlock([])] : wrappersOf(roots)
-    yield* wrappers.flatMap((block) => carSection(block))
-  }
-  const body = { contentType: CAR_TYPE, bytes: bytes() }
-  const stats = await statsOf(
-    rpc,
-    rpc.values('pinset/import', { query: { name: pinName }, body, idleTimeoutMs, signal }),
-  )
-  return { ...without(wrappers, stats), wrapper: upload.roots().length === 0 ? undefined : wrappers.at(-1)?.cid }
 }
 
 /**
@@ -72,8 +44,12 @@ export async function importToBuiltIn(rpc: RpcClient, upload: Import): Promise<I
  *
  * @throws {IncompleteDagError}
  */
-export async function importToKubo(rpc: RpcClient, upload: Import): Promise<Imported> {
-  const { pinName, isComplete, idleTimeoutMs, signal } = upload
+export async function importToKubo(
+  { rpc, leases, stallMs: idleTimeoutMs }: KuboUploadsComponents,
+  upload: Upload,
+): Promise<Imported> {
+  const { isComplete, signal } = upload
+  const pinName = leases.pinName()
   let wrappers: readonly Block[] = []
   async function* wrapperFile(root: CID): AsyncGenerator<Uint8Array> {
     yield* [carHeader([root]), ...wrappers.flatMap((block) => carSection(block))]
@@ -100,7 +76,30 @@ export async function importToKubo(rpc: RpcClient, upload: Import): Promise<Impo
     // The pin of `dag/import` has no name, so nobody would remove it.
     await callOffline(rpc, 'pin/add', { arg, name: pinName }, signal)
   }
-  return { ...without(wrappers, stats), wrapper }
+  return { ...without(wrappers, stats), lease: wrapper && leases.add(wrapper, upload.roots()) }
+}
+
+/** Runs `work` while a lease protects the first block of a CID, but not its links. Another pin must keep this block until then. */
+export async function protectBlock(
+  components: KuboUploadsComponents,
+  cid: CID,
+  work: () => Promise<void>,
+  { signal = new AbortController().signal }: AbortOptions,
+): Promise<void> {
+  let lease: Lease | undefined
+  const roots = (): CID[] => [CID.createV1(RAW, cid.multihash)]
+  await importAndLease(
+    (upload) => importToKubo(components, upload),
+    { sections: Readable.from([]), roots, isComplete: true, signal },
+    (each) => (lease = each),
+  )
+  try {
+    await work()
+  } catch (err) {
+    lease?.abandon() // the block may have no other pin now
+    throw err
+  }
+  await lease?.release()
 }
 
 /** Without `offline`, Kubo would wait for a missing block. @throws {IncompleteDagError} */
@@ -113,34 +112,26 @@ async function callOffline(
   try {
     await rpc.value(command, { query: { ...query, offline: true }, idleTimeoutMs: READ_DAG_MS, signal })
   } catch (err) {
-    const [, missing] = (err instanceof IpfsError && /could not find (\w+)/.exec(err.message)) || []
-    throw missing === undefined ? err : incomplete(missing)
+    const [, missing] = (err instanceof KuboError && /could not find (\w+)/.exec(err.message)) || []
+    throw missing === undefined ? err : incompleteDag(missing)
   }
 }
 
 async function statsOf(rpc: RpcClient, lines: AsyncIterable<ImportLine>): Promise<ImportStats> {
   let stats: ImportStats | undefined
   try {
-    for await (const { Root, Stats, Missing } of lines) {
-      if (Missing !== undefined) throw incomplete(Missing)
+    for await (const { Root, Stats } of lines) {
       if (Root?.PinErrorMsg) throw new IpfsError(`The IPFS node cannot pin the content: ${Root.PinErrorMsg}`)
       if (Stats !== undefined) stats = { blocks: Stats.BlockCount, blockBytes: Stats.BlockBytesCount }
     }
   } catch (cause) {
-    const isBadBlock =
-      cause instanceof IpfsError && /in the archive is damaged|mismatch in content integrity/.test(cause.message)
+    const isBadBlock = cause instanceof KuboError && /mismatch in content integrity/.test(cause.message)
     throw isBadBlock
       ? new InvalidRequestError(`the CAR file is damaged; create it again. ${cause.message}`, { cause })
       : cause
   }
   if (stats === undefined) throw rpc.incomplete('dag/import')
   return stats
-}
-
-function incomplete(missing: string): IncompleteDagError {
-  return new IncompleteDagError(
-    `the content is incomplete: block ${missing} is missing. The other blocks are stored but not pinned; add a CAR file with the missing blocks and the same root`,
-  )
 }
 
 async function* withoutRoots(sections: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -1,0 +1,201 @@
+/** The adapter for the built-in node. The node has an index and takes batches, so most methods are one call. */
+import { carHeader } from '@pinset/dag'
+import {
+  type AbortOptions,
+  type IpfsAccess,
+  type IpfsConnector,
+  NotFoundError,
+  NotImplementedError,
+} from '@pinset/interface'
+import { parseCid } from '@pinset/model'
+import { walkPath } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+
+import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
+import { type BlockSource, NodeContent } from '../content/node-content.ts'
+import { addContent, type Imported, type Upload } from '../content/uploads.ts'
+import { limitText, noCluster } from '../errors.ts'
+import { CallClient, type CallClientInit, type CallOptions } from './call-client.ts'
+import type { CallName, CallRequest, CallResult, NodePin } from './calls.ts'
+
+export type BuiltInConnectorInit = ConnectorInit & CallClientInit
+
+export class BuiltInConnector implements IpfsConnector {
+  readonly #client: CallClient
+  readonly #content: NodeContent
+  readonly #clusterId: () => string | null
+  readonly #limits: typeof DEFAULTS
+
+  constructor(init: BuiltInConnectorInit) {
+    this.#limits = { ...DEFAULTS, ...init, maxBytes: init.maxBytes ?? Infinity }
+    this.#clusterId = init.clusterId
+    this.#client = new CallClient(init)
+    const read =
+      (isChecked: boolean): BlockSource =>
+      (cids, { waitMs, offline, idleTimeoutMs, signal }) =>
+        this.#client.readBlocks({ cids, waitMs, offline, isChecked }, { idleTimeoutMs, signal })
+    this.#content = new NodeContent({ checked: read(true), unchecked: read(false) }, this.#limits)
+  }
+
+  async stop(): Promise<void> {
+    this.#client.close()
+  }
+
+  // ---- the node ----
+
+  readonly id: IpfsConnector['id'] = (options) => this.#call('id', {}, options)
+  readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#call('neighbours', {}, options)
+
+  readonly state: IpfsConnector['state'] = async (options) => {
+    const { storage, ...state } = await this.#call('state', {}, options)
+    const { maxBytes } = this.#limits
+    const isLimited = maxBytes <= storage.usedBytes + storage.freeBytes
+    return { ...state, storage: { ...storage, ...(isLimited && { limit: limitText(maxBytes) }) } }
+  }
+
+  /**
+   * Another built-in node is reached only through its tunnel, so that the rate limit and the removal of a member apply. A Kubo may be unable to
+   * use tunnels, so its own addresses are a fallback.
+   */
+  readonly setSiblings: IpfsConnector['setSiblings'] = async (nodes, options) => {
+    const siblings = nodes.map(
+      ({ id, tunnel, addresses, isKubo }) => [id, [`${tunnel}/p2p/${id}`, ...(isKubo ? addresses : [])]] as const,
+    )
+    await this.#call('setSiblings', { siblings }, options)
+  }
+
+  readonly collectGarbage: IpfsConnector['collectGarbage'] = (options) =>
+    this.#call('collectGarbage', {}, options).finally(() => this.forgetBlocks())
+
+  readonly access: IpfsAccess = {
+    setRoots: (roots, part, options) => this.#call('setRoots', { roots, part }, options),
+    provenance: (cids, options) => this.#call('provenance', { cids }, options),
+    publicPins: (cid, options) => this.#call('publicPins', { cid }, options),
+    undecided: (options) => this.#call('undecided', {}, options),
+  }
+
+  // ---- pins ----
+
+  readonly findPins: IpfsConnector['findPins'] = (cids, options) =>
+    this.#call('findPins', { owner: this.#owner, cids }, options)
+
+  readonly copies: IpfsConnector['copies'] = (pins, options) =>
+    this.#call('copies', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
+
+  readonly pinStored: IpfsConnector['pinStored'] = async (pins, options) => {
+    if (this.#owner === '') throw noCluster()
+    return await this.#call('pinStored', { owner: this.#owner, pins: pins.map(toNodePin) }, options)
+  }
+
+  readonly fetch: IpfsConnector['fetch'] = async (wanted, { sources = [], onProgress, onSearch, signal } = {}) => {
+    if (this.#owner === '') throw noCluster()
+    const pins = wanted.map((pin) => ({ ...toNodePin(pin), origins: pin.origins }))
+    let reportedBlocks = 0
+    const report: CallOptions['onProgress'] = ({ searched, blocks = 0, bytes = 0, ...total }) => {
+      if (searched !== undefined) onSearch?.(searched)
+      if (blocks !== reportedBlocks) onProgress?.({ blocks, bytes, ...total })
+      reportedBlocks = blocks
+    }
+    const request = { owner: this.#owner, pins, sources, stallMs: this.#limits.stallMs }
+    return await this.#call('fetch', request, { signal }, report)
+  }
+
+  readonly unpin: IpfsConnector['unpin'] = async (cids, options) => {
+    await this.#call('unpin', { owner: this.#owner, cids }, options)
+    return cids.map(() => 'unpinned')
+  }
+
+  async *ownPins(options?: AbortOptions): AsyncGenerator<readonly CID[]> {
+    for (let after: CID | undefined; ;) {
+      const page = await this.#call('ownPins', { owner: this.#owner, after }, options)
+      after = page.at(-1)
+      if (after === undefined) return
+      yield page
+    }
+  }
+
+  /** Nobody else can make pins on this node. */
+  readonly adopt: IpfsConnector['adopt'] = async (pins) => pins.map(() => false)
+
+  readonly stat: IpfsConnector['stat'] = (cids, options) => this.#call('stat', { cids }, options)
+
+  readonly askOrigins: IpfsConnector['askOrigins'] = (pins, options) =>
+    this.#call('askOrigins', { pins: pins.map(({ cid, origins }) => ({ cid, origins })) }, options)
+
+  readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
+    this.#call('sizes', { pins: pins.map(toNodePin) }, options)
+
+  readonly verify: IpfsConnector['verify'] = ({ cid, mode }, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal }) =>
+    this.#call('verify', { owner: this.#owner, cid, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs }, { signal })
+
+  readonly reconciled: IpfsConnector['reconciled'] = (instance, options) =>
+    this.#call('reconciled', { instance }, options)
+
+  // ---- content ----
+
+  readonly add: IpfsConnector['add'] = (entries, options) =>
+    addContent((upload) => this.#import(upload), entries, options)
+
+  readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
+  readonly blocks: IpfsConnector['blocks'] = (cids, options) => this.#content.blocks(cids, options)
+  readonly has: IpfsConnector['has'] = (cids, options) =>
+    this.#call('has', { cids, blocks: options?.blocks === true }, options)
+
+  async resolve(path: string, options?: AbortOptions): Promise<CID> {
+    const [namespace, root = '', ...names] = path
+      .replace(/^(ipfs|ipns):\/\//u, '/$1/')
+      .replace(/^(?!\/)/u, '/ipfs/')
+      .split('/')
+      .filter((name) => name !== '')
+    if (namespace !== 'ipfs' && namespace !== 'ipld')
+      throw new NotImplementedError(
+        `the built-in IPFS node has no ${namespace === 'ipns' ? 'IPNS' : 'MFS'}; give a path that begins with /ipfs/, or let the peer use a Kubo (the setting ipfs.api)`,
+      )
+    using reader = this.#content.open(parseCid(root), options)
+    const { kind, cid, cids } = await walkPath(reader.getBlock, parseCid(root), names)
+    if (kind === 'block') return cid
+    if (kind === 'field') throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
+    const name = JSON.stringify(names[cids.length - 1])
+    throw new NotFoundError(`there is nothing at this path: no file or folder is named ${name}`)
+  }
+
+  /** See `NodeContent.forgetBlocks`. */
+  forgetBlocks(): void {
+    this.#content.forgetBlocks()
+  }
+
+  /** The node collects no garbage before `reconciled`, so an abandoned lease does not have to wait for it. */
+  async #import({ sections, roots, signal }: Upload): Promise<Imported> {
+    const { stallMs, abandonedMs } = this.#limits
+    const request = { lease: randomUUID() }
+    async function* car(): AsyncGenerator<Uint8Array> {
+      yield carHeader([])
+      yield* sections
+    }
+    const stats = await this.#client.importBlocks(request, { car: car(), roots }, { idleTimeoutMs: stallMs, signal })
+    const end = (): Promise<void> => this.#call('release', request)
+    const abandon = (): void => void setTimeout(() => end().catch(() => {}), abandonedMs).unref()
+    const lease = { roots: roots(), release: () => end().catch(abandon), abandon }
+    return { ...stats, lease: lease.roots.length === 0 ? undefined : lease }
+  }
+
+  /** No pin has the empty owner. */
+  get #owner(): string {
+    return this.#clusterId() ?? ''
+  }
+
+  #call<Name extends CallName>(
+    name: Name,
+    request: CallRequest<Name>,
+    { signal }: AbortOptions = {},
+    onProgress?: CallOptions['onProgress'],
+  ): Promise<CallResult<Name>> {
+    return this.#client.call(name, request, { idleTimeoutMs: this.#limits.responseTimeoutMs, signal, onProgress })
+  }
+}
+
+/** The caller may pass a pin of the pinset, which has many more fields. */
+function toNodePin({ cid, mode, mayWeaken, keepsIncomplete }: NodePin): NodePin {
+  return { cid, mode, mayWeaken, keepsIncomplete }
+}

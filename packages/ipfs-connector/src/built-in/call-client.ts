@@ -1,0 +1,208 @@
+/**
+ * Calls the built-in node. All calls without blocks share one socket, so the node gets them in their order.
+ *
+ * A call with blocks has a socket for itself, so a slow reader delays nobody. Closing this socket cancels the call. Otherwise it is used again.
+ */
+import { type AbortOptions, IpfsError } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { addAbortListener } from 'node:events'
+
+import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
+import { IdleTimeout } from '../idle-timeout.ts'
+import type { CallMessage, CallName, CallProgress, CallRequest, CallResult } from './calls.ts'
+import { FrameSocket, malformedFrame } from './frame-socket.ts'
+
+export interface CallClientInit {
+  /** The path of the node's socket. */
+  readonly api: string
+  /** Why the process of the node cannot start, if this is known. */
+  readonly startError?: (() => string | undefined) | undefined
+}
+
+export interface CallOptions extends AbortOptions {
+  /** The call fails after this time if the node neither sends nor receives anything. */
+  readonly idleTimeoutMs: number
+  readonly onProgress?: ((progress: CallProgress) => void) | undefined
+}
+
+interface PendingCall {
+  readonly receive: (message: CallMessage) => void
+  readonly fail: (reason: unknown) => void
+}
+
+/** Each one has a read buffer. */
+const MAX_IDLE_SOCKETS = 16
+/** The id of the only call on a socket for blocks. */
+const BLOCKS_ID = 1
+
+export class CallClient {
+  readonly #init: CallClientInit
+  readonly #pending = new Map<number, PendingCall>()
+  readonly #sockets = new Set<FrameSocket>()
+  readonly #idle = new Set<FrameSocket>()
+  #shared: FrameSocket | undefined
+  #lastId = 0
+  #isClosed = false
+
+  constructor(init: CallClientInit) {
+    this.#init = init
+  }
+
+  /** Aborts all calls. */
+  close(): void {
+    this.#isClosed = true
+    for (const socket of this.#sockets) socket.close(stopped())
+  }
+
+  async call<Name extends CallName>(
+    name: Name,
+    request: CallRequest<Name>,
+    { idleTimeoutMs, onProgress, signal }: CallOptions,
+  ): Promise<CallResult<Name>> {
+    signal?.throwIfAborted()
+    const socket = (this.#shared ??= this.#connectShared())
+    const id = (this.#lastId += 1)
+    socket.send({ kind: 'call', id, name, request })
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+    const cancel = (reason: unknown): void => {
+      socket.send({ kind: 'cancel', id })
+      reject(reason)
+    }
+    const abort = (): void => cancel(signal?.reason)
+    const timer = setTimeout(() => cancel(silence(this.#describe(name), idleTimeoutMs)), idleTimeoutMs)
+    const receive = (message: CallMessage): void => {
+      timer.refresh()
+      if (message.kind === 'progress') onProgress?.(message.progress)
+      else if (message.kind === 'result') resolve(message.result)
+      else reject(messageToError(message))
+    }
+    this.#pending.set(id, { receive, fail: reject })
+    signal?.addEventListener('abort', abort)
+    try {
+      return (await promise) as CallResult<Name>
+    } finally {
+      clearTimeout(timer)
+      this.#pending.delete(id)
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** The node sends only as fast as the caller reads. A chunk is valid until the caller asks for the next one. */
+  async *readBlocks(request: CallRequest<'readBlocks'>, options: CallOptions): AsyncGenerator<Uint8Array> {
+    using call = this.#begin('readBlocks', request, options)
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      for (;;) {
+        const frame = await call.socket.next()
+        if (!Buffer.isBuffer(frame)) return void call.finish(frame)
+        yield frame
+      }
+    }
+    try {
+      yield* call.idleTimeout.received(chunks())
+    } catch (err) {
+      throw this.#explain(err)
+    }
+  }
+
+  /** Asks for the next chunk of `car` only when the last one is sent. @param roots - read after the last chunk. */
+  async importBlocks(
+    request: CallRequest<'importBlocks'>,
+    { car, roots }: { readonly car: AsyncIterable<Uint8Array>; readonly roots: () => readonly CID[] },
+    options: CallOptions,
+  ): Promise<CallResult<'importBlocks'>> {
+    using call = this.#begin('importBlocks', request, options)
+    const { socket, idleTimeout } = call
+    let sourceError: { readonly reason: unknown } | undefined
+    const send = async (): Promise<void> => {
+      for await (const chunk of idleTimeout.sent(car)) await socket.write(chunk)
+      socket.send({ kind: 'roots', id: BLOCKS_ID, roots: roots() })
+    }
+    send().catch((reason: unknown) => {
+      if (!socket.closed.aborted) sourceError = { reason }
+      socket.close(reason)
+    })
+    try {
+      // The node reports an error without waiting for the rest of the upload.
+      return call.finish(await socket.next()) as CallResult<'importBlocks'>
+    } catch (err) {
+      throw sourceError === undefined ? this.#explain(err) : sourceError.reason
+    }
+  }
+
+  /** Starts a call with blocks. Disposing of it closes its socket, unless `finish` has got a result. */
+  #begin(name: CallName, request: object, { idleTimeoutMs, signal }: CallOptions): BlocksCall {
+    signal?.throwIfAborted()
+    const [socket = this.#connect()] = this.#idle
+    this.#idle.delete(socket)
+    const listener = signal && addAbortListener(signal, () => socket.close(signal.reason))
+    const idleTimeout = new IdleTimeout(idleTimeoutMs, () => socket.close(silence(this.#describe(name), idleTimeoutMs)))
+    let isFinished = false
+    socket.send({ kind: 'call', id: BLOCKS_ID, name, request })
+    return {
+      socket,
+      idleTimeout,
+      finish: (frame) => {
+        if (Buffer.isBuffer(frame) || frame.kind !== 'result') throw messageToError(frame)
+        isFinished = true
+        return frame.result
+      },
+      [Symbol.dispose]: () => {
+        idleTimeout.end()
+        listener?.[Symbol.dispose]()
+        const isReusable = isFinished && !socket.closed.aborted && this.#idle.size < MAX_IDLE_SOCKETS
+        if (!isReusable) return socket.close(new Error('the call has ended'))
+        this.#idle.add(socket)
+        socket.rest()
+      },
+    }
+  }
+
+  #connect(): FrameSocket {
+    if (this.#isClosed) throw stopped()
+    const socket = new FrameSocket(this.#init.api)
+    this.#sockets.add(socket)
+    socket.closed.addEventListener('abort', () => [this.#sockets, this.#idle].forEach((set) => set.delete(socket)))
+    return socket
+  }
+
+  /** After an error, all pending calls fail, and the next call connects again. */
+  #connectShared(): FrameSocket {
+    const socket = this.#connect()
+    socket.closed.addEventListener('abort', () => {
+      this.#shared = undefined
+      for (const { fail } of this.#pending.values()) fail(this.#explain(socket.closed.reason))
+    })
+    const receive = async (): Promise<void> => {
+      for (;;) {
+        const frame = await socket.next()
+        if (Buffer.isBuffer(frame) || frame.id === 0) throw messageToError(frame)
+        this.#pending.get(frame.id)?.receive(frame)
+      }
+    }
+    receive().catch((err: unknown) => socket.close(err))
+    return socket
+  }
+
+  #explain(err: unknown): unknown {
+    if (!isConnectionError(err)) return err
+    const startError = this.#init.startError?.()
+    if (startError === undefined) return unreachable(this.#init.api, err)
+    return new IpfsError(`The IPFS node of this peer cannot start: ${startError}`, { cause: err })
+  }
+
+  #describe(name: CallName): string {
+    return `The call ${name} to the IPFS node at ${this.#init.api}`
+  }
+}
+
+interface BlocksCall extends Disposable {
+  readonly socket: FrameSocket
+  readonly idleTimeout: IdleTimeout
+  /** Takes the last frame. @returns the result. @throws the error of the node. */
+  readonly finish: (frame: CallMessage | Buffer) => unknown
+}
+
+function messageToError(frame: CallMessage | Buffer): Error {
+  const isError = !Buffer.isBuffer(frame) && frame.kind === 'error' && frame.error instanceof Error
+  return isError ? frame.error : malformedFrame('it is no response')
+}

@@ -1,0 +1,91 @@
+/** The calls of the built-in node, declared once for the node and for its adapter. The port explains those that have a method with the same name. */
+import type {
+  CompleteCopy,
+  Fetched,
+  ImportStats,
+  IpfsCopy,
+  IpfsGarbage,
+  IpfsIdentity,
+  IpfsPin,
+  IpfsRoot,
+  IpfsStorage,
+  IpfsStoreHealth,
+  IpfsVerification,
+  MultiaddrText,
+  Pin,
+  PinMode,
+  PinProgress,
+  Provenance,
+  VerifyOptions,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+/** A pin in a call. The node keeps no names. */
+export interface NodePin {
+  readonly cid: CID
+  readonly mode: PinMode
+  readonly mayWeaken?: boolean | undefined
+  readonly keepsIncomplete?: boolean | undefined
+  readonly origins?: readonly MultiaddrText[] | undefined
+}
+
+/**
+ * `owner` is the id of the cluster. A data directory may join another cluster. That cluster does not see the old pins, so it does not remove
+ * them. It takes over the ones that it makes again.
+ */
+type Owned<Request> = Request & { readonly owner: string }
+type Cids = { readonly cids: readonly CID[] }
+type Pins = { readonly pins: readonly NodePin[] }
+
+export interface NodeCalls {
+  id(request: object): IpfsIdentity
+  state(request: object): { identity: IpfsIdentity; store: IpfsStoreHealth; storage: IpfsStorage }
+  neighbours(request: object): readonly string[]
+  /** The addresses of each node, by its id. */
+  setSiblings(request: { readonly siblings: readonly (readonly [string, readonly MultiaddrText[]])[] }): void
+
+  findPins(request: Owned<Cids>): readonly (IpfsPin | undefined)[]
+  copies(request: Owned<Pins>): readonly IpfsCopy[]
+  pinStored(request: Owned<Pins>): readonly (CompleteCopy | undefined)[]
+  fetch(request: Owned<Pins> & { readonly sources: readonly string[]; readonly stallMs: number }): readonly Fetched[]
+  unpin(request: Owned<Cids>): void
+  /** One page. An empty page is the last one. */
+  ownPins(request: Owned<{ readonly after: CID | undefined }>): readonly CID[]
+  stat(request: Cids): readonly (number | undefined)[]
+  askOrigins(request: { readonly pins: readonly Pick<Pin, 'cid' | 'origins'>[] }): readonly boolean[]
+  sizes(request: Pins): readonly (number | undefined)[]
+  verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
+  reconciled(request: { readonly instance: string }): void
+  collectGarbage(request: object): IpfsGarbage
+
+  has(request: Cids & { readonly blocks: boolean }): readonly boolean[]
+  /** Sends a block stream as data. Without `isChecked`, the node does not hash stored blocks, because the caller does. */
+  readBlocks(request: Cids & { readonly waitMs: number; readonly offline: boolean; readonly isChecked: boolean }): void
+  /** Gets a CAR file as data, and then its roots. If there are roots, the node keeps their DAGs under the id `lease`. */
+  importBlocks(request: { readonly lease: string }): ImportStats
+  release(request: { readonly lease: string }): void
+
+  setRoots(request: { readonly roots: readonly IpfsRoot[]; readonly part: 'first' | 'next' | 'changes' }): void
+  provenance(request: Cids): readonly Provenance[]
+  publicPins(request: { readonly cid: CID }): readonly CID[]
+  undecided(request: object): readonly CID[]
+}
+
+export type CallName = keyof NodeCalls
+export type CallRequest<Name extends CallName> = Parameters<NodeCalls[Name]>[0]
+export type CallResult<Name extends CallName> = ReturnType<NodeCalls[Name]>
+
+/** A long call sends this regularly, so that the caller sees that the node is alive. Only `fetch` has figures. */
+export interface CallProgress extends Partial<PinProgress> {
+  /** A sentence about the search for nodes that have the content. */
+  readonly searched?: string | undefined
+}
+
+/** The messages on a socket. The caller chooses the `id` of a call. An error with the id 0 ends the connection. */
+export type CallMessage =
+  | { readonly kind: 'call'; readonly id: number; readonly name: CallName; readonly request: object }
+  | { readonly kind: 'cancel'; readonly id: number }
+  | { readonly kind: 'roots'; readonly id: number; readonly roots: readonly CID[] }
+  | { readonly kind: 'progress'; readonly id: number; readonly progress: CallProgress }
+  | { readonly kind: 'result'; readonly id: number; readonly result: unknown }
+  | { readonly kind: 'error'; readonly id: number; readonly error: Error }

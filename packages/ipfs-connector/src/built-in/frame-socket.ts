@@ -1,0 +1,173 @@
+/**
+ * One connection between a peer and its built-in node. It needs only what a Windows named pipe has: no half-close, and no passing of descriptors.
+ *
+ * A **frame** is a header of four bytes (big-endian) and a payload. The highest bit of the header is set for data, and the others are the length.
+ * All other frames are messages. Data is never parsed here, so the bytes of an upload cannot become a call.
+ */
+import { release } from '@pinset/dag'
+import { IpfsError, messageOf } from '@pinset/interface'
+import { connect, type Socket } from 'node:net'
+
+import type { CallMessage } from './calls.ts'
+import { jsonToMessage, messageToJson } from './message-codec.ts'
+
+const HEADER_BYTES = 4
+const DATA_FLAG = 2 ** 31
+/** The largest message has the 100 000 roots of an upload. */
+const MAX_MESSAGE_BYTES = 32 << 20
+/** A Unix socket gives about this much in one read. */
+const READ_BYTES = 256 << 10
+/** Larger chunks are freed at once. They would pile up until the next garbage collection. */
+const FREED_BYTES = 8 << 10
+const NO_BYTES = Buffer.alloc(0)
+
+export class FrameSocket {
+  /** Aborted when the connection has ended. */
+  readonly closed: AbortSignal
+  readonly #closing = new AbortController()
+  readonly #socket: Socket
+  /** Received bytes that nobody has taken yet. The socket is paused until they are used up, so it does not overwrite them. */
+  #chunk: Buffer = NO_BYTES
+  /** The memory of the last large chunk of an accepted connection. Node.js makes a new buffer for each chunk. */
+  #memory: ArrayBuffer | undefined
+  #wake: (() => void) | undefined
+  /** The rest of the data frame that is being read. */
+  #dataBytes = 0
+
+  /** @param target - an accepted connection, or the path to connect to. */
+  constructor(target: Socket | string) {
+    this.closed = this.#closing.signal
+    const receive = (chunk: Buffer): false => {
+      this.#chunk = chunk
+      this.#wake?.()
+      return false
+    }
+    if (typeof target === 'string') {
+      const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+      const callback = (bytes: number): boolean => receive(buffer.subarray(0, bytes))
+      // The time limit of a call keeps the process alive. An idle connection does not.
+      this.#socket = connect({ path: target, onread: { buffer, callback } }).unref()
+    } else {
+      // Node.js has `onread` only for connections that it opens.
+      this.#socket = target.on('data', (chunk: Buffer) => {
+        target.pause()
+        if (chunk.length >= FREED_BYTES && chunk.length === chunk.buffer.byteLength)
+          this.#memory = chunk.buffer as ArrayBuffer
+        receive(chunk)
+      })
+    }
+    this.#socket.on('error', (err) => this.close(err))
+    this.#socket.on('close', () => this.close(Object.assign(new Error('the socket is closed'), { code: 'ECONNRESET' })))
+  }
+
+  /** Running and later calls of `next` and `write` reject with the first reason. */
+  close(reason: unknown): void {
+    this.#closing.abort(reason)
+    this.#socket.destroy()
+    this.#wake?.()
+  }
+
+  /** Call this when nobody reads the socket until its next use. Its end is still noticed. */
+  rest(): void {
+    this.#socket.resume()
+  }
+
+  /**
+   * The next message, or the next piece of data. A piece is valid only until the next call. Make one call at a time.
+   *
+   * @throws {IpfsError} for a malformed frame. Then the rest of the connection cannot be read.
+   */
+  async next(): Promise<CallMessage | Buffer> {
+    while (this.#dataBytes === 0) {
+      const header = (await this.#exactly(HEADER_BYTES)).readUint32BE()
+      if (header < DATA_FLAG) return await this.#message(header)
+      this.#dataBytes = header - DATA_FLAG
+    }
+    if (this.#chunk.length === 0) await this.#fill()
+    const piece = this.#take(this.#dataBytes)
+    this.#dataBytes -= piece.length
+    return piece
+  }
+
+  /** Reads until the other side closes the connection. Closing it here could destroy an error that the other side has not read yet. */
+  async discard(): Promise<never> {
+    for (;;) {
+      this.#chunk = NO_BYTES
+      await this.#fill()
+    }
+  }
+
+  /** The messages of one turn of the event loop share a write. */
+  send(message: CallMessage): void {
+    const json = messageToJson(message)
+    const frame = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(json))
+    frame.writeUint32BE(frame.write(json, HEADER_BYTES))
+    if (this.#socket.writableCorked === 0) {
+      this.#socket.cork()
+      setImmediate(() => this.#socket.uncork())
+    }
+    this.#socket.write(frame)
+  }
+
+  /** Sends data without copying it. Resolves when the system has taken the bytes, and then gives pooled memory back. */
+  async write(bytes: Uint8Array): Promise<void> {
+    const header = Buffer.allocUnsafe(HEADER_BYTES)
+    header.writeUint32BE(DATA_FLAG + bytes.byteLength)
+    const socket = this.#socket
+    const failure = await new Promise((resolve) => {
+      if (socket.writableCorked === 0) socket.cork()
+      socket.write(header)
+      socket.write(bytes, resolve)
+      socket.uncork()
+    })
+    if (failure) this.close(failure)
+    this.closed.throwIfAborted()
+    release(bytes)
+  }
+
+  async #message(length: number): Promise<CallMessage> {
+    if (length > MAX_MESSAGE_BYTES) throw malformedFrame(`it has ${length} bytes`)
+    const text = (await this.#exactly(length)).toString()
+    let message: Partial<CallMessage> | undefined
+    try {
+      message = jsonToMessage(text) as typeof message
+    } catch (err) {
+      throw malformedFrame(messageOf(err))
+    }
+    if (typeof message?.id !== 'number') throw malformedFrame('it has no id')
+    return message as CallMessage
+  }
+
+  async #exactly(length: number): Promise<Buffer> {
+    if (this.#chunk.length === 0 && length > 0) await this.#fill()
+    if (this.#chunk.length >= length) return this.#take(length)
+    const bytes = Buffer.allocUnsafe(length)
+    for (let at = 0; at < length; at += this.#take(length - at).copy(bytes, at))
+      if (this.#chunk.length === 0) await this.#fill()
+    return bytes
+  }
+
+  #take(maxBytes: number): Buffer {
+    const piece = this.#chunk.subarray(0, maxBytes)
+    this.#chunk = this.#chunk.subarray(piece.length)
+    return piece
+  }
+
+  async #fill(): Promise<void> {
+    this.#memory?.transfer(0)
+    this.#memory = undefined
+    while (this.#chunk.length === 0) {
+      this.closed.throwIfAborted()
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        this.#socket.resume()
+      })
+    }
+  }
+}
+
+export function malformedFrame(problem: string): IpfsError {
+  return new IpfsError(
+    `A message between this peer and its IPFS node is malformed: ${problem}. Try again, and restart the peer if this is repeated.`,
+  )
+}

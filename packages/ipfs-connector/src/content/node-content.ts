@@ -1,0 +1,142 @@
+/** Reads content from an IPFS node, block by block. Each block is hashed once before it is used. */
+import { createBlockReader, DagMembers, type GetBlock, multihashKey, writeBlockStream } from '@pinset/dag'
+import { type BlocksOptions, type DagReader, IpfsError, NotStoredError, type OpenOptions } from '@pinset/interface'
+import { readNode } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { setMaxListeners } from 'node:events'
+
+import { NOT_FOUND } from '../errors.ts'
+import { BlockCache } from './block-cache.ts'
+
+export interface SourceOptions extends Omit<BlocksOptions, 'within'> {
+  readonly waitMs: number
+  readonly offline: boolean
+  readonly idleTimeoutMs: number
+  /** Called for a damaged block that the node cannot fetch again by itself. */
+  readonly onDamaged?: ((cid: CID) => void) | undefined
+}
+
+/** Gets a block stream from the node. */
+export type BlockSource = (cids: readonly CID[], options: SourceOptions) => AsyncIterable<Uint8Array>
+
+export interface BlockSources {
+  /** Sends only blocks that match their hashes, and records damage. */
+  readonly checked: BlockSource
+  /** Sends stored blocks as they are. A reader hashes them, and asks `checked` for a block that does not match. */
+  readonly unchecked?: BlockSource
+}
+
+export interface NodeContentInit {
+  readonly responseTimeoutMs: number
+  readonly stallMs: number
+}
+
+type ReadOptions = BlocksOptions & OpenOptions & Pick<SourceOptions, 'onDamaged'>
+
+const MISMATCH = new Error('the block does not match its hash')
+const UNREADABLE = new Error('the block is missing or damaged')
+
+export class NodeContent {
+  readonly #cache = new BlockCache()
+  readonly #members = new DagMembers()
+  readonly #sources: BlockSources
+  readonly #init: NodeContentInit
+
+  constructor(sources: BlockSources, init: NodeContentInit) {
+    this.#sources = sources
+    this.#init = init
+  }
+
+  /** Empties the block cache. Call this when content is removed from the pinset, or fewer people may read it. */
+  forgetBlocks(): void {
+    this.#cache.clear()
+  }
+
+  /** See `IpfsContent.blocks`. */
+  async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
+    const sourceOptions = this.#sourceOptions(options)
+    if (options.within === undefined) return yield* this.#sources.checked(cids, sourceOptions)
+    const getBlock = this.#createReader(options, () => UNREADABLE)
+    const read = (cid: CID): Promise<Uint8Array | undefined> =>
+      getBlock(cid).catch((err: unknown) => (err === UNREADABLE ? undefined : Promise.reject(err as Error)))
+    yield* writeBlockStream(cids, await this.#members.reader(options.within, cids, read), sourceOptions)
+  }
+
+  /** Most readers find all their blocks in the cache, so the connection to the node is prepared only at the first miss. */
+  open(root: CID, options: OpenOptions = {}): DagReader {
+    options.signal?.throwIfAborted()
+    let node: DagReader | undefined
+    let isDisposed = false
+    const getBlock = this.#cache.reader((cid) => (node ??= this.#readFromNode(root, options)).getBlock(cid))
+    return {
+      getBlock(cid) {
+        if (options.signal?.aborted === true) return Promise.reject(options.signal.reason as Error)
+        return isDisposed ? Promise.reject(new Error('the reader is closed')) : getBlock(cid)
+      },
+      [Symbol.dispose]() {
+        isDisposed = true
+        node?.[Symbol.dispose]()
+      },
+    }
+  }
+
+  /** Disposing of the reader ends the requests that read ahead. */
+  #readFromNode(root: CID, { offline = false, signal: outer }: OpenOptions): DagReader {
+    const controller = new AbortController()
+    setMaxListeners(0, controller.signal)
+    const abort = (): void => controller.abort(outer?.reason ?? null)
+    outer?.addEventListener('abort', abort)
+    const damaged = new Set<string>()
+    const onDamaged = ({ multihash }: CID): void => void damaged.add(multihashKey(multihash))
+    const unreadable = (cid: CID): Error => {
+      const block = cid.toString()
+      if (damaged.has(multihashKey(cid.multihash)))
+        return new IpfsError(
+          `Block ${block} is damaged in the IPFS node of this peer. Use another peer, and run \`pinset verify --content\` to repair it.`,
+        )
+      if (offline) return new NotStoredError(`this peer does not store block ${block}; ask a peer that has a copy`)
+      return new IpfsError(`Block ${block} did not arrive in ${this.#init.stallMs / 1000} s. ${NOT_FOUND}`)
+    }
+    return {
+      getBlock: this.#createReader({ pin: root, offline, onDamaged, signal: controller.signal }, unreadable),
+      [Symbol.dispose]() {
+        outer?.removeEventListener('abort', abort)
+        // The last response may be about to end, and then its connection can be used again.
+        setTimeout(abort, 100).unref()
+      },
+    }
+  }
+
+  #createReader(options: ReadOptions, unreadable: (cid: CID) => Error): GetBlock {
+    const { checked, unchecked } = this.#sources
+    const sourceOptions = this.#sourceOptions(options)
+    const getChecked = createBlockReader({
+      request: (cids) => checked(cids, sourceOptions),
+      isChecked: true,
+      unreadable,
+      broken: () => new IpfsError('The blocks from the IPFS node broke off. The log of the IPFS node may say why.'),
+    })
+    if (unchecked === undefined) return getChecked
+    const getBlock = createBlockReader({
+      request: (cids) => unchecked(cids, sourceOptions),
+      unreadable,
+      broken: () => MISMATCH,
+    })
+    return (cid) =>
+      getBlock(cid).catch((err: unknown) => (err === MISMATCH ? getChecked(cid) : Promise.reject(err as Error)))
+  }
+
+  #sourceOptions(options: ReadOptions): SourceOptions {
+    const { stallMs, responseTimeoutMs } = this.#init
+    const { waitMs = stallMs, offline = false } = options
+    return { ...options, waitMs, offline, idleTimeoutMs: waitMs + stallMs + responseTimeoutMs }
+  }
+}
+
+/** The size of a DAG, as its first block declares it. Infinity if the block is neither a file nor a directory. */
+export async function readDeclaredBytes(cid: CID, block: Uint8Array): Promise<number> {
+  return await readNode(async () => block, cid).then(
+    ({ dagBytes }) => dagBytes,
+    () => Infinity,
+  )
+}

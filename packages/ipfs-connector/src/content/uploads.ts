@@ -1,0 +1,153 @@
+/**
+ * Turns the entries of an upload into blocks for an adapter.
+ *
+ * - The node gets only finished blocks, so the import settings of a Kubo never change a CID.
+ * - Each upload has its own lease. So the end of one upload never exposes another upload with the same content to garbage collection.
+ */
+import { type Block, carSection, joinSmall, LARGE_BYTES, splitCar, UnlinkedBlocks } from '@pinset/dag'
+import {
+  type AddedEntry,
+  type AddEntry,
+  type AddOptions,
+  type ImportStats,
+  InvalidRequestError,
+  type IpfsAddOptions,
+  type Lease,
+} from '@pinset/interface'
+import { buildTree } from '@pinset/unixfs'
+import type { CID } from 'multiformats/cid'
+import { addAbortListener, once } from 'node:events'
+import { PassThrough, Readable } from 'node:stream'
+import { raceSignal } from 'race-signal'
+
+/** The blocks of one upload. */
+export interface Upload {
+  /** CAR sections, without a header. A chunk is valid until the next one is asked for. */
+  readonly sections: AsyncIterable<Uint8Array>
+  /** Read after the last section. */
+  readonly roots: () => readonly CID[]
+  /** The sections have all blocks of the roots. */
+  readonly isComplete: boolean
+  readonly signal: AbortSignal
+}
+
+export interface Imported extends ImportStats {
+  /** Undefined if there are no roots. */
+  readonly lease: Lease | undefined
+}
+
+/** Stores the blocks, and leases the DAGs of the roots. Fetches nothing. @throws {IncompleteDagError} */
+export type ImportBlocks = (upload: Upload) => Promise<Imported>
+
+type Store = (blocks: Omit<Upload, 'signal'>) => Promise<Imported>
+
+const MAX_CAR_ROOTS = 100_000
+/** A large block is two chunks. The stream has this buffer on both of its sides. */
+const BUFFER_CHUNKS = 2
+const ENDED = new Error('the upload has ended')
+
+/** See `IpfsConnector.add`. */
+export async function* addContent(
+  importBlocks: ImportBlocks,
+  entries: AsyncIterable<AddEntry>,
+  options: IpfsAddOptions = {},
+): AsyncGenerator<AddedEntry> {
+  const ended = new AbortController()
+  const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])])
+  let own: Lease | undefined
+  const { onLease = (lease) => (own = lease) } = options
+  const store: Store = async (blocks) => {
+    const sections = options.meter?.(blocks.sections) ?? blocks.sections
+    const imported = await importAndLease(importBlocks, { ...blocks, sections, signal }, onLease)
+    options.onImported?.({ blocks: imported.blocks, blockBytes: imported.blockBytes })
+    return imported
+  }
+  try {
+    yield* options.format === 'car' ? addCars(entries, store) : addFiles(entries, { ...options, signal }, store)
+  } finally {
+    ended.abort(ENDED)
+    await own?.release()
+  }
+}
+
+/** Once the node has all blocks, it leases them even if the caller has left. So the call goes on, to release this lease. */
+export async function importAndLease(
+  importBlocks: ImportBlocks,
+  upload: Upload,
+  onLease: (lease: Lease) => void,
+): Promise<Imported> {
+  const { signal } = upload
+  signal.throwIfAborted()
+  const sending = new AbortController()
+  using listener = addAbortListener(signal, () => sending.abort(signal.reason))
+  async function* sections(): AsyncGenerator<Uint8Array> {
+    yield* upload.sections
+    signal.throwIfAborted()
+    listener[Symbol.dispose]()
+  }
+  const importing = importBlocks({ ...upload, sections: sections(), signal: sending.signal }).then(async (imported) => {
+    if (signal.aborted) await imported.lease?.release()
+    else if (imported.lease !== undefined) onLease(imported.lease)
+    return imported
+  })
+  return await raceSignal(importing, signal)
+}
+
+/** The blocks of all files are stored before any root is checked. So one DAG may be spread over several files. */
+async function* addCars(entries: AsyncIterable<AddEntry>, store: Store): AsyncGenerator<AddedEntry> {
+  const roots = new Map<string, { readonly path: string; readonly cid: CID }>()
+  using unlinked = new UnlinkedBlocks()
+  async function* sections(): AsyncGenerator<Uint8Array> {
+    for await (const { path, content } of entries) {
+      if (content === undefined) throw new InvalidRequestError(`${path} is not a file; give the CAR files in it`)
+      const car = await splitCar(
+        content,
+        (problem) => new InvalidRequestError(`${path || 'the upload'} is not a CAR file, or is damaged: ${problem}`),
+      )
+      for (const cid of car.roots) roots.set(cid.toString(), roots.get(cid.toString()) ?? { path, cid })
+      if (roots.size > MAX_CAR_ROOTS)
+        throw new InvalidRequestError(`the upload has more than ${MAX_CAR_ROOTS} roots; split it`)
+      // A file without a path is the whole upload. Without a root, it only stores blocks for a later upload.
+      yield* path === '' && roots.size === 0 ? car.sections : unlinked.read(car.sections)
+    }
+  }
+  const cids = (): CID[] => Array.from(roots.values(), ({ cid }) => cid)
+  const { blockBytes } = await store({ sections: sections(), roots: cids, isComplete: false })
+  const counts = unlinked.count(cids())
+  for (const root of roots.values()) yield { ...root, ...counts, contentBytes: 0, dagBytes: blockBytes }
+}
+
+/** Builds while it sends. The roots come when their lease exists. */
+function addFiles(entries: AsyncIterable<AddEntry>, options: AddOptions, store: Store): AsyncIterable<AddedEntry> {
+  const sections = new PassThrough({ objectMode: true, highWaterMark: BUFFER_CHUNKS }).on('error', () => {})
+  // This queue has no limit of its own, because a browser reads the response only after it has sent the whole request.
+  const added = new Readable({ objectMode: true, read() {} })
+  const roots: AddedEntry[] = []
+  const batch: Uint8Array[] = []
+  let batchBytes = 0
+  const flush = async (): Promise<void> => {
+    for (const chunk of joinSmall(batch.splice(0))) sections.write(chunk)
+    batchBytes = 0
+    if (sections.writableNeedDrain) await once(sections, 'drain', { signal: options.signal })
+  }
+  const put = (block: Block): Promise<void> | undefined => {
+    batch.push(...carSection(block))
+    batchBytes += block.cid.bytes.length + block.bytes.length
+    return batchBytes < LARGE_BYTES ? undefined : flush()
+  }
+  const build = async (): Promise<void> => {
+    for await (const { isRoot, ...entry } of buildTree(entries, options, put)) {
+      if (isRoot) roots.push(entry)
+      else added.push(entry)
+    }
+    await flush()
+    sections.end()
+  }
+  build().catch((err: unknown) => sections.destroy(err as Error))
+  const bytes = { [Symbol.asyncIterator]: () => sections.iterator({ destroyOnReturn: false }) }
+  store({ sections: bytes, roots: () => roots.map(({ cid }) => cid), isComplete: true }).then(
+    () => [...roots, null].forEach((entry) => added.push(entry)),
+    (err: unknown) => added.destroy(err as Error),
+  )
+  return added
+}

@@ -1,0 +1,320 @@
+/** The adapter for a Kubo, which may also have other users. Kubo has no batches, so most methods make one call of its RPC API for each item. */
+import {
+  type AbortOptions,
+  type CompleteCopy,
+  type Fetched,
+  type FetchedPin,
+  type FetchOptions,
+  type IpfsCall,
+  type IpfsConnector,
+  IpfsError,
+  type IpfsGarbage,
+  type IpfsIdentity,
+  type IpfsResponse,
+  type IpfsRpc,
+  type IpfsState,
+  type IpfsStorage,
+  type Logger,
+  MAX_GARBAGE_LISTED,
+  messageOf,
+  NoSpaceError,
+  NotArrivedError,
+  NotFoundError,
+  type PinProgress,
+  StoppedError,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { setTimeout as delay } from 'node:timers/promises'
+import pLimit from 'p-limit'
+
+import { type ConnectorInit, DEFAULTS } from '../connector-init.ts'
+import { type BlockSource, NodeContent, readDeclaredBytes } from '../content/node-content.ts'
+import { addContent } from '../content/uploads.ts'
+import { limitText, NoResponseError, NOT_FOUND } from '../errors.ts'
+import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
+import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
+import { KuboLeases } from './kubo-leases.ts'
+import { hidesPinNames, KuboPins, tooOldText } from './kubo-pins.ts'
+import { KuboSwarm } from './kubo-swarm.ts'
+import { importToKubo } from './kubo-uploads.ts'
+import { RpcClient } from './rpc-client.ts'
+import { StorageLimit } from './storage-limit.ts'
+
+export interface KuboConnectorInit extends ConnectorInit {
+  /** `http://HOST:PORT`, or the path of a Unix socket. */
+  readonly api: string
+  /** `bearer:TOKEN`, `TOKEN` or `basic:NAME:PASSWORD`, as in Kubo's `API.Authorizations`. */
+  readonly authSecret?: string | undefined
+  /** Keeps the list of adopted pins. Without it, `adopt` fails. */
+  readonly directory?: ListDirectory
+  readonly logger: Logger
+  /** Called when Kubo has sent a damaged block of this pin. */
+  readonly onDamage?: (pin: CID) => void
+}
+
+/** Kubo sends nothing while it looks for the blocks to keep. */
+const GARBAGE_MS = 24 * 3_600_000
+/** A health check waits this long for the size of the repository. A later result goes into the next check. */
+const MEASURE_MS = 2_000
+const PARALLEL_FETCHES = 32
+/** Addresses that the nodes of other peers cannot use, or that only browsers need. */
+const BROWSER_TRANSPORT = /\/(?:webtransport|webrtc-direct|wss?|tls)(?:\/|$)/
+
+export class KuboConnector implements IpfsConnector, IpfsRpc {
+  readonly #parts: KuboCopiesComponents
+  readonly #rpc: RpcClient
+  readonly #adopted: AdoptedPins
+  readonly #content: NodeContent
+  readonly #copies: KuboCopies
+  readonly #swarm: KuboSwarm
+  readonly #limits: typeof DEFAULTS
+  readonly #limit = new StorageLimit(() => this.#storage())
+  #measuring: Promise<IpfsStorage | undefined> | undefined
+  /** The program that answers, with its version. */
+  #agent = ''
+  /** The id of the node. Empty if the node did not respond to the last request for it. */
+  #nodeId = ''
+
+  /** @throws {InvalidRequestError} when `api` is not an address. */
+  constructor(init: KuboConnectorInit) {
+    const { api, authSecret, directory, logger, clusterId, onDamage, maxBytes = Infinity } = init
+    const { responseTimeoutMs, stallMs, abandonedMs } = (this.#limits = { ...DEFAULTS, ...init, maxBytes })
+    const rpc = (this.#rpc = new RpcClient(api, authSecret))
+    this.#adopted = new AdoptedPins(
+      directory,
+      async (options) => `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`,
+    )
+    const blocks = new KuboBlocks(rpc, responseTimeoutMs)
+    const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, responseTimeoutMs, stallMs })
+    const leases = new KuboLeases({ pins, logger }, abandonedMs)
+    this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
+    this.#copies = new KuboCopies(this.#parts)
+    this.#swarm = new KuboSwarm(rpc, responseTimeoutMs)
+    const checked: BlockSource = (cids, options) => {
+      const onDamaged = (block: CID): void => {
+        this.#copies.damagedOnRead(block, options.pin)
+        if (options.pin !== undefined) onDamage?.(options.pin)
+        options.onDamaged?.(block)
+      }
+      return blocks.stream(cids, { ...options, onDamaged })
+    }
+    this.#content = new NodeContent({ checked }, this.#limits)
+  }
+
+  async stop(): Promise<void> {
+    this.#rpc.close()
+    this.#parts.leases.stop()
+    await this.#adopted.close()
+  }
+
+  // ---- the node ----
+
+  async id({ signal }: AbortOptions = {}): Promise<IpfsIdentity> {
+    const { ID, Addresses, AgentVersion } = await this.#rpc
+      .value<{
+        readonly ID: string
+        readonly Addresses: readonly string[] | null
+        readonly AgentVersion: string
+      }>('id', { idleTimeoutMs: this.#limits.responseTimeoutMs, signal })
+      .catch((err: unknown) => {
+        // A caller that gives up for a reason of its own says nothing about the node.
+        if (signal?.aborted !== true || (signal.reason as Error).name === 'TimeoutError') this.#nodeId = ''
+        throw err
+      })
+    if (ID !== this.#nodeId) this.#copies.reset()
+    this.#nodeId = ID
+    if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
+    return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)), isKubo: true }
+  }
+
+  async state(options: AbortOptions = {}): Promise<IpfsState> {
+    const identity = await this.id(options)
+    const store = await this.#copies.storeHealth(options)
+    const measuring = (this.#measuring ??= this.#storage().catch(() => undefined))
+    const storage = await Promise.race([measuring, delay(MEASURE_MS, null, { ref: false })])
+    if (storage !== null && this.#measuring === measuring) this.#measuring = undefined
+    return { identity, store, storage: storage ?? undefined }
+  }
+
+  readonly neighbours: IpfsConnector['neighbours'] = (options) => this.#swarm.neighbours(options)
+  readonly setSiblings: IpfsConnector['setSiblings'] = (nodes, options) => this.#swarm.setSiblings(nodes, options)
+
+  async collectGarbage(options: AbortOptions = {}): Promise<IpfsGarbage> {
+    const usedBytes = async (): Promise<number> => (await this.#storage(options)).usedBytes
+    const before = await usedBytes()
+    const cids: CID[] = []
+    let blocks = 0
+    const lines = this.#rpc.values<{ readonly Key?: { readonly '/': string }; readonly Error?: string }>('repo/gc', {
+      query: { 'stream-errors': true },
+      idleTimeoutMs: GARBAGE_MS,
+      signal: options.signal,
+    })
+    let failure: string | undefined
+    try {
+      for await (const { Key, Error: error } of lines) {
+        failure ??= error
+        if (Key === undefined) continue
+        blocks += 1
+        if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.parse(Key['/']))
+      }
+    } catch (err) {
+      // Kubo's last error only says that there were errors.
+      if (failure === undefined) throw err
+    } finally {
+      this.forgetBlocks()
+    }
+    if (failure !== undefined) throw new IpfsError(`The IPFS node says: ${failure}`)
+    // Uploads during the collection make this number too small.
+    return { blocks, cids, freedBytes: Math.max(0, before - (await usedBytes())) }
+  }
+
+  async call(request: IpfsCall): Promise<IpfsResponse> {
+    const response = await this.#rpc.forward(request)
+    if (request.command.startsWith('block/rm')) this.forgetBlocks()
+    return response
+  }
+
+  // ---- pins ----
+
+  readonly copies: IpfsConnector['copies'] = (pins, options) => this.#copies.copies(pins, options)
+  readonly pinStored: IpfsConnector['pinStored'] = (pins, options) => this.#copies.pinStored(pins, options)
+  readonly unpin: IpfsConnector['unpin'] = (cids, options) => this.#copies.unpin(cids, options)
+  readonly verify: IpfsConnector['verify'] = (pin, options) => this.#copies.verify(pin, options)
+  readonly askOrigins: IpfsConnector['askOrigins'] = (pins, options) => this.#swarm.askOrigins(pins, options)
+  readonly reconciled: IpfsConnector['reconciled'] = async () => this.#parts.leases.allowRemovals()
+
+  readonly ownPins: IpfsConnector['ownPins'] = (options = {}) =>
+    this.#parts.pins.ownPins((wrapper) => this.#parts.leases.found(wrapper), options)
+
+  readonly findPins: IpfsConnector['findPins'] = async (cids, options = {}) => {
+    await this.#checkPinNames(options)
+    return await this.#parts.pins.find(cids, options)
+  }
+
+  readonly adopt: IpfsConnector['adopt'] = async (pins, options = {}) => {
+    await this.#checkPinNames(options)
+    return await this.#parts.pins.adopt(pins, options)
+  }
+
+  readonly stat: IpfsConnector['stat'] = (cids, options) =>
+    pLimit(PARALLEL_CALLS).map(cids, async (cid) => {
+      const block = await this.#parts.blocks.read(cid, options?.signal)
+      return typeof block === 'string' ? undefined : await readDeclaredBytes(cid, block)
+    })
+
+  readonly sizes: IpfsConnector['sizes'] = (pins, options) =>
+    pLimit(PARALLEL_CALLS).map(pins, ({ cid, mode }) => this.#parts.blocks.size(cid, mode, options?.signal))
+
+  /** Kubo asks all its neighbours, so it needs no `sources`. */
+  async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
+    const failed = new AbortController()
+    const signal = AbortSignal.any([failed.signal, ...(options.signal ? [options.signal] : [])])
+    const report = this.#sumProgress(pins, { ...options, signal })
+    return await pLimit(PARALLEL_FETCHES).map(pins, (pin, at) =>
+      this.#fetchOne(pin, (progress) => report(at, progress), signal).catch((err: unknown) => {
+        if (err instanceof NoResponseError || err instanceof StoppedError) failed.abort(err)
+        signal.throwIfAborted()
+        const isTyped = err instanceof NoSpaceError || err instanceof NotArrivedError || err instanceof IpfsError
+        return isTyped ? err : new IpfsError(messageOf(err), { cause: err })
+      }),
+    )
+  }
+
+  // ---- content ----
+
+  readonly add: IpfsConnector['add'] = (entries, options) =>
+    addContent((upload) => importToKubo(this.#parts, upload), this.#limit.upload(entries), options)
+
+  readonly open: IpfsConnector['open'] = async (root, options) => this.#content.open(root, options)
+  readonly blocks: IpfsConnector['blocks'] = (cids, options) => this.#content.blocks(cids, options)
+  readonly has: IpfsConnector['has'] = (cids, options = {}) => this.#parts.blocks.has(cids, options)
+
+  async resolve(path: string, { signal }: AbortOptions = {}): Promise<CID> {
+    const call = { query: { arg: path }, idleTimeoutMs: this.#limits.stallMs, idleHint: NOT_FOUND, signal }
+    const { Path } = await this.#rpc.value<{ readonly Path: string }>('resolve', call)
+    const [, , cid = '', ...rest] = Path.split('/')
+    if (rest.length > 0) throw new NotFoundError(`${path} is a value inside of a block, which has no CID of its own`)
+    return CID.parse(cid)
+  }
+
+  /** See `NodeContent.forgetBlocks`. */
+  forgetBlocks(): void {
+    this.#content.forgetBlocks()
+  }
+
+  async #fetchOne(
+    pin: FetchedPin,
+    onProgress: (progress: PinProgress) => void,
+    signal: AbortSignal,
+  ): Promise<CompleteCopy> {
+    const { cid, mode, name, origins = [] } = pin
+    const { pins } = this.#parts
+    signal.throwIfAborted()
+    const originErrors = this.#swarm.dialOrigins(origins)
+    return await this.#limit.pin(
+      {
+        run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
+        isPinned: async () => (await pins.lookUp([cid], { signal }))[0] !== undefined,
+        pinStored: () => pins.pin({ cid, mode, name }, { offline: true, signal }),
+        undo: async () => void (await this.unpin([cid], { signal })),
+        declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
+      },
+      { signal },
+    )
+  }
+
+  /** Returns a function that takes the progress of one pin, and reports the sum. */
+  #sumProgress(
+    pins: readonly FetchedPin[],
+    { onProgress, signal }: FetchOptions,
+  ): (at: number, progress: PinProgress) => void {
+    const latest = new Map<number, PinProgress>()
+    const sum = { blocks: 0, bytes: 0 }
+    let single = pins.length === 1 ? pins[0] : undefined
+    let totalBytes: number | undefined
+    return (at, progress) => {
+      // Ask for the size when the second block arrives. Pins that are complete at once do not need it.
+      if (single !== undefined && sum.blocks > 0) {
+        void this.#declaredBytes(single.cid, signal).then((bytes) => (totalBytes = bytes))
+        single = undefined
+      }
+      sum.blocks += progress.blocks - (latest.get(at)?.blocks ?? 0)
+      sum.bytes += progress.bytes - (latest.get(at)?.bytes ?? 0)
+      latest.set(at, progress)
+      onProgress?.({ ...sum, ...(totalBytes !== undefined && { totalBytes }) })
+    }
+  }
+
+  /** Undefined if the size is not known. Never rejects. */
+  async #declaredBytes(cid: CID, signal: AbortSignal | undefined): Promise<number | undefined> {
+    const [bytes] = await this.stat([cid], { signal }).catch(() => [])
+    return bytes === Infinity ? undefined : bytes
+  }
+
+  async #storage({ signal }: AbortOptions = {}): Promise<IpfsStorage> {
+    const { RepoSize: usedBytes = 0, StorageMax = Infinity } = await this.#rpc.value<{
+      readonly RepoSize?: number
+      readonly StorageMax?: number
+    }>('repo/stat', { query: { 'size-only': true }, idleTimeoutMs: this.#limits.responseTimeoutMs, signal })
+    const maxBytes = Math.min(StorageMax, this.#limits.maxBytes, Number.MAX_SAFE_INTEGER)
+    const setting = maxBytes === this.#limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
+    return { usedBytes, freeBytes: Math.max(0, maxBytes - usedBytes), limit: limitText(maxBytes, setting) }
+  }
+
+  /** To an old Kubo, all pins seem to have no name. */
+  async #checkPinNames(options: AbortOptions): Promise<void> {
+    if (this.#agent === '') await this.id(options)
+    if (hidesPinNames(this.#agent)) throw new IpfsError(tooOldText(this.#agent))
+  }
+
+  #greet(agent: string): void {
+    const { logger } = this.#parts
+    this.#agent = agent
+    logger.info('The IPFS node answers', { api: this.#rpc.api, agent })
+    logger.warn(
+      'Kubo gives private content to every node that asks, and tells others its CIDs; see the page about Kubo in the guide',
+    )
+    if (hidesPinNames(agent)) logger.error(tooOldText(agent))
+  }
+}

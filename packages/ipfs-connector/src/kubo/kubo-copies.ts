@@ -1,0 +1,241 @@
+/** The copies on a Kubo. Its pins say nothing about its blocks, so a copy is complete only after this peer has read and hashed it. */
+import { IDENTITY } from '@pinset/dag'
+import {
+  type AbortOptions,
+  type CompleteCopy,
+  type FetchedPin,
+  type IpfsCopies,
+  type IpfsCopy,
+  IpfsError,
+  type IpfsPin,
+  type IpfsStoreHealth,
+  type IpfsVerification,
+  type Logger,
+  MAX_DAMAGED_LISTED,
+  type PinToMake,
+  type VerifyOptions,
+  type WantedPin,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+
+import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
+import { covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
+import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
+import { CheckedDags, KuboVerification, type VerificationInit } from './kubo-verification.ts'
+import { KuboError } from './rpc-client.ts'
+
+export interface KuboCopiesComponents extends KuboUploadsComponents {
+  readonly blocks: KuboBlocks
+  readonly pins: KuboPins
+  readonly logger: Logger
+}
+
+/** Undefined: the copy is damaged. */
+type Checked = CompleteCopy | undefined
+
+const REPAIR_MS = 10_000
+const EMPTY_DIRECTORY_BYTES = 4
+const MAX_CANARIES = 16
+/** What `pinStored` reads of one DAG, unless it is thorough. */
+const QUICK_CHECK = { bytes: 4 << 20, blocks: 64 }
+
+export class KuboCopies {
+  readonly #components: KuboCopiesComponents
+  readonly #blocks: KuboBlocks
+  readonly #pins: KuboPins
+  readonly #checked = new CheckedDags()
+  /** Pins with known damage, by CID. */
+  readonly #damaged = new Map<string, CID>()
+  /** The latest damaged blocks, so that retries do not count them again. */
+  readonly #reported = new Set<string>()
+  #damagedBlocks = 0
+  /** Complete copies, the smallest first. If Kubo loses the pin or the first block of one, it may have lost the others too. */
+  #canaries: { readonly cid: CID; readonly bytes: number }[] = []
+  #instance = 0
+
+  constructor(components: KuboCopiesComponents) {
+    this.#components = components
+    this.#blocks = components.blocks
+    this.#pins = components.pins
+  }
+
+  /** Call this when the repository may be another one. */
+  reset(): void {
+    this.#instance += 1
+    this.#components.leases.postponeRemovals()
+    this.#canaries = []
+    this.#checked.clear()
+    this.#damaged.clear()
+    this.#damagedBlocks = 0
+  }
+
+  /** Fetches, pins and verifies one pin of `IpfsCopies.fetch`. @throws {NotArrivedError} */
+  async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
+    const { cid, verified } = pin
+    const { onProgress, signal } = options
+    if (pin.mayWeaken === true) await this.#weaken(pin, (await this.#pins.find([cid], options))[0], options)
+    const wasPinned = await this.#pins.pin(pin, options)
+    if (wasPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
+    const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
+    if (copy === undefined) throw new IpfsError(`No other IPFS node has sent the damaged block ${String(lost[0])}.`)
+    return copy
+  }
+
+  /** Stored content needs no space, so the storage limit does not apply. */
+  async pinStored(...[pins, options = {}]: Parameters<IpfsCopies['pinStored']>): ReturnType<IpfsCopies['pinStored']> {
+    const found = await this.#find(pins, options)
+    const init = { budget: options.isThorough === true ? undefined : QUICK_CHECK, signal: options.signal }
+    return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
+      this.#pinStored(pin, found[at], init).catch((err: unknown) => {
+        // `fetch` reports why Kubo refuses this pin.
+        if (err instanceof KuboError) return undefined
+        throw err
+      }),
+    )
+  }
+
+  async unpin(cids: readonly CID[], options: AbortOptions = {}): ReturnType<IpfsCopies['unpin']> {
+    const keys = new Set(cids.map(String))
+    for (const key of keys) this.#damaged.delete(key)
+    this.#canaries = this.#canaries.filter(({ cid }) => !keys.has(cid.toString()))
+    return await this.#pins.unpin(cids, options)
+  }
+
+  /** A reader has got a damaged block below this root. The tracker repairs a pin; other blocks are repaired here. */
+  damagedOnRead(block: CID, root: CID = block): void {
+    const { pins, logger } = this.#components
+    this.#foundDamage(root, block)
+    const repair = async (): Promise<void> => {
+      if ((await pins.lookUp([root], {}))[0] !== undefined) return
+      this.#damaged.delete(root.toString())
+      await this.#blocks.repair(block, 'corrupt', { timeoutMs: REPAIR_MS, signal: undefined })
+    }
+    repair().catch((err: unknown) => logger.debug('Cannot repair a block', { cid: block.toString(), err }))
+  }
+
+  async storeHealth({ signal }: AbortOptions = {}): Promise<IpfsStoreHealth> {
+    const [canary] = this.#canaries
+    if (canary !== undefined) {
+      const [pin] = await this.#components.pins.lookUp([canary.cid], { signal })
+      const isLost = pin === undefined || typeof (await this.#blocks.read(canary.cid, signal)) === 'string'
+      // This peer may have removed the pin in the meantime.
+      if (isLost && this.#canaries.includes(canary)) this.reset()
+    }
+    const damagedPins = [...this.#damaged.values()]
+    return { instance: `kubo-${this.#instance}`, damagedPins, damagedBlocks: this.#damagedBlocks }
+  }
+
+  async copies(pins: readonly WantedPin[], options: AbortOptions = {}): Promise<readonly IpfsCopy[]> {
+    const found = await this.#find(pins, options)
+    return await pLimit(PARALLEL_CALLS).map(pins, async (pin, at) =>
+      covers(found[at], pin.mode) ? toCopy(await this.#known(pin, options), found[at]) : { state: 'missing' as const },
+    )
+  }
+
+  async verify(pin: WantedPin, options: VerifyOptions): ReturnType<IpfsCopies['verify']> {
+    const [present] = await this.#find([pin], options)
+    if (!covers(present, pin.mode)) return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
+    const { copy, ...verification } = await this.#verify(pin, options)
+    return { ...verification, copy: toCopy(copy, present) }
+  }
+
+  async #find(pins: readonly WantedPin[], options: AbortOptions): Promise<readonly (IpfsPin | undefined)[]> {
+    const cids = pins.map(({ cid }) => cid)
+    return await this.#pins.find(cids, options)
+  }
+
+  async #pinStored(
+    pin: PinToMake,
+    present: IpfsPin | undefined,
+    { budget, signal }: Pick<VerificationInit, 'budget' | 'signal'>,
+  ): Promise<Checked> {
+    const { cid, mode, name, verified } = pin
+    const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, { signal }))
+    const isPinned = !isWeakened && covers(present, mode)
+    if (isPinned && this.#damaged.has(cid.toString())) return undefined
+    if (isPinned && verified !== undefined) return verified
+    const onDamage = (block: CID): void => {
+      // Most new pins lack their first block. This says nothing about the results for other DAGs.
+      if (!block.equals(cid) || this.#checked.get(cid, mode) !== undefined) this.#checked.clear()
+    }
+    // Without a pin, garbage collection may have deleted blocks since the last check.
+    const init = { sinceMs: isPinned ? 0 : Date.now(), repairTimeoutMs: 0, budget, onDamage, signal }
+    const copy = await new KuboVerification(this.#blocks, this.#checked, init).run([cid], mode)
+    if (copy === undefined) return undefined
+    if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
+    this.#offerCanary(cid, copy.bytes)
+    return copy
+  }
+
+  /** Kubo cannot turn a recursive pin into a direct one in one call. @returns true if the recursive pin was removed. */
+  async #weaken(
+    { cid, mode, name }: PinToMake,
+    present: IpfsPin | undefined,
+    { signal }: AbortOptions,
+  ): Promise<boolean> {
+    if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
+    const [isStored] = await this.#blocks.has([cid], { blocks: true, signal })
+    const change = async (): Promise<void> => {
+      await this.unpin([cid], { signal })
+      if (isStored === true) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
+    }
+    await (isStored === true ? protectBlock(this.#components, cid, change, { signal }) : change())
+    return true
+  }
+
+  async #known({ cid, mode }: WantedPin, { signal }: AbortOptions): Promise<Checked> {
+    if (this.#damaged.has(cid.toString())) return undefined
+    const checked = this.#checked.get(cid, mode)
+    if (checked !== undefined) {
+      this.#offerCanary(cid, checked.bytes)
+      return checked
+    }
+    const first = await this.#blocks.read(cid, signal)
+    if (typeof first === 'string') {
+      this.#foundDamage(cid, cid)
+      return undefined
+    }
+    this.#offerCanary(cid, first.byteLength)
+    return { bytes: 0, checkedMs: 0 }
+  }
+
+  async #verify(
+    { cid, mode }: Omit<WantedPin, 'name'>,
+    options: Omit<VerificationInit, 'onDamage'>,
+  ): Promise<IpfsVerification & { readonly copy: Checked }> {
+    const onDamage = (block: CID): void => this.#foundDamage(cid, block)
+    const verification = new KuboVerification(this.#blocks, this.#checked, { ...options, onDamage })
+    const copy = await verification.run([cid], mode)
+    const { blocks, repaired, lost } = verification
+    if (copy === undefined) return { blocks, repaired, lost, copy }
+    if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
+    this.#offerCanary(cid, copy.bytes)
+    return { blocks, repaired, lost, copy }
+  }
+
+  /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */
+  #foundDamage(pin: CID, block: CID): void {
+    const cid = block.toString()
+    // Other DAGs may share the block. A retry keeps the results, or it would read the whole pin again.
+    if (!this.#damaged.has(pin.toString()) || !this.#reported.has(cid)) this.#checked.clear()
+    if (this.#damaged.size < MAX_DAMAGED_LISTED) this.#damaged.set(pin.toString(), pin)
+    if (this.#reported.has(cid)) return
+    if (this.#reported.size < MAX_DAMAGED_LISTED) this.#reported.add(cid)
+    const count = (this.#damagedBlocks += 1)
+    if (Number.isInteger(Math.log2(count)))
+      this.#components.logger.error('A block of Kubo is damaged or missing; check its disk', { cid, count })
+  }
+
+  /** Each health check reads a canary, so a small one is best. But a new repository has the empty directory too. */
+  #offerCanary(cid: CID, bytes: number): void {
+    if (cid.multihash.code === IDENTITY || bytes <= EMPTY_DIRECTORY_BYTES) return
+    if (this.#canaries.some((canary) => canary.cid.equals(cid))) return
+    this.#canaries = [...this.#canaries, { cid, bytes }].sort((a, b) => a.bytes - b.bytes).slice(0, MAX_CANARIES)
+  }
+}
+
+function toCopy(copy: Checked, pin: IpfsPin | undefined): IpfsCopy {
+  const isOwn = pin?.isOwn === true
+  return copy === undefined ? { state: 'damaged', isOwn } : { state: 'complete', isOwn, ...copy }
+}

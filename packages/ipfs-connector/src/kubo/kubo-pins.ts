@@ -1,0 +1,301 @@
+/**
+ * The pins of the IPFS node. Other people and programs may have pins there, too.
+ *
+ * - The name of each pin of this cluster begins with `pinset-` and the id of the cluster. Only these pins and adopted pins are ever removed.
+ * - A CID that is pinned recursively is never pinned again, because Kubo removes the old pin before it checks that it has all blocks.
+ * - The node always finishes a removal, even if its caller stops waiting. So pinning waits for this, and then checks whether the CID is pinned.
+ */
+import {
+  type AbortOptions,
+  type FetchedPin,
+  type FetchOptions,
+  IpfsError,
+  type IpfsPin,
+  messageOf,
+  NotArrivedError,
+  type PinMode,
+  type WantedPin,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+import { raceSignal } from 'race-signal'
+
+import { noCluster } from '../errors.ts'
+import type { AdoptedPins } from './adopted-pins.ts'
+import { PARALLEL_CALLS } from './kubo-blocks.ts'
+import type { RpcClient } from './rpc-client.ts'
+
+/** A pin with the name that it has on the Kubo. Empty: no name. */
+export interface NamedPin {
+  readonly mode: PinMode
+  readonly name: string
+}
+
+interface Lookup {
+  readonly arg: string
+  pin?: NamedPin
+}
+
+export interface KuboPinsInit {
+  readonly adopted: AdoptedPins
+  /** The id of the cluster. Null while this peer does not belong to a cluster. */
+  readonly clusterId: () => string | null
+  readonly responseTimeoutMs: number
+  readonly stallMs: number
+}
+
+/** The options of `KuboPins.pin`. */
+export interface KuboPinOptions extends Pick<FetchOptions, 'onProgress' | 'signal'> {
+  /** Fail if a block is not stored. @default false */
+  readonly offline?: boolean
+  /** Gets the errors of the connections to the origins, for the message of a pin that does not arrive. */
+  readonly originErrors?: readonly string[]
+}
+
+const CIDS_PER_CALL = 32
+const PAGE_PINS = 256
+/** `pin/update` sends nothing before it has ended. */
+const UPDATE_MS = 10_000
+const MAX_PIN_NAME_BYTES = 255
+const CLUSTER_ID_DIGITS = 8
+/** The oldest Kubo that returns the names of single pins. */
+const OLDEST_KUBO_MINOR = 38
+
+export class KuboPins {
+  readonly #rpc: RpcClient
+  readonly #adopted: AdoptedPins
+  readonly #clusterId: () => string | null
+  readonly #responseTimeoutMs: number
+  readonly #stallMs: number
+  /** Removals that the node has not finished, by CID. */
+  readonly #removals = new Map<string, Promise<unknown>>()
+
+  constructor(rpc: RpcClient, { adopted, clusterId, responseTimeoutMs, stallMs }: KuboPinsInit) {
+    this.#rpc = rpc
+    this.#adopted = adopted
+    this.#clusterId = clusterId
+    this.#responseTimeoutMs = responseTimeoutMs
+    this.#stallMs = stallMs
+  }
+
+  /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
+  async find(cids: readonly CID[], options: AbortOptions): Promise<readonly (IpfsPin | undefined)[]> {
+    await this.#removed(cids, options)
+    const pins = await this.lookUp(cids, options)
+    const areAdopted = await this.#adopted.has(
+      cids,
+      pins.map((pin) => pin?.name === ''),
+      options,
+    )
+    return pins.map(
+      (pin, at) =>
+        pin && {
+          mode: pin.mode,
+          isOwn: this.#isOwnName(pin.name) || areAdopted[at] === true,
+          isAdoptable: pin.name === '',
+        },
+    )
+  }
+
+  /** Pins a CID, but does not check its blocks. @returns true if the node had the pin already. @throws {NotArrivedError} */
+  async pin(pin: FetchedPin, options: KuboPinOptions): Promise<boolean> {
+    const { cid, mode, oldVersion = null } = pin
+    const ownName = this.#ownName(pin.name)
+    await this.#removed([cid], options)
+    const [present] = await this.lookUp([cid], options)
+    if (covers(present, mode)) return true
+    const isUpdate = mode === 'recursive' && present === undefined && oldVersion !== null
+    if (!isUpdate || !(await this.#update(oldVersion, cid, options)))
+      await this.#add({ cid, mode, name: present?.name ?? ownName }, options)
+    return false
+  }
+
+  /** See `IpfsCopies.unpin`. */
+  async unpin(cids: readonly CID[], options: AbortOptions): Promise<readonly ('unpinned' | 'kept')[]> {
+    const pins = await this.find(cids, options)
+    const own = cids.filter((_, at) => pins[at]?.isOwn === true)
+    await pLimit(PARALLEL_CALLS).map(own, async (cid) => {
+      options.signal?.throwIfAborted()
+      const key = cid.toString()
+      const removal = this.#removals.get(key) ?? this.remove(cid).finally(() => this.#removals.delete(key))
+      this.#removals.set(key, removal)
+      await raceSignal(removal, options.signal)
+    })
+    return pins.map((pin) => (pin?.isOwn === false ? 'kept' : 'unpinned'))
+  }
+
+  /** Removes a pin, whoever has made it. */
+  async remove(cid: CID): Promise<void> {
+    try {
+      await this.#rpc.value('pin/rm', { query: { arg: cid.toString() }, idleTimeoutMs: this.#responseTimeoutMs })
+    } catch (err) {
+      if (!/not pinned/.test(messageOf(err))) throw err
+    }
+    await this.#adopted.forget([cid])
+  }
+
+  /** See `IpfsCopies.adopt`. */
+  async adopt(pins: readonly Omit<WantedPin, 'name'>[], options: AbortOptions): Promise<readonly boolean[]> {
+    const cids = pins.map(({ cid }) => cid)
+    const found = await this.find(cids, options)
+    const areAdopted = pins.map(({ mode }, at) => found[at]?.isAdoptable === true && found[at].mode === mode)
+    await this.#adopted.add(
+      cids.filter((_, at) => areAdopted[at]),
+      options,
+    )
+    return areAdopted
+  }
+
+  /** See `IpfsCopies.ownPins`. @param onLease - called with the wrapper of each lease of this cluster. */
+  async *ownPins(onLease: (wrapper: CID) => void, options: AbortOptions): AsyncGenerator<readonly CID[]> {
+    if (this.#clusterId() === null) return
+    const leaseName = this.leaseName()
+    let page: CID[] = []
+    for (const mode of ['recursive', 'direct'] as const) {
+      for await (const { Cid, Name = '' } of this.#pinList(mode, options)) {
+        if (Name === leaseName) onLease(CID.parse(Cid))
+        if (!this.#isOwnName(Name) || page.push(CID.parse(Cid)) < PAGE_PINS) continue
+        yield page
+        page = []
+      }
+    }
+    if (page.length > 0) yield page
+    for await (const cids of this.#adopted.pages(options)) {
+      const pins = await this.find(cids, options)
+      yield cids.filter((_, at) => pins[at]?.isOwn === true && pins[at].isAdoptable)
+    }
+  }
+
+  /** The name of the pin of a lease. It has no slash, so no pin of the pinset can have this name. */
+  leaseName(): string {
+    return `${this.#ownName('')}:lease`
+  }
+
+  async #add({ cid, mode, name }: WantedPin, options: KuboPinOptions): Promise<void> {
+    const { offline = false, originErrors = [], onProgress, signal } = options
+    const lines = this.#rpc.values<{
+      readonly Pins?: readonly string[]
+      readonly Progress?: number
+      readonly Bytes?: number
+    }>('pin/add', {
+      query: { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true, offline },
+      idleTimeoutMs: this.#responseTimeoutMs,
+      signal,
+    })
+    let blocks = 0
+    let sinceMs = performance.now()
+    let isPinned = false
+    // The response is read to its end, so that its connection can be used again.
+    for await (const { Pins, Progress = 0, Bytes = 0 } of lines) {
+      if (Pins !== undefined) isPinned = true
+      else if (Progress !== blocks) {
+        blocks = Progress
+        sinceMs = performance.now()
+        onProgress?.({ blocks, bytes: Bytes })
+      } else if (performance.now() - sinceMs > this.#stallMs) {
+        const stall = `No block of ${cid.toString()} came for ${this.#stallMs / 1000} s.`
+        throw new NotArrivedError([stall, 'Maybe no IPFS node that can be reached has it.', ...originErrors].join(' '))
+      }
+    }
+    if (!isPinned) throw new IpfsError(`The IPFS node did not say whether it pinned ${cid.toString()}.`)
+  }
+
+  /**
+   * Pins a new version of pinned content. This skips everything that both versions have, however large it is. The new pin gets the name of the old one,
+   * so the old one must be a pin of this cluster.
+   *
+   * @returns false if `pin/add` has to do it. It reads all blocks, but reports its progress.
+   */
+  async #update(oldVersion: CID, cid: CID, options: AbortOptions): Promise<boolean> {
+    const [old] = await this.lookUp([oldVersion], options)
+    if (old?.mode !== 'recursive' || !this.#isOwnName(old.name)) return false
+    const query = { arg: [oldVersion.toString(), cid.toString()], unpin: false }
+    try {
+      await this.#rpc.value('pin/update', { query, idleTimeoutMs: UPDATE_MS, signal: options.signal })
+      return true
+    } catch {
+      options.signal?.throwIfAborted()
+      return false
+    }
+  }
+
+  /** Resolves when no removal of these pins is running. Rejects only if the signal is aborted. */
+  async #removed(cids: readonly CID[], { signal }: AbortOptions): Promise<void> {
+    signal?.throwIfAborted()
+    if (this.#removals.size === 0) return
+    await raceSignal(Promise.allSettled(cids.flatMap((cid) => this.#removals.get(cid.toString()) ?? [])), signal)
+  }
+
+  async lookUp(cids: readonly CID[], options: AbortOptions): Promise<readonly (NamedPin | undefined)[]> {
+    const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
+    const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_CALL) }, (_, part) =>
+      responses.slice(part * CIDS_PER_CALL, (part + 1) * CIDS_PER_CALL),
+    )
+    for (const mode of ['recursive', 'direct'] as const)
+      await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
+    return responses.map(({ pin }) => pin)
+  }
+
+  /** The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error. */
+  async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
+    let open = responses.filter(({ pin }) => pin === undefined)
+    while (open.length > 0) {
+      const args = open.map(({ arg }) => arg)
+      let count = 0
+      try {
+        for await (const { Name = '' } of this.#pinList(mode, options, args)) {
+          const response = open[count]
+          if (response !== undefined) response.pin = { mode, name: Name }
+          count += 1
+        }
+        // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused it.
+        if (count === 0) throw this.#rpc.incomplete('pin/ls')
+      } catch (err) {
+        if (!/is not pinned/.test(messageOf(err))) throw err
+        count += 1
+      }
+      open = open.slice(count)
+    }
+  }
+
+  #pinList(
+    type: PinMode,
+    { signal }: AbortOptions,
+    arg: readonly string[] = [],
+  ): AsyncGenerator<{ readonly Cid: string; readonly Name?: string }> {
+    const query = { arg, type, names: true, stream: true }
+    return this.#rpc.values('pin/ls', { query, idleTimeoutMs: this.#responseTimeoutMs, signal })
+  }
+
+  #isOwnName(name: string): boolean {
+    const clusterId = this.#clusterId()
+    return clusterId !== null && `${name}/`.startsWith(`${prefixOf(clusterId)}/`)
+  }
+
+  #ownName(name: string): string {
+    const clusterId = this.#clusterId()
+    if (clusterId === null) throw noCluster()
+    const text = Buffer.from(name === '' ? prefixOf(clusterId) : `${prefixOf(clusterId)}/${name}`)
+    // If the limit cuts a character in two, its first half is left out.
+    return new TextDecoder().decode(text.subarray(0, MAX_PIN_NAME_BYTES), { stream: true })
+  }
+}
+
+/** Whether this pin keeps all that a pin with this mode needs. */
+export function covers(pin: { readonly mode: PinMode } | undefined, mode: PinMode): boolean {
+  return pin?.mode === 'recursive' || pin?.mode === mode
+}
+
+/** @param agent - the program that responds, such as `kubo/0.43.0/`. Before version 0.14, Kubo was called go-ipfs. */
+export function hidesPinNames(agent: string): boolean {
+  const [, minor] = /^(?:kubo|go-ipfs)\/0\.(\d+)\./.exec(agent) ?? []
+  return Number(minor) < OLDEST_KUBO_MINOR
+}
+
+export function tooOldText(agent: string): string {
+  return `${agent} does not tell the names of its pins, so Pinset cannot remove any pin from it; update it to 0.${OLDEST_KUBO_MINOR} or newer`
+}
+
+function prefixOf(clusterId: string): string {
+  return `pinset-${clusterId.slice(0, CLUSTER_ID_DIGITS)}`
+}

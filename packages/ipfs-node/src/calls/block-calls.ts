@@ -1,0 +1,147 @@
+/** The calls that read and store blocks. */
+import {
+  allocate,
+  checkHash,
+  isBlockOf,
+  LARGE_BYTES,
+  readCar,
+  release,
+  storedLinks,
+  writeBlockStream,
+} from '@pinset/dag'
+import { type ImportStats, InvalidRequestError } from '@pinset/interface'
+import { type CallRequest, incompleteDag } from '@pinset/ipfs-connector'
+import { CID } from 'multiformats/cid'
+
+import { Session } from '../bitswap/wants.ts'
+import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
+import type { IpfsNode } from '../node.ts'
+import type { Call, Handlers } from './call-server.ts'
+
+const MAX_MISSING = 1000
+/** A function cannot take any number of arguments. */
+const ROOTS_PER_TRANSFER = 10_000
+
+/** The leases of uploads. They are only in memory, because the node deletes nothing after a start until the peer has made its pins. */
+export class Leases {
+  readonly #node: IpfsNode
+  readonly #held = new Map<string, readonly Transfer[]>()
+
+  constructor(node: IpfsNode) {
+    this.#node = node
+  }
+
+  add(lease: string, roots: readonly CID[]): void {
+    const transfers: Transfer[] = []
+    for (let at = 0; at < roots.length; at += ROOTS_PER_TRANSFER)
+      transfers.push(this.#node.store.begin(...roots.slice(at, at + ROOTS_PER_TRANSFER)))
+    if (roots.length > 0) this.#held.set(lease, transfers)
+  }
+
+  release(lease: string): void {
+    for (const transfer of this.#held.get(lease) ?? []) transfer.end()
+    if (this.#held.delete(lease)) this.#node.garbage.pinRemoved()
+  }
+
+  releaseAll(): void {
+    for (const lease of this.#held.keys()) this.release(lease)
+  }
+}
+
+export function createBlockHandlers(
+  node: IpfsNode,
+  leases: Leases,
+): Handlers<'has' | 'readBlocks' | 'importBlocks' | 'release'> {
+  const { store } = node
+  return {
+    has: ({ cids, blocks }) => cids.map((cid) => (blocks ? store.size(cid) !== undefined : store.isComplete(cid))),
+    readBlocks: (request, call) => readBlocks(node, request, call),
+    release: ({ lease }) => leases.release(lease),
+    async importBlocks({ lease }, call) {
+      const transfer = store.begin()
+      try {
+        let roots: readonly CID[] = []
+        const car = call.read((found) => (roots = found))
+        const stats = await storeCar(transfer, car)
+        leases.add(lease, roots)
+        // A read or a failed sync may find new damage in the meantime.
+        do {
+          for (const root of roots) await checkComplete(store, transfer, root, call.signal)
+          await store.sync()
+          call.signal.throwIfAborted()
+        } while (!roots.every((root) => store.isComplete(root)))
+        return stats
+      } catch (err) {
+        leases.release(lease)
+        throw err
+      } finally {
+        transfer.end()
+      }
+    },
+  }
+}
+
+/** Fetched blocks are safe from garbage collection until the call ends. */
+async function readBlocks({ store, bitswap }: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
+  const { cids, waitMs, offline, isChecked } = request
+  const fetch = { transfer: store.begin(), session: new Session() }
+  // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
+  const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
+    const size = store.size(cid)
+    const bytes =
+      size === undefined ? undefined : await store.readUnchecked(cid, size < LARGE_BYTES ? undefined : allocate(size))
+    if (bytes !== undefined && (!isChecked || isBlockOf(cid, bytes))) return bytes
+    // This read records the damage.
+    const stored = await store.get(cid)
+    return stored ?? (offline ? undefined : await bitswap.get(cid, { ...fetch, signal }))
+  }
+  try {
+    for await (const chunk of writeBlockStream(cids, read, { waitMs, signal: call.signal })) await call.write(chunk)
+  } finally {
+    fetch.transfer.end()
+  }
+}
+
+async function storeCar(transfer: Transfer, car: AsyncIterable<Uint8Array>): Promise<ImportStats> {
+  const stats = { blocks: 0, blockBytes: 0 }
+  for await (const { cid, bytes } of (await readCar(car)).blocks) {
+    checkHash(cid)
+    if (!isBlockOf(cid, bytes))
+      throw new InvalidRequestError(
+        `the CAR file is damaged; create it again. Block ${cid.toString()} has another hash`,
+      )
+    stats.blocks += 1
+    stats.blockBytes += bytes.byteLength
+    if (bytes.byteLength < LARGE_BYTES) {
+      await transfer.put(cid, bytes)
+      continue
+    }
+    // The CID is a view of the same buffer, which the next blocks use again.
+    await transfer.put(CID.decode(Uint8Array.from(cid.bytes)), bytes)
+    transfer.flush().then(
+      () => release(bytes),
+      () => {}, // the next call throws the same error
+    )
+  }
+  await transfer.flush()
+  return stats
+}
+
+/** Fetches nothing. @throws {IncompleteDagError} when the store lacks a block. @throws {Error} when a block cannot be decoded. */
+async function checkComplete(store: BlockStore, transfer: Transfer, root: CID, signal: AbortSignal): Promise<void> {
+  while (!store.isComplete(root)) {
+    signal.throwIfAborted()
+    const unusable = store.index.missing(root, MAX_MISSING)
+    if (unusable.length === 0)
+      store.db.discard(new Error(`${root.toString()} counts as incomplete, but no block is missing`))
+    // The index may know the bytes only with another codec.
+    for (const cid of unusable) {
+      checkHash(cid)
+      const bytes = await store.get(cid)
+      if (bytes === undefined) throw incompleteDag(cid.toString())
+      storedLinks(cid, bytes)
+      await transfer.put(cid, bytes)
+    }
+    await transfer.flush()
+  }
+}

@@ -1,0 +1,148 @@
+/** Serves the calls of the peer on a socket. `@pinset/ipfs-connector` declares the calls and their frames. */
+import { IpfsError, type Logger } from '@pinset/interface'
+import {
+  type CallMessage,
+  type CallName,
+  type CallProgress,
+  type CallRequest,
+  type CallResult,
+  FrameSocket,
+  malformedFrame,
+} from '@pinset/ipfs-connector'
+import type { CID } from 'multiformats/cid'
+import { once } from 'node:events'
+import { chmod, rm } from 'node:fs/promises'
+import { createServer } from 'node:net'
+
+import { toError } from '../errors.ts'
+
+export interface Call {
+  /** Aborted when the caller cancels the call, or its connection ends. */
+  readonly signal: AbortSignal
+  /** Sends the progress twice a second and once at the end, so that the caller sees that the node is alive. */
+  report(progress?: () => CallProgress): void
+  /** Sends data. Resolves when the caller can take more. */
+  write(bytes: Uint8Array): Promise<void>
+  /** The data of `importBlocks`. A chunk is valid until the next one is asked for. @param onRoots - called at its end. */
+  read(onRoots: (roots: readonly CID[]) => void): AsyncIterable<Uint8Array>
+}
+
+export type Handlers<Names extends CallName = CallName> = {
+  readonly [Name in Names]: (request: CallRequest<Name>, call: Call) => CallResult<Name> | Promise<CallResult<Name>>
+}
+
+export interface CallServerInit {
+  /** Everybody who can connect controls the node. So only the owner of this process gets access to the socket. */
+  readonly path: string
+  readonly handlers: Handlers
+  /** Called when the last connection has ended. */
+  readonly onDisconnect: () => void
+  readonly logger: Logger
+}
+
+const PROGRESS_MS = 500
+const CANCELLED = new Error('the peer has cancelled the call')
+
+/** @returns a function that stops listening, and aborts all calls. */
+export async function listenForCalls({ path, handlers, onDisconnect, logger }: CallServerInit): Promise<() => void> {
+  const sockets = new Set<FrameSocket>()
+  const server = createServer((accepted) => {
+    const socket = new FrameSocket(accepted)
+    sockets.add(socket)
+    void new Connection(socket, handlers).serve(logger).finally(() => {
+      sockets.delete(socket)
+      if (sockets.size === 0) onDisconnect()
+    })
+  })
+  // A killed process may have left the socket. No other process uses it, because this process has the lock.
+  await rm(path, { force: true })
+  const umask = process.umask(0o177)
+  server.listen(path)
+  process.umask(umask)
+  await once(server, 'listening')
+  server.on('error', (err) => logger.warn('The IPFS node cannot accept a connection of its peer', { err }))
+  await chmod(path, 0o600)
+  return () => {
+    server.close()
+    for (const socket of sockets) socket.close(new Error('the IPFS node is stopping'))
+  }
+}
+
+class Connection {
+  readonly #socket: FrameSocket
+  readonly #handlers: Handlers
+  readonly #running = new Map<number, AbortController>()
+
+  constructor(socket: FrameSocket, handlers: Handlers) {
+    this.#socket = socket
+    this.#handlers = handlers
+    socket.closed.addEventListener('abort', () => this.#abortAll(socket.closed.reason))
+  }
+
+  /** Resolves when the connection has ended. The calls begin in their order. */
+  async serve(logger: Logger): Promise<void> {
+    const socket = this.#socket
+    try {
+      for (;;) {
+        const frame = await socket.next()
+        if (Buffer.isBuffer(frame)) throw malformedFrame('it is data without an upload')
+        if (frame.kind === 'cancel') this.#running.get(frame.id)?.abort(CANCELLED)
+        else if (frame.kind !== 'call') throw malformedFrame('it is no call')
+        else if (frame.name !== 'importBlocks') void this.#run(frame)
+        // An upload reads the socket by itself. After its failure, the socket may still have the rest of its data.
+        else if (!(await this.#run(frame))) break
+      }
+    } catch (err) {
+      if (socket.closed.aborted) return
+      logger.warn('The IPFS node ends a connection of its peer', { err })
+      this.#abortAll(err)
+      socket.send({ kind: 'error', id: 0, error: toError(err) })
+    }
+    await socket.discard().catch(() => {})
+  }
+
+  /** Sends the result or the error. @returns true for a result. */
+  async #run({ id, name, request }: CallMessage & { readonly kind: 'call' }): Promise<boolean> {
+    const socket = this.#socket
+    const controller = new AbortController()
+    let timer: NodeJS.Timeout | undefined
+    let sendProgress: (() => void) | undefined
+    const call: Call = {
+      signal: controller.signal,
+      report(progress = () => ({})) {
+        sendProgress = () => socket.send({ kind: 'progress', id, progress: progress() })
+        timer = setInterval(sendProgress, PROGRESS_MS)
+      },
+      write: (bytes) => socket.write(bytes),
+      read: (onRoots) => this.#read(onRoots),
+    }
+    this.#running.set(id, controller)
+    try {
+      if (!Object.hasOwn(this.#handlers, name))
+        throw new IpfsError(`The IPFS node has no call ${name}. Restart the peer.`)
+      const result = await this.#handlers[name](request as never, call)
+      sendProgress?.()
+      socket.send({ kind: 'result', id, result })
+      return true
+    } catch (err) {
+      socket.send({ kind: 'error', id, error: toError(err) })
+      return false
+    } finally {
+      clearInterval(timer)
+      this.#running.delete(id)
+    }
+  }
+
+  async *#read(onRoots: (roots: readonly CID[]) => void): AsyncGenerator<Uint8Array> {
+    for (;;) {
+      const frame = await this.#socket.next()
+      if (Buffer.isBuffer(frame)) yield frame
+      else if (frame.kind === 'roots') return onRoots(frame.roots)
+      else throw malformedFrame('it is no part of an upload')
+    }
+  }
+
+  #abortAll(reason: unknown): void {
+    for (const controller of this.#running.values()) controller.abort(reason)
+  }
+}

@@ -1,0 +1,95 @@
+/** The calls about the node as a whole: its health, its neighbours, who may get which content, and garbage collection. */
+import { RAW } from '@pinset/dag'
+import {
+  IpfsError,
+  type IpfsIdentity,
+  MAX_DAMAGED_LISTED,
+  MAX_GARBAGE_LISTED,
+  MAX_NEIGHBOURS_LISTED,
+} from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { randomUUID } from 'node:crypto'
+
+import type { IpfsNode } from '../node.ts'
+import { parsePeerAddress } from '../routing/peering.ts'
+import type { Handlers } from './call-server.ts'
+
+type AccessCalls = 'setRoots' | 'provenance' | 'publicPins' | 'undecided'
+
+const UNDECIDED_WAIT_MS = 10_000
+
+export function createStoreHandlers(node: IpfsNode): Handlers<'id' | 'state' | 'reconciled' | 'collectGarbage'> {
+  const { libp2p, store, pins, garbage } = node
+  /** Differs after each start of the node. */
+  const instance = randomUUID()
+  const id = (): IpfsIdentity => ({ id: libp2p.peerId.toString(), addresses: libp2p.getMultiaddrs().map(String) })
+  return {
+    id,
+    async state() {
+      await store.diskCheck.check()
+      await store.check()
+      const { bytes: usedBytes, freeBytes } = await store.usage()
+      const damagedPins = pins.table.damaged(MAX_DAMAGED_LISTED).map((text) => CID.parse(text))
+      const damagedBlocks = store.damagedBlocks + store.disk.lostBlocks
+      return { identity: id(), store: { instance, damagedPins, damagedBlocks }, storage: { usedBytes, freeBytes } }
+    },
+    reconciled(request) {
+      if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')
+      garbage.allow()
+    },
+    async collectGarbage(_, call) {
+      call.report()
+      await store.check()
+      const before = store.index.usage().bytes
+      const cids: CID[] = []
+      let blocks = 0
+      for await (const multihash of garbage.collect({ signal: call.signal })) {
+        blocks += 1
+        if (cids.length < MAX_GARBAGE_LISTED) cids.push(CID.createV1(RAW, multihash))
+      }
+      // Uploads during the collection make this number too small.
+      return { blocks, cids, freedBytes: Math.max(0, before - store.index.usage().bytes) }
+    },
+  }
+}
+
+export function createSwarmHandlers({ libp2p, access, peering }: IpfsNode): Handlers<'neighbours' | 'setSiblings'> {
+  /** The addresses of each sibling, as one text. `peering` also has the bootstrap nodes of the DHT. */
+  let known = new Map<string, string>()
+  const neighbours = (): string[] => {
+    const open = libp2p.getConnections().filter(({ status }) => status === 'open')
+    return [...new Set(open.map(({ remotePeer }) => remotePeer.toString()))]
+  }
+  return {
+    neighbours: () => neighbours().slice(0, MAX_NEIGHBOURS_LISTED),
+    setSiblings({ siblings }) {
+      const before = known
+      const connected = neighbours()
+      known = new Map(siblings.map(([id, addresses]) => [id, addresses.join()]))
+      access.setMembers([...known.keys()])
+      for (const id of before.keys()) if (!known.has(id)) peering.remove(id)
+      for (const [id, addresses] of siblings) {
+        // A sibling without a connection is dialled at once, because the peer may know that it is back.
+        if (known.get(id) === before.get(id) && connected.includes(id)) continue
+        const targets = addresses.map(parsePeerAddress)
+        const multiaddrs = targets.map(({ address }) => address)
+        if (targets[0] !== undefined) peering.add(targets[0].id, multiaddrs)
+      }
+    },
+  }
+}
+
+export function createAccessHandlers({ access, reprovider }: IpfsNode): Handlers<AccessCalls> {
+  return {
+    setRoots({ roots, part }) {
+      const changes = roots.map(({ cid, state, mode }) => ({ cid, state, isRecursive: mode === 'recursive' }))
+      access.changeRoots(changes, part === 'first')
+      // The pins of a listing are not new, and are announced with all others.
+      if (part === 'changes') for (const { cid, state } of roots) if (state === 'public') reprovider?.announce(cid)
+    },
+    provenance: ({ cids }) => cids.map((cid) => access.provenance(cid)),
+    publicPins: ({ cid }) => access.publicPins(cid),
+    undecided: async (_, { signal }) =>
+      (await access.takeUndecided(UNDECIDED_WAIT_MS, signal)).map((text) => CID.parse(text)),
+  }
+}

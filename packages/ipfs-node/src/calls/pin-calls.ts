@@ -1,0 +1,139 @@
+/** The calls about pins. Most of them read only the index, so one call answers for many CIDs. */
+import { type CompleteCopy, type IpfsCopy, MAX_DAMAGED_LISTED } from '@pinset/interface'
+import { type CallRequest, type CallResult, type NodePin, readDeclaredBytes } from '@pinset/ipfs-connector'
+import type { CID } from 'multiformats/cid'
+import pLimit from 'p-limit'
+
+import type { IpfsNode } from '../node.ts'
+import { dagSize } from '../pins/dag-size.ts'
+import type { Pin } from '../pins/pin-table.ts'
+import type { PinProgress, PinToAdd } from '../pins/pins.ts'
+import { Verification } from '../pins/verify.ts'
+import type { Call, Handlers } from './call-server.ts'
+
+type Questions = 'findPins' | 'copies' | 'ownPins' | 'stat' | 'askOrigins' | 'sizes' | 'verify'
+
+const PAGE_PINS = 256
+/** `stat` has this many first blocks in memory at a time. */
+const PARALLEL_READS = 8
+
+export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fetch' | 'unpin'> {
+  const { store, pins } = node
+  /** The calls for one CID take effect in their order, although pinning waits for the disk. */
+  const inOrder = pLimit(1)
+  return {
+    pinStored: ({ owner, pins: wanted }, { signal }) =>
+      inOrder(async () => {
+        await store.check()
+        return await pins.addPresent(
+          wanted.map((pin) => toPin(pin, owner)),
+          signal,
+        )
+      }),
+    unpin: ({ owner, cids }, { signal }) =>
+      inOrder(() => {
+        signal.throwIfAborted()
+        store.db.transaction(() => {
+          for (const cid of cids) if (findOwn(node, cid, owner) !== undefined) pins.remove(cid, true)
+        })
+      }),
+    async fetch({ owner, pins: wanted, sources, stallMs }, call) {
+      const progress: PinProgress = { blocks: 0, bytes: 0 }
+      const single = wanted.length === 1 ? wanted[0] : undefined
+      let totalBytes: number | undefined
+      call.report(() => {
+        const { blocks, bytes, session } = progress
+        if (single?.mode === 'recursive' && totalBytes === undefined)
+          estimate(node, single.cid).then(
+            (found) => (totalBytes = found),
+            () => {},
+          )
+        const total = Number.isFinite(totalBytes) && { totalBytes: totalBytes as number }
+        return { blocks, bytes, searched: session?.searched || undefined, ...total }
+      })
+      await inOrder(() => {})
+      return await pins.addMany(
+        wanted.map((pin) => toPin(pin, owner)),
+        { signal: call.signal, sources, progress, stallMs },
+      )
+    },
+  }
+}
+
+export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
+  const { store, pins } = node
+  return {
+    findPins: ({ owner, cids }) =>
+      cids.map((cid) => {
+        const pin = findOwn(node, cid, owner)
+        return pin && { mode: pin.isRecursive ? 'recursive' : 'direct', isOwn: true, isAdoptable: false }
+      }),
+    async copies({ owner, pins: wanted }) {
+      await store.check()
+      return wanted.map((pin) => findCopy(node, pin, owner))
+    },
+    ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
+    stat: ({ cids }) => pLimit(PARALLEL_READS).map(cids, (cid) => estimate(node, cid)),
+    askOrigins: ({ pins: wanted }, { signal }) => pins.askOrigins(wanted, signal),
+    async sizes({ pins: wanted }, call) {
+      call.report()
+      const sizes: (number | undefined)[] = []
+      for (const pin of wanted) sizes.push(await dagSize(store, toPin(pin, ''), call.signal))
+      return sizes
+    },
+    verify: (request, call) => verify(node, request, call),
+  }
+}
+
+async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call): Promise<CallResult<'verify'>> {
+  const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs } = request
+  const result = { blocks: 0, repaired: 0, lost: [] as CID[] }
+  await node.store.check()
+  if (findCopy(node, request, owner).state === 'missing') return { ...result, copy: { state: 'missing' } }
+  call.report()
+  const startMs = Date.now()
+  const pin = toPin(request, owner)
+  const verification = new Verification(node, {
+    signal: call.signal,
+    sinceMs: Math.min(Math.floor(sinceMs), startMs),
+    maxBytesPerSecond,
+    fetchMs: repairTimeoutMs,
+    onBlock: (cid, state) => {
+      result.blocks += 1
+      if (state === 'repaired') result.repaired += 1
+      if (state === 'lost' && result.lost.length < MAX_DAMAGED_LISTED) result.lost.push(cid)
+    },
+  })
+  await verification.run(pin)
+  const copy = node.pins.copy(pin)
+  // The index has the time of a check only for whole DAGs.
+  return { ...result, copy: toCopy(copy && mode === 'direct' ? { ...copy, checkedMs: startMs } : copy) }
+}
+
+/** See `IpfsCopies.stat`. */
+async function estimate({ store }: IpfsNode, cid: CID): Promise<number | undefined> {
+  const row = store.index.find(cid)
+  if (row?.pending === 0) return row.dagBytes
+  const block = await store.get(cid)
+  return block && (await readDeclaredBytes(cid, block))
+}
+
+function findOwn({ pins }: IpfsNode, cid: CID, owner: string): Pin | undefined {
+  const pin = pins.table.get(cid)
+  return pin?.name === owner ? pin : undefined
+}
+
+function findCopy(node: IpfsNode, { cid, mode }: NodePin, owner: string): IpfsCopy {
+  const pin = findOwn(node, cid, owner)
+  if (pin === undefined || (mode === 'recursive' && !pin.isRecursive)) return { state: 'missing' }
+  return toCopy(node.pins.copy(pin))
+}
+
+function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
+  return copy === undefined ? { state: 'damaged', isOwn: true } : { state: 'complete', isOwn: true, ...copy }
+}
+
+function toPin(pin: NodePin, owner: string): PinToAdd & { readonly wasComplete: boolean | undefined } {
+  const { cid, mode, mayWeaken, origins, keepsIncomplete } = pin
+  return { cid, isRecursive: mode === 'recursive', name: owner, mayWeaken, origins, wasComplete: keepsIncomplete }
+}
