@@ -381,7 +381,7 @@ export function bytesOf(seed: string, length: number): Uint8Array {
 
 /** What the owner of the machine can do: call the built-in IPFS node of a running peer, as the peer does. Its idle sockets need no closing. */
 export async function connectIpfsNode(peer: TestPeer, api = join(peer.directory, 'ipfs', 'api')): Promise<BuiltInConnector> {
-  const { clusterId } = (await (await peer.fetch('STATUSPATH')).json()) as { readonly clusterId: string }
+  const { clusterId } = await peer.cluster()
   return new BuiltInConnector({ api, clusterId: () => clusterId })
 }
 

@@ -99,7 +99,7 @@ export const garbageMutants: readonly Mutant[] = [
   },
   {
     id: 'content-store-trusts-kubo',
-    file: `${connector}/kubo-blocks.ts`,
+    file: `${connector}/kubo/kubo-blocks.ts`,
     find: "isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'",
     replace: 'bytes',
     harm: 'A damaged copy on a Kubo counts as verified.',
@@ -107,7 +107,7 @@ export const garbageMutants: readonly Mutant[] = [
   },
   {
     id: 'content-store-ignores-a-dead-disk',
-    file: `${node}/rpc/commands/cluster-commands.ts`,
+    file: `${node}/calls/node-calls.ts`,
     find: 'await store.diskCheck.check()',
     replace: '',
     harm: 'The copies on a dead disk show `pinned`, so no other peer gets a copy.',
