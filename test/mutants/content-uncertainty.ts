@@ -67,11 +67,11 @@ export const uncertaintyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-upload-looks-abandoned',
-    file: `${connector}/kubo-connector.ts`,
-    find: 'if (!(pin.isUpload && this.#uploads.isInUse(pin.cid))) yield pin',
-    replace: 'yield pin',
-    harm: 'The comparison with the pinset removes the temporary pin of a running upload.',
-    test: { file: builtIn, name: 'keeps an upload while' },
+    file: `${connector}/kubo/kubo-leases.ts`,
+    find: 'this.#inUse.has(key) || ',
+    replace: '',
+    harm: 'The comparison with the pinset removes the lease of a running upload.',
+    test: { file: 'packages/ipfs-connector/test/kubo-connector.test.ts', name: 'no lease in use' },
   },
   {
     id: 'content-gc-overtakes-a-queued-pin',
