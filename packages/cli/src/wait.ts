@@ -5,7 +5,7 @@
  * because that peer tries again.
  */
 import type { AddedRoot, PinsetClient } from '@pinset/client'
-import { DOES_NOT_FIT, type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
+import { type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
 import { countCopies, countProgress, isAllocatedTo, isSpare, nameOf, SAFE_COPIES, sharedNodeText } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
@@ -100,13 +100,13 @@ export async function waitForStatus(
 function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions['check']> {
   const noted = new Set<string>()
   let hopefulMs = performance.now()
-  return (info, { done, all, errors }) => {
-    for (const error of errors) {
-      if (!context.progress.isShown || !error.includes(DOES_NOT_FIT) || noted.has(error)) continue
+  return (info, { done, all }) => {
+    const full = problemsOf({ ...info, peers: info.peers.filter(({ errorCode }) => errorCode === 'ERR_NO_SPACE') })
+    for (const error of full) {
+      if (!context.progress.isShown || noted.has(error)) continue
       noted.add(error)
       context.note(error)
     }
-    const full = errors.filter((error) => error.includes(DOES_NOT_FIT))
     if (full.length === 0 || done + full.length < all) hopefulMs = performance.now()
     if (performance.now() - hopefulMs < (info.allocations.length === 0 ? GRACE_MS : MOST_IDLE_MS)) return
     throw new CommandError(

@@ -166,6 +166,8 @@ const STATUS_ON_PEER = renamed(
     status,
     timestamp: unixTime,
     error: text,
+    /** Addition: the kind of `error`. A newer peer may have other codes. */
+    error_code: optional(text),
     attempt_count: z.prefault(integer, 0),
     priority_pin: z.prefault(z.boolean(), false),
     /** Addition: only while content is being fetched. */
@@ -178,6 +180,7 @@ const STATUS_ON_PEER = renamed(
     ipfs_peer_id: 'ipfsPeerId',
     ipfs_peer_addresses: 'ipfsAddresses',
     timestamp: 'timestampMs',
+    error_code: 'errorCode',
     attempt_count: 'attemptCount',
     priority_pin: 'priorityPin',
   },

@@ -101,6 +101,26 @@ export interface CopyCounts {
   readonly isExact: boolean
 }
 
+/** The codes in `PinInfo.errorCode`. */
+export const PIN_ERROR_CODES = [
+  'ERR_NOT_ARRIVED',
+  'ERR_NO_SPACE',
+  'ERR_QUOTA_EXCEEDED',
+  'ERR_INCOMPLETE_DAG',
+  'ERR_IPFS',
+] as const
+
+/**
+ * Why the work for a pin has failed, for programs.
+ *
+ * - `ERR_NOT_ARRIVED`: no node has sent the content.
+ * - `ERR_NO_SPACE`: the pin does not fit on the peer.
+ * - `ERR_QUOTA_EXCEEDED`: no owner of the pin has room for it.
+ * - `ERR_INCOMPLETE_DAG`: the peer keeps an incomplete copy until other peers have verified theirs.
+ * - `ERR_IPFS`: any other failure of the IPFS node.
+ */
+export type PinErrorCode = (typeof PIN_ERROR_CODES)[number]
+
 /** The status of one pin on one peer. */
 export interface PinInfo {
   readonly peerId: PeerId
@@ -112,6 +132,8 @@ export interface PinInfo {
   readonly timestampMs: number
   /** Empty unless the status is an error. */
   readonly error: string
+  /** Missing if the error has no code. */
+  readonly errorCode?: PinErrorCode
   readonly attemptCount: number
   readonly priorityPin: boolean
   /** Only while the content is being fetched. */

@@ -277,10 +277,10 @@ async function startAboveConsensus(
       watch,
       ipfsConnections,
       rpc: transport,
-      environment: new LevelEnvironment(directory.path),
       logger,
     },
     {
+      directory: join(directory.path, 'tracker'),
       concurrency: config.ipfs.concurrentPins,
       isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
       scrub: scrubSettings(config),

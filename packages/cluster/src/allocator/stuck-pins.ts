@@ -5,7 +5,7 @@
  * has stays where it is.
  */
 import type { Clock } from '@pinset/consensus'
-import { type Consensus, DOES_NOT_FIT, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
+import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
 import { cidKey, hasCopy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -85,7 +85,7 @@ export class StuckPins {
       const failures: Failures = this.#failures.get(key) ?? { seenMs: nowMs, peers: new Map() }
       const known = failures.peers.get(peerId)
       const bytes = info.progress?.bytes ?? 0
-      const doesNotFit = info.error.includes(DOES_NOT_FIT)
+      const doesNotFit = info.errorCode === 'ERR_NO_SPACE'
       const hasSource = responses.some(({ response }) => response?.[at] !== undefined && hasCopy(response[at]))
       if (info.error === '' || !(doesNotFit || hasSource)) {
         failures.peers.delete(peerId)

@@ -12,7 +12,7 @@ import {
   RefusedError,
   type RpcMethod,
   type PinWriteOptions,
-  type TemporaryPin,
+  type Lease,
 } from '@pinset/interface'
 import { entriesFromSource, ownedBy } from '@pinset/model'
 import { raceSignal } from 'race-signal'
@@ -101,12 +101,9 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
     async *createImportStream(entries, options = {}) {
       let own: AsyncDisposable | undefined
       const { onProtected = (protection) => (own = protection) } = options
-      const onTemporaryPin = (pin: TemporaryPin): void => {
-        for (const root of pin.roots) tracker.added(root)
-        onProtected({ [Symbol.asyncDispose]: () => tracker.uploads.end(pin) })
-      }
+      const onLease = (lease: Lease): void => onProtected({ [Symbol.asyncDispose]: tracker.uploads.begin(lease) })
       try {
-        yield* ipfs.add(entriesFromSource(entries), { ...options, onTemporaryPin })
+        yield* ipfs.add(entriesFromSource(entries), { ...options, onLease })
       } finally {
         await own?.[Symbol.asyncDispose]()
       }

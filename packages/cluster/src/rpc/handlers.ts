@@ -6,7 +6,7 @@ import type { CID } from 'multiformats/cid'
 import type { ClusterComponents, ClusterInit } from '../components.ts'
 import { handleAdoption } from '../pins/adoption.ts'
 import { countPins } from '../status/count-pins.ts'
-import { keptByKubo } from '../tracker/job-runner.ts'
+import { keptByKubo } from '../tracker/batches.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,

@@ -9,6 +9,7 @@ import {
   type IpfsVerification,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
+  PIN_ERROR_CODES,
   PIN_STATUSES,
   type PeerId,
   type PinCounts,
@@ -189,6 +190,7 @@ const pinInfo = z.object({
   status,
   timestampMs: count,
   error: note,
+  errorCode: text,
   attemptCount: count,
   blocks: count.nullable(),
   bytes: count.nullable(),
@@ -210,6 +212,7 @@ function infoToRow({ progress, copy, ...info }: PinInfoResponse): InfoRow {
   return {
     blocks: null,
     bytes: null,
+    errorCode: '',
     ...info,
     ...progress,
     totalBytes: claimedBytes(progress?.totalBytes),
@@ -217,11 +220,22 @@ function infoToRow({ progress, copy, ...info }: PinInfoResponse): InfoRow {
   }
 }
 
-function rowToInfo({ blocks, bytes, totalBytes, copyState, copyBytes, checkedMs, ...info }: InfoRow): PinInfoResponse {
-  // A newer version may have other states.
+function rowToInfo({
+  blocks,
+  bytes,
+  totalBytes,
+  copyState,
+  copyBytes,
+  checkedMs,
+  errorCode: code,
+  ...info
+}: InfoRow): PinInfoResponse {
+  // A newer version may have other states and codes.
   const state = COPY_STATES.find((known) => known === copyState)
+  const errorCode = PIN_ERROR_CODES.find((known) => known === code)
   return {
     ...info,
+    ...(errorCode && { errorCode }),
     ...(blocks !== null && { progress: { blocks, bytes: bytes ?? 0, ...(totalBytes !== null && { totalBytes }) } }),
     ...(state && {
       copy: { state, ...(copyBytes !== null && { bytes: copyBytes }), ...(checkedMs !== null && { checkedMs }) },

@@ -19,5 +19,5 @@ export async function countPins(
   await using view = await consensus.state(options)
   const { allocated, everywhere } = view.held(peerId)
   const held = allocated + everywhere
-  return { total: view.count, here: tracker.counts(held, view.count - held) }
+  return { total: view.count, here: await tracker.counts(held, view.count - held) }
 }

@@ -1,7 +1,7 @@
 /** Remembers for which pins the status has changed on this peer, so that other peers can ask for it. */
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
 import { type Changes, MAX_CHANGED_PINS } from '../rpc/methods.ts'
 
 export class ChangedPins {

@@ -2,109 +2,106 @@
  * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
  * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
  */
-import { type IpfsConnector, type Logger, messageOf, type Pin } from '@pinset/interface'
+import { type Consensus, type IpfsConnector, type Logger, messageOf } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
-import type { AdoptedPins } from './adopted-pins.ts'
-import type { Jobs } from './jobs.ts'
+import { unpin } from './batches.ts'
+import type { RowChange, RowFields } from './copy-row.ts'
+import type { Job, Jobs } from './jobs.ts'
 
 export interface HandOverComponents extends VerifyCopiesComponents {
+  readonly consensus: VerifyCopiesComponents['consensus'] & Pick<Consensus, 'find'>
   readonly jobs: Jobs
-  readonly adopted: AdoptedPins
-  readonly ipfs: Pick<IpfsConnector, 'copies' | 'restorePins' | 'statuses'>
+  readonly ipfs: Pick<IpfsConnector, 'copies' | 'fetch' | 'pinStored' | 'unpin'>
   readonly watch: Pick<IpfsWatch, 'health'>
   readonly logger: Logger
 }
 
-export interface HandOverInit {
-  readonly signal: AbortSignal
-  /** Called when the next jobs can be decided. */
-  readonly onFree: () => void
-}
-
-/** `unpin`: enough allocated peers have the content. `wait`, `wait-incomplete`: ask again later. `done`: this peer has no copy of its own. */
-type Decision = 'unpin' | 'wait' | 'wait-incomplete' | 'done'
+/** The columns that describe a complete copy. Null: the copy is incomplete. */
+type Held = Partial<RowFields> | null
 
 const INCOMPLETE = 'the copy is incomplete; this peer keeps it until the allocated peers have verified theirs'
 
-export class HandOver {
-  readonly #components: HandOverComponents
-  readonly #signal: AbortSignal
-  readonly #onFree: () => void
-  #running: Promise<void> | null = null
+/** Runs one batch of the queue `hand-over`. */
+export async function handOver(components: HandOverComponents, signal: AbortSignal): Promise<void> {
+  const { jobs, logger } = components
+  await jobs.runDue('hand-over', signal, (batch) =>
+    decide(components, batch, signal).catch((err: unknown) => {
+      signal.throwIfAborted()
+      logger.debug('Cannot check the pins that other peers hold now; trying again', { err })
+      // Without an error, a waiting row tells other peers that this peer has a complete copy.
+      return batch.map(({ row }) => ({ ...jobs.retry(row), error: messageOf(err), errorCode: 'ERR_IPFS' as const }))
+    }),
+  )
+}
 
-  constructor(components: HandOverComponents, { signal, onFree }: HandOverInit) {
-    this.#components = components
-    this.#signal = signal
-    this.#onFree = onFree
+async function decide(
+  components: HandOverComponents,
+  batch: readonly Job[],
+  signal: AbortSignal,
+): Promise<RowChange[]> {
+  const { consensus, jobs, watch } = components
+  const held = await keepStored(components, batch, signal)
+  const begun = new Map([...held.keys()].map(({ pin, row }) => [pin, row.changedMs]))
+  const verdicts = await verifyCopies(components, [...begun.keys()], { sinceMs: (pin) => begun.get(pin) ?? 0, signal })
+  const { identity } = await watch.health()
+  const { records } = await consensus.find(
+    [...begun.keys()].map(({ cid }) => cid),
+    { signal },
+  )
+  const changes = new Map<Job, RowChange>()
+  const released: Job[] = []
+  for (const [at, [job, copy]] of [...held].entries()) {
+    const verdict = verdicts[at]
+    // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
+    if (identity !== null && verdict?.nodes.has(identity.id) === true) continue
+    const isUnchanged = records[at]?.modifiedIndex === job.record.modifiedIndex
+    if (verdict?.kind === 'verified' && isUnchanged) released.push(job)
+    else
+      changes.set(job, { ...jobs.retry(job.row), ...(copy ?? { error: INCOMPLETE, errorCode: 'ERR_INCOMPLETE_DAG' }) })
   }
+  const rows = released.map(({ row }) => row)
+  const results = rows.length === 0 ? [] : await unpin(components, rows, signal)
+  for (const [at, job] of released.entries()) changes.set(job, results[at] ?? null)
+  return batch.map((job) => changes.get(job) ?? null)
+}
 
-  /** Decides about all waiting jobs of this queue together, unless it still decides about earlier ones. */
-  decide(): void {
-    if (this.#running !== null || !this.#components.jobs.queues['hand-over'].hasWaiting) return
-    this.#running = this.#decideAll().finally(() => {
-      this.#running = null
-      this.#onFree()
-    })
+/** Pins what the node stores of these pins. @returns the jobs for which the node has a pin of this cluster. */
+async function keepStored(
+  { ipfs }: HandOverComponents,
+  batch: readonly Job[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<Job, Held>> {
+  const pins = batch.map(({ pin: { cid, mode, name } }) => ({ cid, mode, name }))
+  let copies = await ipfs.copies(pins, { signal })
+  // Blocks without a pin are garbage: those of an upload or an unfinished download, or of a pin that the node has lost.
+  const unpinned = pins.flatMap((pin, at) => (copies[at]?.state === 'missing' ? { ...pin, keepsIncomplete: true } : []))
+  if (unpinned.length > 0) {
+    await ipfs.pinStored(unpinned, { isThorough: true, signal })
+    copies = await ipfs.copies(pins, { signal })
   }
-
-  /** Resolves when no decision is under way. Never rejects. */
-  async ended(): Promise<void> {
-    await this.#running
-  }
-
-  async #decideAll(): Promise<void> {
-    const { jobs, logger } = this.#components
-    // Without an error, a waiting job tells other peers that this peer has a complete copy.
-    let failure = ''
-    const moved = jobs.queues['hand-over'].takeAll().flatMap((job) => (job.pin ? { ...job, job, pin: job.pin } : []))
-    const decisions = await this.#decisions(new Map(moved.map(({ pin, work }) => [pin, work.sinceMs]))).catch(
-      (error: unknown) => {
-        failure = messageOf(error)
-        logger.debug('Cannot check the pins that other peers hold now; trying again', { error: failure })
-        return []
-      },
-    )
-    if (this.#signal.aborted) return
-    for (const [at, { job, work }] of moved.entries()) {
-      if (job.work !== work) continue // the pinset has changed in the meantime
-      const decision = decisions[at] ?? 'wait'
-      if (decision === 'done') jobs.done(job)
-      else if (decision === 'unpin') jobs.handedOver(job)
-      else jobs.retryLater(job, decision === 'wait' ? failure : INCOMPLETE)
-    }
-  }
-
-  /** @param begun - when the hand-over of each pin has begun. */
-  async #decisions(begun: ReadonlyMap<Pin, number>): Promise<readonly Decision[]> {
-    const { adopted, ipfs, watch } = this.#components
-    const pins = [...begun.keys()]
-    const options = { signal: this.#signal }
-    const found = await ipfs.copies(pins, options)
-    // Blocks without a pin are garbage: those of an unfinished download or upload, or of a pin that the node has lost.
-    const unpinned = pins.filter((_, at) => found[at]?.state === 'missing')
-    if (unpinned.length > 0)
-      await ipfs.restorePins(
-        unpinned.map((pin) => ({ ...pin, wasComplete: true })),
-        options,
+  // The node may have a direct pin where the pinset has a recursive one.
+  const lacking = batch.filter((_, at) => copies[at]?.state === 'missing')
+  const roots = await ipfs.copies(
+    lacking.map(({ pin: { cid, name } }) => ({ cid, mode: 'direct', name })),
+    { signal },
+  )
+  const held = new Map<Job, Held>()
+  for (const [at, root] of roots.entries())
+    if (root.state !== 'missing' && root.isOwn) held.set(lacking[at] as Job, null)
+  for (const [at, copy] of copies.entries()) {
+    const job = batch[at] as Job
+    if (copy.state === 'missing' || !copy.isOwn) continue
+    if (copy.state === 'damaged') held.set(job, null)
+    // A Kubo does not know an earlier check.
+    else
+      held.set(
+        job,
+        copy.checkedMs === 0
+          ? {}
+          : { mode: job.pin.mode, bytes: copy.bytes, checkedMs: copy.checkedMs, damage: 'none' },
       )
-    const cids = pins.map(({ cid }) => cid)
-    const [states, areAdopted] = await Promise.all([ipfs.statuses(cids, options), adopted.has(cids, options)])
-    const held = pins.filter((_, at) => states[at]?.kind === 'pinned' && (states[at].isOwn || areAdopted[at]))
-    const [copies, verdicts, { identity }] = await Promise.all([
-      ipfs.copies(held, options),
-      verifyCopies(this.#components, held, { ...options, sinceMs: (pin) => begun.get(pin) ?? 0 }),
-      watch.health(),
-    ])
-    const complete = new Set(held.filter((_, at) => copies[at]?.state === 'complete'))
-    const verdictOf = new Map(held.map((pin, at) => [pin, verdicts[at]]))
-    return pins.map((pin) => {
-      const verdict = verdictOf.get(pin)
-      // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
-      if (verdict === undefined || (identity !== null && verdict.nodes.has(identity.id))) return 'done'
-      if (verdict.kind === 'verified') return 'unpin'
-      return complete.has(pin) ? 'wait' : 'wait-incomplete'
-    })
   }
+  return held
 }

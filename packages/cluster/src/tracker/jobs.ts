@@ -1,358 +1,204 @@
 /**
- * The jobs of the pin tracker. There is a job for each CID whose pin on the IPFS node may differ from the pinset.
+ * What all steps of the tracker share. A job is a taken row together with its pin.
  *
- * All jobs are on disk, so a restart loses none. The next ones are also in memory, in five queues:
- *
- * - `new`: new pins, the newest first. Content that is already on the node is pinned here at once, in batches.
- * - `arriving`: pins whose data arrives, but takes longer.
- * - `silent`: pins without any data yet, or whose last attempt has failed. The pauses between attempts grow.
- * - `unpin`: pins to remove from the IPFS node.
- * - `hand-over`: pins that other peers hold now. See `hand-over.ts`.
+ * A row says only which step comes next. Each step reads the pinset again, so it never acts on an old pin.
  */
-import type { CompleteCopy, Consensus, IpfsCopy, Logger, Pin, PinMode } from '@pinset/interface'
-import type { KeyValueEnvironment } from '@pinset/storage'
+import {
+  type CompleteCopy,
+  type Consensus,
+  type Logger,
+  messageOf,
+  type PeerId,
+  type Pin,
+  type PinErrorCode,
+  type PinRecord,
+  type PinToMake,
+} from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import { cidKey } from '../cid-key.ts'
-import { ChangedPins } from './changed-pins.ts'
-import { type Job, JobQueue, LINE_NAMES, type QueueName, queueOf, SECTIONS_OF_QUEUE, waitMs } from './job-queue.ts'
-import { JobStore } from './job-store.ts'
-import { type Damage, isDamaged, type Search, type Work } from './work-table.ts'
+import type { FirstQueue, Queue, Row, RowChange, RowFields } from './copy-row.ts'
+import type { CopyTable } from './copy-table.ts'
+import type { TrackerSettings } from './tracker-settings.ts'
 
-export interface JobsInit {
-  /** The number of jobs that may run at the same time, for each queue. */
-  readonly concurrency: number
-  /** The number of jobs that may wait in memory, for each queue. */
-  readonly capacity: number
-  /** How long a new pin may run while others wait. */
-  readonly newSliceMs: number
-  /** The pause before the first retry. It doubles up to `maxRetryDelayMs`. */
-  readonly retryDelayMs: number
-  readonly maxRetryDelayMs: number
-  readonly isAllocatedHere: (pin: Pin) => boolean
-  /** Whether the tracker has missed changes of the pinset and still searches for them. */
-  readonly isBehind: () => boolean
-  /** Whether the IPFS node of this peer cannot connect to the running node of another member. */
-  readonly hasDisconnections: () => boolean
-  /** Called when this peer has a complete copy of a pin. */
-  readonly onCopy: (pin: Pin, copy: CompleteCopy) => void
-  /** Called with the key of a job that is done, or whose attempt has failed. */
-  readonly onResult: (key: string) => void
-  /** Called after every change. */
-  readonly onChange: () => void
-  readonly signal: AbortSignal
+export interface Job {
+  readonly row: Row
+  readonly record: PinRecord
+  readonly pin: Pin
 }
 
-const ARRIVING_SLICE_MS = 60_000
-const SILENT_SLICE_MS = 20_000
-/** The pause after consensus could not show the pinset, for example because too many views are open. */
-const READ_AGAIN_MS = 1_000
+/** @returns the change for each job, in order. @param revision - of the pinset that has these pins. */
+export type Step = (jobs: readonly Job[], revision: number) => Promise<readonly RowChange[]>
 
-const PAGE_ROWS = 256
+export interface JobsComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'status'>
+  readonly table: CopyTable
+  readonly logger: Logger
+}
 
-/** If more content is added and not pinned, the oldest is forgotten. */
-const MAX_ADDED = 10_000
+/** The limit for the rows of one step. */
+export const BATCH_ROWS = 512
 
-const CHANGED = new Error('the pinset has changed')
+/** A Kubo reads all blocks to measure a pin. So larger copies have a queue of their own, and do not delay the others. */
+const LARGE_BYTES = 100e6
+/** In one hour, the log names at most so many pins of each kind. */
+const MAX_NAMED = 10
+const HOUR_MS = 3_600_000
 
 export class Jobs {
-  /** Pins whose content arrives, has arrived, or was removed, and pins that have failed. */
-  readonly changed = new ChangedPins()
-  readonly queues: Readonly<Record<QueueName, JobQueue>>
-  readonly store = new JobStore((work) => this.queues[queueOf(work)].storedIsDue(waitMs(work)))
-  readonly #consensus: Consensus
-  readonly #logger: Logger
-  readonly #init: JobsInit
-  /** Content that was added here and is not pinned yet, by key. */
-  readonly #added = new Set<string>()
-  #revision = 0
+  /** An old pinset lacks pins. So nothing is removed from the IPFS node before this peer has caught up with the cluster. */
+  hasCaughtUp = false
+  readonly #components: JobsComponents
+  readonly #settings: TrackerSettings
+  readonly #onResult: (cid: CID) => void
+  #peerId: PeerId | undefined
+  /** How many pins have failed in this hour, and how many a Kubo has kept. */
+  #named = { hour: 0, failed: 0, kept: 0 }
 
-  constructor({ consensus, logger }: { readonly consensus: Consensus; readonly logger: Logger }, init: JobsInit) {
-    this.#consensus = consensus
-    this.#logger = logger
-    this.#init = init
-    const { concurrency: slots, capacity, newSliceMs, signal } = init
-    this.queues = {
-      new: new JobQueue({ slots, capacity, sliceMs: newSliceMs, hasBatches: true }),
-      arriving: new JobQueue({ slots, capacity, sliceMs: ARRIVING_SLICE_MS }),
-      silent: new JobQueue({ slots, capacity, sliceMs: SILENT_SLICE_MS }),
-      unpin: new JobQueue({ slots, capacity, sliceMs: SILENT_SLICE_MS, hasBatches: true }),
-      'hand-over': new JobQueue({ slots: 0, capacity, sliceMs: 0 }),
-    }
-    signal.addEventListener('abort', () => this.store.halt())
+  /** @param onResult - called when the content of a pin has arrived or was removed, or a pin has a new error. */
+  constructor(components: JobsComponents, settings: TrackerSettings, onResult: (cid: CID) => void) {
+    this.#components = components
+    this.#settings = settings
+    this.#onResult = onResult
   }
 
-  async open(environment: KeyValueEnvironment): Promise<void> {
-    await this.store.open(environment)
-    this.#revision = this.writtenRevision
+  /** The id of this peer. A status takes long, so it is read once. */
+  get peerId(): PeerId {
+    return (this.#peerId ??= this.#components.consensus.status().peerId)
   }
 
-  /** @param mayWrite - false after a failure of the disk. */
-  async close(mayWrite: boolean): Promise<void> {
-    if (mayWrite && this.store.isOpen) await this.write()
-    await this.store.close()
+  /** Where the work for a CID begins. */
+  firstQueue(record: PinRecord | undefined): FirstQueue {
+    if (record === undefined) return 'unpin'
+    return this.#settings.isAllocatedHere(record.pin) ? 'new' : 'hand-over'
   }
 
-  /** There is a job for each change of the pinset up to this revision, or it is done. */
-  get revision(): number {
-    return this.#revision
-  }
-
-  followed(revision: number): void {
-    this.#revision = Math.max(this.#revision, revision)
-  }
-
-  /** All changes of the pinset up to this revision are on disk, or done. */
-  get writtenRevision(): number {
-    return this.store.table.revision
-  }
-
-  // ---- questions ----
-
-  /** Pins whose content was added here, and that are not pinned yet. Perhaps no other peer has this content. */
-  get addedPins(): number {
-    return [...this.#added].filter((key) => this.store.inMemory(key)?.work.wanted === 'pin').length
-  }
-
-  /** Those of the CIDs whose content nobody ever had, as far as this peer can tell. See `Search`. */
-  async neverFound(cids: readonly CID[]): Promise<readonly CID[]> {
-    const found = await this.store.find(cids)
-    const { records } = await this.#consensus.find(cids, { signal: this.#init.signal })
-    return cids.filter((_, at) => {
-      const work = found[at]?.work
-      // A change that the tracker has missed may be an upload.
-      if (work === undefined || work.revision < (records[at]?.modifiedIndex ?? 0)) return false
-      return work.search === 'not-found'
-    })
-  }
-
-  // ---- changes ----
-
-  /** Content that was added here is pinned here first, even if other peers are to hold it. They get it from this peer. */
-  wantedOf(pin: Pin): 'pin' | 'hand-over' {
-    return this.#init.isAllocatedHere(pin) || this.#added.has(cidKey(pin.cid)) ? 'pin' : 'hand-over'
-  }
-
-  added(cid: CID): void {
-    this.#added.add(cidKey(cid))
-    const [oldest = ''] = this.#added
-    if (this.#added.size > MAX_ADDED) this.#added.delete(oldest)
+  /** Takes the due rows of a queue, and runs a step on them. */
+  async runDue(queue: Queue, signal: AbortSignal, step: Step): Promise<void> {
+    await this.run(await this.#components.table.take(queue, queue === 'large-size' ? 1 : BATCH_ROWS), signal, step)
   }
 
   /**
-   * The pinset and the IPFS node may differ for this CID.
+   * Runs a step on taken rows, and gives them back. A row that the pinset wants elsewhere only changes its queue.
+   * If the step throws, its rows are due again after a short pause.
    *
-   * @param pin - see `Job.pin`.
-   * @param options.damage - by default, known damage stays.
+   * @param unpin - the step for CIDs that are not in the pinset.
    */
-  change(
-    cid: CID,
-    wanted: Work['wanted'],
-    pin: Pin | null | undefined,
-    options: { readonly dueMs?: number; readonly damage?: Damage } = {},
-  ): void {
-    const key = cidKey(cid)
-    const known = this.store.inMemory(key)
-    const isDone = known?.state === 'done'
-    const search = wanted === 'pin' && !isDone ? known?.work.search : 'unknown'
-    const { dueMs = 0, damage = isDone ? 'none' : known?.work.damage } = options
-    const work = {
-      cid,
-      wanted,
-      revision: this.revision,
-      sinceMs: Date.now(),
-      attempts: 0,
-      error: '',
-      dueMs,
-      search,
-      damage,
-    }
-    const job = known ?? this.store.add(key, work, pin, undefined)
-    const isArriving = job.work.wanted === wanted && job.attempt?.progress !== undefined
-    job.pin = pin
-    job.wasInBatch = false
-    this.#update(job, work)
-    // Only one attempt per CID runs at a time. It continues if its data arrives and is still wanted. Otherwise the next attempt begins after its end,
-    // perhaps with other origins.
-    if (job.attempt === null) this.queue(job)
-    else if (!isArriving) job.attempt.abort.abort(CHANGED)
-  }
-
-  /** See `Search`. Does nothing unless the CID has a job in memory that pins it. */
-  setSearch(cid: CID, search: Search): void {
-    const job = this.store.inMemory(cidKey(cid))
-    if (job?.work.wanted !== 'pin' || job.work.search === search) return
-    job.work.search = search
-    this.#update(job, job.work)
-  }
-
-  /** An attempt to fetch the content begins. */
-  searchBegins({ cid, search }: Work): void {
-    if (search === 'unknown') return
-    if (this.#init.hasDisconnections()) this.setSearch(cid, 'unknown')
-    else if (search === 'new' && this.#consensus.status().members.every(({ reachable }) => reachable))
-      this.setSearch(cid, 'not-found')
-  }
-
-  /**
-   * Adds jobs for CIDs without a job, or with a job for the opposite. Resolves when the queue can take more.
-   *
-   * @returns the number of new jobs.
-   */
-  async addMissing(cids: readonly CID[], wanted: Work['wanted'], dueMs = 0): Promise<number> {
-    if (this.store.isHalted) return 0
-    const found = await this.store.find(cids)
-    const missing = cids.filter((_, at) => {
-      const work = found[at]?.work
-      return work === undefined || (work.wanted === 'pin') !== (wanted === 'pin')
-    })
-    // The pinset may have changed since the comparison, so it is read again.
-    for (const cid of missing) this.change(cid, wanted, undefined, { dueMs })
-    await this.store.drained()
-    return missing.length
-  }
-
-  /**
-   * The IPFS node has no complete copy of these pins. A copy that was complete shows its damage until a job has repaired it.
-   *
-   * @returns the number of new jobs.
-   */
-  async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
-    if (this.store.isHalted) return 0
-    const found = await this.store.find(losses.map(({ cid }) => cid))
-    const news = losses.flatMap(({ cid, state }, at) => {
-      const { work, copy } = found[at] ?? {}
-      const damage: Damage = state === 'damaged' || copy !== undefined ? state : 'none'
-      const isNews = work === undefined || (work.wanted !== 'unpin' && damage !== 'none' && !isDamaged(work))
-      return isNews ? { cid, damage } : []
-    })
-    for (const { cid, damage } of news) {
-      this.store.setCopy(cid, null)
-      this.change(cid, 'pin', undefined, { damage })
-      this.changed.add(cid)
-    }
-    await this.store.drained()
-    return news.length
-  }
-
-  /** Records the result of a check that has read the blocks. */
-  async verified(cid: CID, mode: PinMode, copy: IpfsCopy): Promise<void> {
-    if (copy.state !== 'complete') return void (await this.lost([{ cid, state: copy.state }]))
-    if (this.store.isHalted) return
-    const [found] = await this.store.find([cid])
-    this.#setCopy(cid, mode, copy, found?.copy?.changedMs ?? 0)
-    if (found?.work !== undefined && isDamaged(found.work)) this.change(cid, 'pin', undefined, { damage: 'none' })
-  }
-
-  /** The job waits for its next attempt. */
-  queue(job: Job, name: QueueName = queueOf(job.work)): void {
-    this.#init.onChange()
-    if (job.state === 'waiting') this.queues[job.queue].remove(job)
-    const { attempts, revision, dueMs } = job.work
-    if (job.pin === undefined || waitMs(job.work) > 0) return this.store.park(job)
-    job.state = 'waiting'
-    job.queue = name
-    const isByAge = name === 'new' || (name === 'silent' && attempts === 0)
-    const left = this.queues[name].add(job, isByAge ? -revision : name === 'silent' ? dueMs : 0)
-    if (left !== undefined) this.store.park(left)
-  }
-
-  /** The job waits on disk until the next attempt is due. @param error - empty if the attempt has not failed, but came too early. */
-  retryLater(job: Job, error: string): void {
-    const { retryDelayMs, maxRetryDelayMs } = this.#init
-    const nowMs = Date.now()
-    const { attempts, sinceMs, cid } = job.work
-    this.#init.onResult(job.key)
-    if (error !== '' && error !== job.work.error) this.changed.add(cid)
-    const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxRetryDelayMs) * (0.5 + Math.random() / 2)
-    this.#update(job, {
-      ...job.work,
-      attempts: attempts + 1,
-      error,
-      // A hand-over accepts only checks after its beginning.
-      sinceMs: error === '' || job.work.wanted === 'hand-over' ? sinceMs : nowMs,
-      dueMs: nowMs + Math.ceil(delayMs),
-    })
-    this.store.park(job)
-  }
-
-  /** Enough other peers have the content of this pin. */
-  handedOver(job: Job): void {
-    job.pin = null
-    job.wasInBatch = false
-    this.#update(job, { ...job.work, wanted: 'unpin', attempts: 0 })
-    this.queue(job)
-  }
-
-  /** @param copy - missing if the node has no copy of this peer now. */
-  done(job: Job, copy?: CompleteCopy): void {
-    const { pin, work } = job
-    if (work.wanted === 'pin') this.#added.delete(job.key)
-    this.#init.onResult(job.key)
-    if (pin && copy) this.#setCopy(work.cid, pin.mode, copy, work.sinceMs)
-    else this.store.setCopy(work.cid, null)
-    if (pin && copy) this.#init.onCopy(pin, copy)
-    if (pin && work.wanted === 'pin' && this.wantedOf(pin) !== 'pin')
-      return this.change(work.cid, 'hand-over', pin, { damage: 'none' })
-    job.state = 'done'
-    this.changed.add(work.cid)
-    this.#update(job, work)
-  }
-
-  #setCopy(cid: CID, mode: PinMode, { bytes, checkedMs }: CompleteCopy, changedMs: number): void {
-    this.store.setCopy(cid, { bytes, checkedMs, isDirect: mode === 'direct', changedMs })
-    this.#init.onChange()
-  }
-
-  #update(job: Job, work: Work): void {
-    this.store.update(job, work)
-    this.#init.onChange()
-  }
-
-  // ---- disk: only one loop calls `write` and `read`, so jobs that it reads are up to date ----
-
-  /** Writes all changes to disk. */
-  async write(): Promise<void> {
-    await this.store.write(this.#init.isBehind() ? this.writtenRevision : this.revision)
-  }
-
-  /** Reads jobs that are due into memory, one page for each queue. @returns when to read again, as in `performance.now()`. */
-  async read(): Promise<number> {
-    for (const name of LINE_NAMES) if (performance.now() >= this.queues[name].nextReadMs()) await this.#readPage(name)
-    return Math.min(...LINE_NAMES.map((name) => this.queues[name].nextReadMs()))
-  }
-
-  async #readPage(name: QueueName): Promise<void> {
-    const queue = this.queues[name]
-    const after = queue.beginReading()
-    const page = await this.store.table.page(SECTIONS_OF_QUEUE[name], after, PAGE_ROWS)
-    const waiting = page.filter((work) => queueOf(work) === name && !this.store.inMemory(cidKey(work.cid)))
-    const due = waiting.filter((work) => waitMs(work) === 0)
-    const loaded = due.slice(0, queue.freeCapacity)
-    for (const work of waiting) if (!loaded.includes(work)) queue.storedIsDue(waitMs(work))
+  async run(
+    rows: readonly Row[],
+    signal: AbortSignal,
+    step: Step,
+    unpin?: (rows: readonly Row[]) => Promise<readonly RowChange[]>,
+  ): Promise<void> {
+    if (rows.length === 0) return
+    const { consensus, table } = this.#components
+    const changes = new Map<Row, RowChange>()
     try {
-      await this.#load(loaded)
-    } catch (error) {
-      if (this.#init.signal.aborted) return
-      this.#logger.debug('Cannot read the pinset; trying again', { err: error })
-      queue.storedIsDue(READ_AGAIN_MS)
+      const { records, revision } = await consensus.find(
+        rows.map(({ cid }) => cid),
+        { signal },
+      )
+      const jobs: Job[] = []
+      const removed: Row[] = []
+      for (const [at, row] of rows.entries()) {
+        const record = records[at]
+        const queue = this.firstQueue(record)
+        if (queue !== beganIn(row)) changes.set(row, { ...NO_FAILURE, queue, search: 'unknown' })
+        else if (record === undefined) removed.push(row)
+        else jobs.push({ row, record, pin: record.pin })
+      }
+      const results = jobs.length === 0 ? [] : await step(jobs, revision)
+      for (const [at, change] of results.entries()) changes.set((jobs[at] as Job).row, change)
+      const removals = removed.length === 0 ? [] : await unpin?.(removed)
+      for (const [at, change] of removals?.entries() ?? []) changes.set(removed[at] as Row, change)
+    } finally {
+      const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#settings.retryDelayMs, 1_000) }
+      await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
+      for (const [row, change] of changes) if (isNews(row, change)) this.#onResult(row.cid)
     }
-    const isWhole = loaded.length === due.length
-    queue.haveRead(isWhole ? (page.at(-1)?.cid ?? null) : (loaded.at(-1)?.cid ?? after))
   }
 
-  async #load(works: readonly Work[]): Promise<void> {
-    if (works.length === 0) return
-    const cids = works.map(({ cid }) => cid)
-    const { records } = await this.#consensus.find(cids, { signal: this.#init.signal })
-    for (const [at, stored] of works.entries()) {
-      const key = cidKey(stored.cid)
-      if (this.store.inMemory(key)) continue // changed in the meantime
-      const pin = records[at]?.pin
-      const wanted = pin === undefined ? 'unpin' : this.wantedOf(pin)
-      const job = this.store.add(key, { ...stored, wanted }, pin ?? null, stored)
-      if (wanted !== stored.wanted) this.store.update(job, job.work)
-      this.queue(job)
-    }
+  /** The pin of a job, as the IPFS node needs it. */
+  toMake({ row: { mode, bytes, checkedMs }, pin }: Job): PinToMake {
+    const verified = mode === pin.mode ? { bytes, checkedMs } : undefined
+    return { cid: pin.cid, mode: pin.mode, name: pin.name, verified, mayWeaken: this.hasCaughtUp }
   }
+
+  // ---- results ----
+
+  /** The node has pinned a verified copy. */
+  complete({ pin }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
+    const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
+    const next: Partial<RowFields> = pin.bytes === undefined ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
+    return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown' }
+  }
+
+  /** The row waits for its next attempt. The pauses grow. */
+  retry({ attempts }: Row): Partial<RowFields> {
+    const { retryDelayMs, maxRetryDelayMs } = this.#settings
+    const delayMs = Math.min(retryDelayMs * 2 ** Math.min(attempts, 30), maxRetryDelayMs) * (0.5 + Math.random() / 2)
+    return { ...NO_FAILURE, attempts: attempts + 1, dueMs: this.#components.table.nowMs + Math.ceil(delayMs) }
+  }
+
+  /** Like `retry`, but the status shows the error. */
+  fail(row: Row, error: unknown, errorCode: PinErrorCode = 'ERR_IPFS'): Partial<RowFields> {
+    const { logger } = this.#components
+    const text = messageOf(error)
+    const failed = `Cannot ${beganIn(row) === 'new' ? 'pin' : 'unpin'} ${row.cid.toString()}`
+    if (row.attempts === 0 && this.mayName('failed'))
+      logger.warn(`${failed} yet; \`pinset status --filter error\` shows all failures`, { error: text })
+    else logger.debug(failed, { attempts: row.attempts + 1, error: text })
+    return { ...this.retry(row), error: text, errorCode, sinceMs: Date.now() }
+  }
+
+  /** Whether the log may name one more pin of this kind. */
+  mayName(kind: 'failed' | 'kept'): boolean {
+    const hour = Math.floor(Date.now() / HOUR_MS)
+    if (this.#named.hour !== hour) this.#named = { hour, failed: 0, kept: 0 }
+    return (this.#named[kind] += 1) <= MAX_NAMED
+  }
+
+  /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns how many are news. */
+  async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
+    if (losses.length === 0) return 0
+    const { table } = this.#components
+    const rows = await table.find(losses.map(({ cid }) => cid))
+    const works = losses.flatMap(({ cid, state }, at) => {
+      const row = rows[at]
+      const damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
+      const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
+      return isKnown
+        ? []
+        : { cid, queue: row?.queue === 'hand-over' ? row.queue : ('new' as const), damage, isUrgent: true }
+    })
+    await table.begin(works)
+    for (const { cid } of works) this.#onResult(cid)
+    return works.length
+  }
+
+  /** The turn of this peer to write a size. The leader is the first of all peers, because its writes need no forwarding. */
+  #sizeDueMs({ allocations }: Pin): number {
+    const { consensus, table } = this.#components
+    const { sizeTurnMs } = this.#settings
+    const self = this.peerId
+    const amongAll = (): number =>
+      consensus.leader() === self
+        ? 0
+        : consensus.peers().membership.members.findIndex(({ peerId }) => peerId === self) + 1
+    const position = allocations.length > 0 ? Math.max(0, allocations.indexOf(self)) : amongAll()
+    // Rounding makes many sizes due at the same time, so they share one write.
+    const stepMs = Math.ceil(sizeTurnMs / 4)
+    return Math.ceil((table.nowMs + position * sizeTurnMs) / stepMs) * stepMs
+  }
+}
+
+const NO_FAILURE = { attempts: 0, error: '', errorCode: null } as const
+
+/** The first queue of the work that a row is part of. A finished row counts as `new`. */
+export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
+  return queue === 'hand-over' || queue === 'unpin' ? queue : 'new'
+}
+
+function isNews(row: Row, change: RowChange): boolean {
+  if (change === null || change.mode !== undefined) return true
+  return change.error !== undefined && change.error !== '' && change.error !== row.error
 }

@@ -1,18 +1,24 @@
 /** Turns what the tracker knows about a CID into its status and the state of its copy. */
-import { CHECK_THE_CID, type Copy, type Pin } from '@pinset/interface'
+import { CHECK_THE_CID, type Copy, type Pin, type PinErrorCode, type PinProgress } from '@pinset/interface'
 
 import type { PinInfoResponse } from '../rpc/methods.ts'
-import { currentStatus } from './job-queue.ts'
-import { nothingCame } from './job-runner.ts'
-import type { Tracked } from './job-store.ts'
-import type { Work } from './work-table.ts'
+import type { Row } from './copy-row.ts'
 
-export interface Facts extends Tracked {
+/** A running attempt to fetch a pin. */
+export interface Attempt {
+  readonly progress: PinProgress | undefined
+  /** The latest message of the IPFS node about its search for the content. */
+  readonly searched: string
+}
+
+export interface Facts {
+  readonly row: Row | undefined
+  readonly attempt: Attempt | undefined
   /** Undefined if the pinset does not have the CID. */
   readonly pin: Pin | undefined
   /** The pin is allocated to this peer. */
   readonly isWanted: boolean
-  /** The tracker has not seen the latest change of the pin. */
+  /** The table may lack the latest change of the pin. */
   readonly isNew: boolean
 }
 
@@ -29,23 +35,26 @@ const DAMAGE_TEXTS = {
   damaged: 'the copy is damaged; this peer gets the damaged blocks from other peers. Check its disk',
   missing: 'the copy is missing on the IPFS node; this peer fetches it again. Check its disk',
 }
+const NO_SOURCE = 'No peer has sent the content yet; if none has it, add the same files again with `pinset add`'
 
-export function pinInfoOf(facts: Facts, context: StatusContext): PinInfoResponse {
-  const { work, attempt, pin, isWanted, isNew } = facts
+export function describePin(facts: Facts, context: StatusContext): PinInfoResponse {
+  const { row, attempt, pin, isWanted, isNew } = facts
+  const work = row?.status === 'pinned' ? undefined : row
   const timestampMs = work?.sinceMs ?? pin?.timestampMs ?? Date.now()
   const response = { timestampMs, error: '', attemptCount: work?.attempts ?? 0, ipfsPeerId: '', ipfsAddresses: [] }
-  if (context.problem !== null && (work !== undefined || isWanted))
+  if (context.problem !== null && (row !== undefined || isWanted))
     return { ...response, status: isWanted ? 'pin_error' : 'unpin_error', error: context.problem }
   if (work === undefined) {
-    if (!isWanted) return { ...response, status: pin === undefined ? 'unpinned' : 'remote' }
-    if (isNew) return { ...response, status: 'pin_queued', copy: { state: 'fetching' } }
-    return { ...response, status: 'pinned', copy: complete(facts) }
+    if (!isWanted) return { ...response, status: row ? 'unpin_queued' : pin === undefined ? 'unpinned' : 'remote' }
+    if (isNew || row?.mode !== pin?.mode || row === undefined)
+      return { ...response, status: 'pin_queued', copy: { state: 'fetching' } }
+    return { ...response, status: 'pinned', copy: complete(row) }
   }
-  const copy = copyDuring(work, facts)
+  const copy = copyDuring(work)
   return {
     ...response,
-    status: currentStatus(work, attempt),
-    error: errorOf(work, facts, context),
+    status: work.status,
+    ...describeError(work, attempt, context),
     ...(attempt?.progress && { progress: attempt.progress }),
     ...(copy && { copy }),
   }
@@ -61,29 +70,38 @@ export function withoutCopy(
   return { ...response, status: isPinned ? 'pin_error' : response.status, error: DAMAGE_TEXTS[state], copy: { state } }
 }
 
-function complete({ copy }: Tracked): Copy {
-  return { state: 'complete', ...(copy && { bytes: copy.bytes, checkedMs: copy.checkedMs }) }
+/** @param searched - see `Attempt`. */
+export function nothingCame(searched: string): string {
+  return `no data has come yet; ${searched === '' ? 'maybe no IPFS node that can be reached has the content' : searched}.`
 }
 
-function copyDuring({ wanted, damage = 'none', attempts, error }: Work, tracked: Tracked): Copy | undefined {
-  if (wanted === 'unpin') return undefined
+function complete({ mode, bytes, checkedMs }: Row): Copy {
+  return { state: 'complete', ...(mode !== null && { bytes, checkedMs }) }
+}
+
+function copyDuring(row: Row): Copy | undefined {
+  const { queue, damage, attempts, errorCode } = row
+  if (queue === 'unpin') return undefined
   if (damage !== 'none') return { state: damage }
-  if (wanted === 'pin') return { state: 'fetching' }
+  if (queue !== 'hand-over') return { state: 'fetching' }
   // The first attempt of a hand-over has found the pin on the node.
-  return attempts > 0 && error === '' ? complete(tracked) : undefined
+  return attempts > 0 && errorCode === null ? complete(row) : undefined
 }
 
-function errorOf(work: Work, { attempt }: Tracked, { silentMs, disconnection }: StatusContext): string {
-  const { wanted, damage = 'none', sinceMs } = work
-  if (wanted === 'hand-over' && damage !== 'none') return `the copy is ${damage}; check the disk of this peer`
-  let { error } = work
-  if (attempt !== null && attempt.progress === undefined) {
-    const isSilent = wanted === 'pin' && Date.now() - sinceMs >= silentMs
-    if (attempt.searched !== '' || (isSilent && error === '')) error = nothingCame(attempt.searched)
+function describeError(
+  { queue, damage, sinceMs, ...row }: Row,
+  attempt: Attempt | undefined,
+  { silentMs, disconnection }: StatusContext,
+): { readonly error: string; readonly errorCode?: PinErrorCode } {
+  if (queue === 'hand-over' && damage !== 'none') return { error: `the copy is ${damage}; check the disk of this peer` }
+  let { error, errorCode } = row
+  if (attempt !== undefined && attempt.progress === undefined) {
+    const isSilent = errorCode === null && Date.now() - sinceMs >= silentMs
+    if (attempt.searched !== '' || isSilent) [error, errorCode] = [nothingCame(attempt.searched), 'ERR_NOT_ARRIVED']
   }
   // If this peer cannot reach the content of a member, that is a more likely reason than a wrong CID.
-  if (error.includes(CHECK_THE_CID)) error = disconnection ?? (damage === 'none' ? error : NO_SOURCE)
-  return wanted !== 'pin' || damage === 'none' ? error : [DAMAGE_TEXTS[damage], error].filter(Boolean).join('. ')
+  if (errorCode === 'ERR_NOT_ARRIVED')
+    error = disconnection ?? (damage === 'none' ? `${error} ${CHECK_THE_CID}` : NO_SOURCE)
+  if (queue !== 'unpin' && damage !== 'none') error = [DAMAGE_TEXTS[damage], error].filter(Boolean).join('. ')
+  return { error, ...(errorCode !== null && { errorCode }) }
 }
-
-const NO_SOURCE = 'No peer has sent the content yet; if none has it, add the same files again with `pinset add`'

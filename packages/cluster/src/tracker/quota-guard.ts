@@ -10,27 +10,23 @@ import {
   type IpfsConnector,
   type Logger,
   OVER_QUOTA,
-  type Pin,
   type PinRecord,
   type PinsetView,
+  QuotaExceededError,
 } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { cidKey } from '../cid-key.ts'
-import { Pause } from '../pause.ts'
-
 export interface QuotaGuardComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'state'>
-  readonly ipfs: Pick<IpfsConnector, 'makeDirect' | 'sizes' | 'statuses' | 'unpin'>
+  readonly consensus: Pick<Consensus, 'state'>
+  readonly ipfs: Pick<IpfsConnector, 'copies' | 'pinStored' | 'sizes' | 'unpin'>
   readonly logger: Logger
 }
 
 export interface QuotaGuardInit {
-  /** Called when a stopped pin can continue. */
-  readonly onRoom: (cid: CID) => void
-  /** The pause between two looks at the quotas of stopped pins. */
-  readonly pauseMs: number
+  /** Called when the first pin is stopped. */
+  readonly onStop: () => void
   readonly signal: AbortSignal
 }
 
@@ -51,7 +47,6 @@ type Arrived = Pick<Charge, 'bytes' | 'state'>
 /** Further stopped pins continue at their next regular attempt. */
 const MAX_WATCHED = 1_000
 const MIN_PRUNED = 256
-const IDLE_MS = 3_600_000
 
 export class QuotaGuard {
   readonly #components: QuotaGuardComponents
@@ -60,47 +55,35 @@ export class QuotaGuard {
   readonly #stopped = new Map<string, CID>()
   /** One decision runs at a time, so two pins cannot take the same free bytes. */
   readonly #inTurn = pLimit(1)
-  readonly #pause = new Pause()
+  #seenRevision = 0
   #pruneAt = MIN_PRUNED
 
   constructor(components: QuotaGuardComponents, init: QuotaGuardInit) {
     this.#components = components
     this.#init = init
-    init.signal.addEventListener('abort', () => this.#pause.end())
   }
 
   /** For each pin: whether its size is unknown, and all its owners have a byte quota. Such a pin needs `fetch`. */
-  async areLimited(pins: readonly Pin[]): Promise<readonly boolean[]> {
-    const { consensus } = this.#components
-    const { signal } = this.#init
-    const unknown = pins.filter(({ bytes }) => bytes === undefined)
-    if (unknown.length === 0) return pins.map(() => false)
-    const { records } = await consensus.find(
-      unknown.map(({ cid }) => cid),
-      { signal },
-    )
-    const owners = new Map(unknown.map((pin, at) => [pin, payersOf(records[at])]))
-    const all = [...new Set([...owners.values()].flat())]
-    if (all.length === 0) return pins.map(() => false)
-    await using view = await consensus.state({ signal })
-    const free = await freeBytesOf(view, all)
-    return pins.map((pin) => {
-      const payers = owners.get(pin) ?? []
-      return payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity)
-    })
+  async areLimited(records: readonly PinRecord[]): Promise<readonly boolean[]> {
+    const owners = records.map(payersOf)
+    if (owners.every((payers) => payers.length === 0)) return records.map(() => false)
+    await using view = await this.#components.consensus.state({ signal: this.#init.signal })
+    const free = await freeBytesOf(view, owners.flat())
+    return owners.map((payers) => payers.length > 0 && payers.every((owner) => free.get(owner) !== Infinity))
   }
 
-  /** Runs `fetch` while an owner of the pin has room. @throws {Error} with `OVER_QUOTA`. Then the node has no new pin. */
-  async fetch(pin: Pin, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
+  /** Runs `fetch` while an owner of the pin has room. @throws {QuotaExceededError} Then the node has no new pin. */
+  async fetch(record: PinRecord, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
     const { ipfs } = this.#components
-    const { cid, mode, name } = pin
+    const { pin } = record
+    const { cid, name } = pin
     if (pin.bytes !== undefined) return await fetch(signal, () => {})
-    const [isLimited] = await this.areLimited([pin])
+    const [isLimited] = await this.areLimited([record])
     // A quota may also begin to apply during the fetch.
     if (isLimited !== true) return await this.#watch(cid, signal, fetch)
-    const [before] = await ipfs.statuses([cid], { signal })
-    if (before?.kind === 'pinned' && (before.mode === 'recursive' || mode === 'direct'))
-      return await fetch(signal, () => {})
+    const direct = { cid, name, mode: 'direct' } as const
+    const [whole, root] = await ipfs.copies([pin, direct], { signal })
+    if (whole?.state !== 'missing') return await fetch(signal, () => {})
     await this.#require(cid, null)
     const options = { signal: this.#init.signal }
     try {
@@ -111,37 +94,33 @@ export class QuotaGuard {
       return copy
     } catch (error) {
       // The node may also have finished an aborted attempt.
-      await (before?.kind === 'pinned' ? ipfs.makeDirect(cid, { name, ...options }) : ipfs.unpin(cid, options))
+      await (root?.state === 'missing'
+        ? ipfs.unpin([cid], options)
+        : ipfs.pinStored([{ ...direct, mayWeaken: true }], options))
       throw error
     }
   }
 
-  /** Lets stopped pins continue. Resolves when the signal is aborted, and never rejects. */
-  async run(): Promise<void> {
-    const { signal, pauseMs, onRoom } = this.#init
-    let seenRevision = 0
-    while (!signal.aborted) {
-      this.#pause.reset()
-      await this.#pause.wait(this.#stopped.size === 0 ? IDLE_MS : pauseMs)
-      if (this.#stopped.size === 0 || this.#pause.isOver) continue
-      try {
-        await this.#inTurn(async () => {
-          await using view = await this.#components.consensus.state({ signal })
-          if (view.revision === seenRevision) return
-          await this.#prune(view)
-          const cids = [...this.#stopped.values()]
-          const owners = (await view.find(cids)).map(payersOf)
-          const free = await freeBytesOf(view, owners.flat())
-          for (const cid of cids.filter((each, at) => this.#fits(each, owners[at] ?? [], free))) {
-            this.#stopped.delete(cidKey(cid))
-            onRoom(cid)
-          }
-          seenRevision = view.revision
-        })
-      } catch (err) {
-        this.#components.logger.debug('Cannot read the quotas; trying again', { err })
-      }
-    }
+  /** Whether pins wait for room in a quota. */
+  get hasStopped(): boolean {
+    return this.#stopped.size > 0
+  }
+
+  /** The stopped pins that can continue now. They do not count as stopped any more. */
+  async takeFitting(): Promise<readonly CID[]> {
+    if (!this.hasStopped) return []
+    return await this.#inTurn(async () => {
+      await using view = await this.#components.consensus.state({ signal: this.#init.signal })
+      if (view.revision === this.#seenRevision) return []
+      await this.#prune(view)
+      const cids = [...this.#stopped.values()]
+      const owners = (await view.find(cids)).map(payersOf)
+      const free = await freeBytesOf(view, owners.flat())
+      const fitting = cids.filter((cid, at) => this.#fits(cid, owners[at] ?? [], free))
+      for (const cid of fitting) this.#stopped.delete(cidKey(cid))
+      this.#seenRevision = view.revision
+      return fitting
+    })
   }
 
   async #watch(cid: CID, signal: AbortSignal, fetch: Fetch): Promise<CompleteCopy> {
@@ -149,7 +128,7 @@ export class QuotaGuard {
     let deciding: Promise<unknown> | null = null
     const onBytes = (bytes: number): void => {
       deciding ??= this.#decide(cid, { bytes, state: 'partial' })
-        .then((fits) => fits || stop.abort(new Error(OVER_QUOTA)))
+        .then((fits) => fits || stop.abort(new QuotaExceededError(OVER_QUOTA)))
         .catch((err: unknown) => this.#components.logger.debug('Cannot read the quotas', { err }))
         .finally(() => (deciding = null))
     }
@@ -163,7 +142,7 @@ export class QuotaGuard {
   }
 
   async #require(cid: CID, arrived: Arrived | null): Promise<void> {
-    if (!(await this.#decide(cid, arrived))) throw new Error(OVER_QUOTA)
+    if (!(await this.#decide(cid, arrived))) throw new QuotaExceededError(OVER_QUOTA)
   }
 
   /** Records what has arrived. @returns true if an owner has room for it. */
@@ -183,7 +162,7 @@ export class QuotaGuard {
       const fits = this.#fits(cid, owners, free)
       const charge = this.#charges.get(key)
       if (fits && arrived?.state === 'measured' && charge !== undefined) charge.state = 'kept'
-      if (!fits && this.#stopped.size === 0) this.#pause.end()
+      if (!fits && this.#stopped.size === 0) this.#init.onStop()
       if (fits) this.#stopped.delete(key)
       else if (this.#stopped.size < MAX_WATCHED) this.#stopped.set(key, cid)
       return fits

@@ -8,24 +8,19 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import type { Jobs } from './jobs.ts'
+import type { Row } from './copy-row.ts'
+import type { CopyTable } from './copy-table.ts'
+import type { ScrubSettings } from './tracker-settings.ts'
 import type { Verifier } from './verifier.ts'
-
-export interface ScrubSettings {
-  /** A copy is checked when its last check is this old. */
-  readonly intervalMs: number
-  readonly bytesPerSecond: number
-}
 
 export interface ScrubberComponents {
   readonly consensus: Pick<Consensus, 'find'>
   readonly watch: Pick<IpfsWatch, 'health'>
-  readonly jobs: Jobs
+  readonly table: CopyTable
   readonly verifier: Verifier
   readonly logger: Logger
 }
 
-const PAGE_ROWS = 256
 const PAGE_PAUSE_MS = 20
 const MAX_ROUND_PAUSE_MS = 3_600_000
 /** A job continues the repair if this is not enough. */
@@ -37,60 +32,36 @@ export class Scrubber {
   /** The oldest check of a complete copy when the last round began, in Unix milliseconds. Null: no copy, or no round yet. */
   oldestCheckMs: number | null = null
   readonly #components: ScrubberComponents
-  readonly #settings: ScrubSettings | null
-  readonly #signal: AbortSignal
 
-  constructor(
-    components: ScrubberComponents,
-    init: { readonly settings: ScrubSettings | null; readonly signal: AbortSignal },
-  ) {
+  constructor(components: ScrubberComponents) {
     this.#components = components
-    this.#settings = init.settings
-    this.#signal = init.signal
   }
 
-  /** Resolves when the signal is aborted. */
-  async run(): Promise<void> {
-    const { jobs, logger } = this.#components
-    const settings = this.#settings
-    if (settings === null) return
-    while (!this.#signal.aborted && !jobs.store.isHalted) {
-      try {
-        await this.#round(settings)
-      } catch (err) {
-        logger.debug('The scrub was interrupted', { err })
-      }
-      await this.#rest(Math.min(settings.intervalMs / 10, MAX_ROUND_PAUSE_MS)).catch(() => {})
-    }
-  }
-
-  async #round(settings: ScrubSettings): Promise<void> {
-    const { jobs, logger } = this.#components
+  /** Checks all copies that are due. @returns the pause before the next round. */
+  async round(settings: ScrubSettings, signal: AbortSignal): Promise<number> {
+    const { logger, table } = this.#components
     let oldestMs = Infinity
-    for await (const { checkedMs } of this.#copies()) oldestMs = Math.min(oldestMs, checkedMs)
+    for await (const { checkedMs } of this.#copies(signal)) oldestMs = Math.min(oldestMs, checkedMs)
     this.oldestCheckMs = oldestMs === Infinity ? null : oldestMs
     let copies = 0
-    for await (const { cid, checkedMs } of this.#copies()) {
+    for await (const { cid, checkedMs } of this.#copies(signal)) {
       // A time in the future comes from a clock that was wrong.
       const ageMs = Date.now() - checkedMs
-      if ((ageMs >= 0 && ageMs < settings.intervalMs) || jobs.store.isHalted) continue
-      if (await this.#scrub(cid, settings)) copies += 1
-      await this.#rest((PIN_BYTES / settings.bytesPerSecond) * 1000)
+      if ((ageMs >= 0 && ageMs < settings.intervalMs) || table.failure !== null) continue
+      if (await this.#scrub(cid, settings, signal)) copies += 1
+      await delay((PIN_BYTES / settings.bytesPerSecond) * 1000, undefined, { signal, ref: false })
     }
     if (copies > 0) logger.info('The scrub has checked the copies that were due', { copies })
+    return Math.min(settings.intervalMs / 10, MAX_ROUND_PAUSE_MS)
   }
 
   /** @returns false if the copy was not checked. */
-  async #scrub(cid: CID, { intervalMs, bytesPerSecond }: ScrubSettings): Promise<boolean> {
-    const { consensus, jobs, logger, verifier, watch } = this.#components
-    const signal = this.#signal
+  async #scrub(cid: CID, { intervalMs, bytesPerSecond }: ScrubSettings, signal: AbortSignal): Promise<boolean> {
+    const { consensus, logger, verifier, watch } = this.#components
     const { error } = await watch.health()
     if (error !== '') throw new Error(error)
     const [record] = (await consensus.find([cid], { signal })).records
-    if (record === undefined) {
-      await jobs.addMissing([cid], 'unpin')
-      return false
-    }
+    if (record === undefined) return false
     // Skip the blocks that were read for another version, or before an interruption.
     const sinceMs = Date.now() - intervalMs / 2
     try {
@@ -109,16 +80,10 @@ export class Scrubber {
     }
   }
 
-  async *#copies(): AsyncGenerator<{ readonly cid: CID; readonly checkedMs: number }> {
-    for (let after: CID | null = null; ; await this.#rest(PAGE_PAUSE_MS)) {
-      const page = await this.#components.jobs.store.table.copyPage(after, PAGE_ROWS)
-      yield* page
-      if (page.length < PAGE_ROWS) return
-      after = page.at(-1)?.cid ?? null
+  async *#copies(signal: AbortSignal): AsyncGenerator<Row> {
+    for await (const rows of this.#components.table.pages()) {
+      yield* rows.filter(({ mode }) => mode !== null)
+      await delay(PAGE_PAUSE_MS, undefined, { signal, ref: false })
     }
-  }
-
-  async #rest(delayMs: number): Promise<void> {
-    await delay(delayMs, undefined, { signal: this.#signal, ref: false })
   }
 }

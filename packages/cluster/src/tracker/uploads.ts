@@ -1,138 +1,173 @@
 /**
- * Ends the temporary pins of uploads.
+ * Ends the leases of uploads.
  *
- * A temporary pin lasts as long as its request. Then it lasts until each root that the pinset wants has a finished pin job. A pin that the IPFS
- * node has already is not enough, because its removal may be under way.
+ * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A pin
+ * that the IPFS node has already is not enough, because its removal may be under way.
  */
-import {
-  CommitOutcomeUnknownError,
-  type Consensus,
-  type Logger,
-  OVER_QUOTA,
-  type PinRecord,
-  type TemporaryPin,
-} from '@pinset/interface'
+import { CommitOutcomeUnknownError, type Consensus, type Lease, type Logger, type PinRecord } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
-import { raceSignal } from 'race-signal'
 
-import { cidKey } from '../cid-key.ts'
-import { Pause } from '../pause.ts'
-import type { Tracked } from './job-store.ts'
+import { Worker } from '../worker.ts'
+import type { Queue, Row } from './copy-row.ts'
+import type { CopyTable, NewWork } from './copy-table.ts'
+import type { Cursor } from './cursor.ts'
 import type { Jobs } from './jobs.ts'
 
 export interface UploadsComponents {
   readonly consensus: Pick<Consensus, 'find' | 'ready'>
-  readonly jobs: Jobs
+  readonly table: CopyTable
+  readonly jobs: Pick<Jobs, 'firstQueue'>
+  readonly cursor: Pick<Cursor, 'flush' | 'isNew'>
   readonly logger: Logger
 }
 
-export interface UploadsInit {
-  /** Whether the tracker has not seen the latest change of this pin. */
-  readonly isNew: (record: PinRecord) => boolean
-  readonly signal: AbortSignal
+/** A lease whose request has ended. */
+interface Ended {
+  readonly lease: Lease
+  /** The roots that still need the lease. */
+  roots: readonly CID[]
+  /** True until the roots were looked at once. */
+  isFresh: boolean
+  readonly looked: PromiseWithResolvers<void>
 }
 
-/** The results of jobs end this pause early. */
-const LOOK_MS = 10_000
-/** The jobs of one upload end at about the same time. */
-const GATHER_MS = 20
+/** In these queues, a row without a failure finds the uploaded content by itself. */
+const ON_ITS_WAY = new Set<Queue | null>(['new', 'ask', 'small', 'found', 'arriving', 'hand-over'])
+/** Each change of the table may end a lease. So the leases are looked at in at most this part of the time. */
+const SHARE = 0.25
 
 export class Uploads {
   readonly #components: UploadsComponents
-  readonly #init: UploadsInit
-  /** The uploads that wait for the job of a root, by the key of this root. */
-  readonly #waiting = new Map<string, Set<Pause>>()
-  /** The writes of uploads whose outcome is not known yet, by the key of their root. */
-  readonly #writes = new Map<string, Promise<unknown>>()
-  readonly #running = new Set<Promise<void>>()
+  readonly #signal: AbortSignal
+  readonly #worker: Worker
+  /** The number of leases that have a root, by its key. */
+  readonly #roots = new Map<string, number>()
+  /** The number of writes whose outcome is not known yet, by the key of their root. */
+  readonly #writes = new Map<string, number>()
+  readonly #ended = new Set<Ended>()
 
-  constructor(components: UploadsComponents, init: UploadsInit) {
+  constructor(components: UploadsComponents, signal: AbortSignal) {
     this.#components = components
-    this.#init = init
-    init.signal.addEventListener('abort', () => [...this.#waiting.keys()].forEach((key) => this.jobEnded(key)))
+    this.#signal = signal
+    const init = { task: 'end the leases of uploads', logger: components.logger, share: () => SHARE }
+    this.#worker = new Worker(init, (round) => this.#look(round))
   }
 
-  /** A root of an upload is being pinned. Its temporary pin stays until the outcome is known. */
+  async start(): Promise<void> {
+    await this.#worker.start()
+  }
+
+  /** Leaves the remaining leases to the connector. */
+  async stop(): Promise<void> {
+    await this.#worker.stop()
+    for (const { lease, looked } of this.#ended) {
+      lease.abandon()
+      looked.resolve()
+    }
+  }
+
+  /** The number of roots that have only a lease. Perhaps no other peer has their content. */
+  get roots(): number {
+    return this.#roots.size
+  }
+
+  has(cid: CID): boolean {
+    return this.#roots.size > 0 && this.#roots.has(cidKey(cid))
+  }
+
+  /** Call this after each change of the table. */
+  tableChanged(): void {
+    if (this.#ended.size > 0) this.#worker.wake()
+  }
+
+  /**
+   * Takes over the lease of an upload.
+   *
+   * @returns a function for the end of the request. If the pinset wants none of the roots, it resolves after the end of the lease. It never rejects.
+   */
+  begin(lease: Lease): () => Promise<void> {
+    for (const root of lease.roots) count(this.#roots, root, 1)
+    return async () => {
+      if (this.#signal.aborted) return lease.abandon()
+      const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
+      this.#ended.add(ended)
+      this.#worker.wake()
+      await ended.looked.promise
+    }
+  }
+
+  /** A root of an upload is being pinned. Its lease stays until the outcome is known. */
   addWrite(root: CID, write: Promise<unknown>): void {
-    const { consensus } = this.#components
-    const { signal } = this.#init
-    const key = cidKey(root)
-    const decided = write.catch(async (err: unknown) => {
-      if (err instanceof CommitOutcomeUnknownError) await consensus.ready({ signal })
-    })
-    const all: Promise<unknown> = Promise.allSettled([this.#writes.get(key), decided]).then(
-      () => this.#writes.get(key) === all && this.#writes.delete(key),
-    )
-    this.#writes.set(key, all)
-  }
-
-  /** The request of an upload has ended. If the pinset wants none of its roots, resolves when the temporary pin is removed. Never rejects. */
-  async end(pin: TemporaryPin): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const running = this.#release(pin, resolve)
-      .catch((err: unknown) => {
-        pin.abandon()
-        this.#components.logger.debug('A later comparison removes the temporary pin of an upload', { err })
+    count(this.#writes, root, 1)
+    void write
+      .catch(
+        (err: unknown) =>
+          err instanceof CommitOutcomeUnknownError && this.#components.consensus.ready({ signal: this.#signal }),
+      )
+      .catch(() => {}) // this peer has stopped or halted
+      .then(() => {
+        count(this.#writes, root, -1)
+        this.tableChanged()
       })
-      .finally(() => this.#running.delete(running))
-    this.#running.add(running)
-    await Promise.race([promise, running])
   }
 
-  /** An attempt of the job with this key has succeeded or failed. */
-  jobEnded(key: string): void {
-    for (const pause of this.#waiting.get(key) ?? []) pause.end()
-  }
-
-  /** Resolves when no upload uses the tracker any more. Call this after the signal was aborted. */
-  async ended(): Promise<void> {
-    await Promise.all(this.#running)
-  }
-
-  async #release(pin: TemporaryPin, onWaiting: () => void): Promise<void> {
-    const keys = pin.roots.map(cidKey)
-    const writes = keys.flatMap((key) => this.#writes.get(key) ?? [])
-    if (writes.length > 0) {
-      onWaiting()
-      await raceSignal(Promise.all(writes), this.#init.signal)
-    }
-    const pause = new Pause()
-    for (const key of keys) this.#waiting.set(key, (this.#waiting.get(key) ?? new Set()).add(pause))
+  async #look(signal: AbortSignal): Promise<number> {
+    const all = [...this.#ended]
     try {
-      for (let roots = await this.#unprotected(pin.roots, true); roots.length > 0;) {
-        onWaiting()
-        await pause.wait(LOOK_MS)
-        if (roots.length > 1) await new Pause().wait(GATHER_MS)
-        pause.reset()
-        roots = await this.#unprotected(roots, false)
-      }
+      const decided = all.filter(
+        ({ roots }) => this.#writes.size === 0 || !roots.some((root) => this.#writes.has(cidKey(root))),
+      )
+      if (decided.length > 0) await this.#release(decided, signal)
     } finally {
-      for (const key of keys)
-        if (this.#waiting.get(key)?.delete(pause) && this.#waiting.get(key)?.size === 0) this.#waiting.delete(key)
+      for (const { looked } of all) looked.resolve()
     }
-    await pin.remove()
+    return Infinity
   }
 
-  /** The roots that still need the temporary pin. Each has a pin job afterwards. @param isFirst - also retry failed jobs, because their content is here now. */
-  async #unprotected(roots: readonly CID[], isFirst: boolean): Promise<readonly CID[]> {
-    const { consensus, jobs } = this.#components
-    const { records } = await consensus.find(roots, { signal: this.#init.signal })
-    const tracked = await jobs.store.find(roots)
-    this.#init.signal.throwIfAborted()
-    return roots.filter((cid, at) => {
-      const [record, known] = [records[at], tracked[at]]
-      if (record === undefined || known === undefined || this.#isSettled(record, known)) return false
-      jobs.added(cid)
-      const isOnItsWay = known.work?.wanted === 'pin' && !(isFirst && known.work.attempts > 0)
-      if (!isOnItsWay) jobs.change(cid, 'pin', undefined)
-      return true
-    })
+  async #release(leases: readonly Ended[], signal: AbortSignal): Promise<void> {
+    const { consensus, cursor, jobs, table } = this.#components
+    const cids = leases.flatMap(({ roots }) => roots)
+    const { records } = await consensus.find(cids, { signal })
+    void cursor.flush()
+    const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
+    const rows = await table.find(cids)
+    const works = new Map<string, NewWork>()
+    let at = -1
+    for (const ended of leases) {
+      ended.roots = ended.roots.filter((cid) => {
+        at += 1
+        const [record, row] = [records[at], rows[at]]
+        if (record === undefined || (areNew[at] === false && isSettled(record, row, ended))) {
+          count(this.#roots, cid, -1)
+          return false
+        }
+        const isOnItsWay = row !== undefined && row.attempts === 0 && ON_ITS_WAY.has(row.queue)
+        if (ended.isFresh && !isOnItsWay)
+          works.set(cidKey(cid), { cid, queue: jobs.firstQueue(record), isUrgent: true })
+        return true
+      })
+      ended.isFresh = false
+    }
+    await table.begin([...works.values()])
+    const done = leases.filter(({ roots }) => roots.length === 0)
+    for (const ended of done) this.#ended.delete(ended)
+    await Promise.all(done.map(({ lease }) => lease.release()))
   }
+}
 
-  /** Whether the tracker keeps this content by itself, or must not keep it. */
-  #isSettled(record: PinRecord, { work, copy }: Tracked): boolean {
-    if (work?.wanted === 'pin') return work.error === OVER_QUOTA
-    const hasCopy = copy?.isDirect === (record.pin.mode === 'direct')
-    return hasCopy && work?.wanted !== 'unpin' && !this.#init.isNew(record)
-  }
+/** Whether the tracker keeps this content by itself, or must not keep it. */
+function isSettled({ pin }: PinRecord, row: Row | undefined, { isFresh }: Ended): boolean {
+  // A hand-over has ended.
+  if (row === undefined) return !isFresh
+  if (row.errorCode === 'ERR_QUOTA_EXCEEDED') return true
+  const hasPin = row.status === 'pinned' || (row.queue === 'hand-over' && row.attempts > 0 && row.errorCode === null)
+  return hasPin && (row.mode === pin.mode || row.queue === 'hand-over')
+}
+
+function count(counts: Map<string, number>, cid: CID, by: number): void {
+  const key = cidKey(cid)
+  const sum = (counts.get(key) ?? 0) + by
+  if (sum > 0) counts.set(key, sum)
+  else counts.delete(key)
 }

@@ -4,22 +4,24 @@
 import {
   type Consensus,
   type IpfsConnector,
+  type IpfsCopy,
   type IpfsVerification,
   type Logger,
   MAX_DAMAGED_LISTED,
   type Pin,
   type VerifyOptions,
 } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
-import { cidKey } from '../cid-key.ts'
-import { byBytes } from '../rpc/methods.ts'
-import type { Jobs } from './jobs.ts'
+import type { CopyTable } from './copy-table.ts'
+import { beganIn, type Jobs } from './jobs.ts'
 
 export interface VerifierComponents {
   readonly consensus: Pick<Consensus, 'find'>
   readonly ipfs: Pick<IpfsConnector, 'copies' | 'verify'>
+  readonly table: CopyTable
   readonly jobs: Jobs
   readonly logger: Logger
 }
@@ -41,7 +43,6 @@ const REPAIR_AFTER_LOSS_MS = 1_000
 const CONCURRENT_CHECKS = 4
 /** Limit of waiting checks, and of results in memory. Callers ask again. */
 const MAX_CHECKS = 10_000
-const PAGE_ROWS = 256
 
 export class Verifier {
   readonly #components: VerifierComponents
@@ -69,12 +70,9 @@ export class Verifier {
    */
   async check(asked: ReadonlyMap<Pin, number>, signal: AbortSignal): Promise<ReadonlySet<Pin>> {
     const pins = [...asked.keys()]
-    const { ipfs, jobs } = this.#components
+    const { ipfs, jobs, table } = this.#components
     const { freshMs } = this.#init
-    const [copies, tracked] = await Promise.all([
-      ipfs.copies(pins, { signal }),
-      jobs.store.find(pins.map(({ cid }) => cid)),
-    ])
+    const [copies, rows] = await Promise.all([ipfs.copies(pins, { signal }), table.find(pins.map(({ cid }) => cid))])
     const nowMs = Date.now()
     const fresh: Pin[] = []
     const stale: { readonly pin: Pin; readonly changedMs: number }[] = []
@@ -82,7 +80,7 @@ export class Verifier {
     for (const [at, pin] of pins.entries()) {
       const copy = copies[at] ?? { state: 'missing' }
       // A time in the future comes from a clock that was wrong.
-      const recordedMs = tracked[at]?.copy?.changedMs ?? 0
+      const recordedMs = rows[at]?.changedMs ?? 0
       const changedMs = Math.max(recordedMs <= nowMs ? recordedMs : 0, asked.get(pin) ?? 0)
       if (copy.state !== 'complete' || copy.checkedMs === 0) this.#passed.delete(keyOf(pin))
       if (copy.state !== 'complete') losses.push({ cid: pin.cid, state: copy.state })
@@ -122,7 +120,7 @@ export class Verifier {
 
   /** Checks one copy, and records the result. */
   async verify(pin: Pin, options: VerifyOptions): ReturnType<IpfsConnector['verify']> {
-    const { ipfs, jobs, logger } = this.#components
+    const { ipfs, logger } = this.#components
     const startMs = performance.now()
     const result = await ipfs.verify(pin, options)
     const { copy, repaired, lost } = result
@@ -139,8 +137,17 @@ export class Verifier {
     if (repaired > 0) logger.warn('Damaged blocks were repaired; check the disk', { cid: pin.cid.toString(), repaired })
     if (lost.length > 0)
       logger.error('No peer has sent the damaged blocks of a pin', { cid: pin.cid.toString(), lost: lost.length })
-    await jobs.verified(pin.cid, pin.mode, copy)
+    await this.#record(pin, copy)
     return result
+  }
+
+  async #record({ cid, mode }: Pin, copy: IpfsCopy): Promise<void> {
+    const { jobs, table } = this.#components
+    if (copy.state !== 'complete') return void (await jobs.lost([{ cid, state: copy.state }]))
+    const [row] = await table.find([cid])
+    if (row === undefined) return
+    await table.change([[row, { mode, bytes: copy.bytes, checkedMs: copy.checkedMs }]])
+    if (row.damage !== 'none') await table.begin([{ cid, queue: beganIn(row), damage: 'none' }])
   }
 
   #hasPassed({ pin, changedMs }: { readonly pin: Pin; readonly changedMs: number }): boolean {
@@ -163,31 +170,10 @@ export class Verifier {
 
   /** The pins of which this peer has a copy, or had one until it was damaged. */
   async *#held(only: readonly CID[], signal: AbortSignal): AsyncGenerator<Pin> {
-    const { consensus, jobs } = this.#components
-    for await (const cids of only.length > 0 ? [only] : this.#pages()) {
-      const [{ records }, tracked] = await Promise.all([consensus.find(cids, { signal }), jobs.store.find(cids)])
-      for (const [at, { copy, work }] of tracked.entries()) {
-        const pin = records[at]?.pin
-        if (pin !== undefined && (copy !== undefined || (work?.damage ?? 'none') !== 'none')) yield pin
-      }
-    }
-  }
-
-  async *#pages(): AsyncGenerator<readonly CID[]> {
-    const { jobs } = this.#components
-    await jobs.store.flushed()
-    const { table } = jobs.store
-    for (let after: CID | null = null; ;) {
-      // A check moves its CID between the two lists, so they are read side by side.
-      const lists = await Promise.all([
-        table.copyPage(after, PAGE_ROWS),
-        table.page(['damaged', 'missing'], after, PAGE_ROWS),
-      ])
-      const cids = new Map(lists.flat().map(({ cid }) => [cidKey(cid), cid]))
-      const page: CID[] = [...cids.values()].toSorted(byBytes).slice(0, PAGE_ROWS)
-      if (page.length === 0) return
-      yield page
-      after = page.at(-1) ?? null
+    const { consensus, table } = this.#components
+    for await (const rows of only.length > 0 ? [await table.find(only)] : table.pages()) {
+      const cids = rows.flatMap((row) => (row && (row.mode !== null || row.damage !== 'none') ? row.cid : []))
+      for (const record of (await consensus.find(cids, { signal })).records) if (record !== undefined) yield record.pin
     }
   }
 }

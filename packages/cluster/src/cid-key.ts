@@ -1,1 +1,0 @@
-export { cidKey } from '@pinset/model'

@@ -1,0 +1,213 @@
+/**
+ * The running attempts to fetch single pins. Each queue has its own slots. An attempt that has had its time gives way to
+ * the next row of its queue, and continues later. So slow or missing content never delays other pins.
+ */
+import {
+  type CompleteCopy,
+  type IpfsConnector,
+  NoSpaceError,
+  NotArrivedError,
+  type PinProgress,
+  QuotaExceededError,
+} from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { FETCH_QUEUES, type FetchQueue, type Row, type RowChange } from './copy-row.ts'
+import type { CopyTable } from './copy-table.ts'
+import { beganIn, type Job, type Jobs } from './jobs.ts'
+import { measureNeededSpace } from './needed-space.ts'
+import { type Attempt, nothingCame } from './pin-info.ts'
+import type { Fetch, QuotaGuard } from './quota-guard.ts'
+import type { Sources } from './sources.ts'
+import type { TrackerSettings } from './tracker-settings.ts'
+
+export interface AttemptsComponents {
+  readonly ipfs: Pick<IpfsConnector, 'fetch' | 'stat'>
+  readonly watch: Pick<IpfsWatch, 'check' | 'error' | 'storage'>
+  readonly table: CopyTable
+  readonly jobs: Jobs
+  readonly sources: Pick<Sources, 'nextAskMs'>
+  readonly quotas: Pick<QuotaGuard, 'fetch'>
+  readonly onProgress: (cid: CID) => void
+  /** Called when a slot has become free. */
+  readonly onFree: () => void
+}
+
+interface Running extends Attempt {
+  readonly row: Row
+  readonly abort: AbortController
+  /** The queue whose slot it uses. */
+  queue: FetchQueue
+  /** From this time on, it gives way to a waiting row. As in `performance.now()`. */
+  untilMs: number
+  progress: PinProgress | undefined
+  searched: string
+  done?: Promise<void>
+}
+
+const ARRIVING_SLICE_MS = 60_000
+const SILENT_SLICE_MS = 20_000
+
+const GIVE_WAY = new Error('others wait for this slot')
+const CHANGED = new Error('the pinset has changed')
+
+export class Attempts {
+  readonly #components: AttemptsComponents
+  readonly #settings: TrackerSettings
+  readonly #running = new Map<string, Running>()
+
+  constructor(components: AttemptsComponents, settings: TrackerSettings) {
+    this.#components = components
+    this.#settings = settings
+  }
+
+  /** The running attempts, by the keys of their rows. */
+  get running(): ReadonlyMap<string, Attempt> {
+    return this.#running
+  }
+
+  /** Starts attempts in all free slots, and makes room for waiting rows. @returns the time until this is due again. */
+  async fillSlots(signal: AbortSignal): Promise<number> {
+    const { table } = this.#components
+    for (const queue of FETCH_QUEUES) {
+      const free = this.#settings.concurrency - this.#inSlots(queue).length
+      if (free > 0) for (const row of await table.take(queue, free)) this.#start(row, queue, signal)
+      await this.#makeRoom(queue)
+    }
+    return Math.min(...FETCH_QUEUES.map((queue) => Math.max(table.waitMs(queue), this.#untilFreeMs(queue))))
+  }
+
+  /** These rows are in a new queue. An attempt continues if its data arrives and is still wanted. */
+  interrupt(rows: readonly Pick<Row, 'key' | 'queue'>[]): void {
+    for (const { key, queue } of rows) {
+      const attempt = this.#running.get(key)
+      if (beganIn({ queue }) !== 'new' || attempt?.progress === undefined) attempt?.abort.abort(CHANGED)
+    }
+  }
+
+  /** Ends all attempts. Their rows stay due. */
+  async abort(reason: Error): Promise<void> {
+    const attempts = [...this.#running.values()]
+    for (const { abort } of attempts) abort.abort(reason)
+    await Promise.all(attempts.flatMap(({ done }) => done ?? []))
+  }
+
+  #inSlots(queue: FetchQueue): readonly Running[] {
+    return [...this.#running.values()].filter((attempt) => attempt.queue === queue)
+  }
+
+  /** The time until a slot of this queue can be free. Infinity: wait for `onFree`. */
+  #untilFreeMs(queue: FetchQueue): number {
+    const attempts = this.#inSlots(queue)
+    if (attempts.length < this.#settings.concurrency) return 0
+    if (attempts.some(({ abort }) => abort.signal.aborted)) return Infinity
+    return Math.min(...attempts.map(({ untilMs }) => untilMs)) - performance.now()
+  }
+
+  async #makeRoom(queue: FetchQueue): Promise<void> {
+    const { table } = this.#components
+    if (
+      table.waitMs(queue) > 0 ||
+      this.#inSlots(queue).length < this.#settings.concurrency ||
+      this.#untilFreeMs(queue) > 0
+    )
+      return
+    const waiting = await table.countDue(queue, this.#settings.concurrency)
+    const overdue = this.#inSlots(queue).filter(({ untilMs }) => untilMs <= performance.now())
+    for (const attempt of overdue.sort((a, b) => a.untilMs - b.untilMs).slice(0, waiting)) {
+      const next = attempt.progress === undefined ? 'silent' : 'arriving'
+      const hasSlot = this.#inSlots(next).length < this.#settings.concurrency
+      if (next !== queue && hasSlot) this.#takeSlot(attempt, next)
+      else attempt.abort.abort(GIVE_WAY)
+    }
+  }
+
+  #takeSlot(attempt: Running, queue: FetchQueue): void {
+    const sliceMs =
+      { arriving: ARRIVING_SLICE_MS, silent: SILENT_SLICE_MS }[queue as string] ?? this.#settings.firstSliceMs
+    attempt.queue = queue
+    attempt.untilMs = performance.now() + (queue === 'arriving' ? sliceMs * 2 ** attempt.row.turns : sliceMs)
+  }
+
+  #start(row: Row, queue: FetchQueue, stopping: AbortSignal): void {
+    const abort = new AbortController()
+    const attempt: Running = { row, abort, queue, untilMs: 0, progress: undefined, searched: '' }
+    if (stopping.aborted) abort.abort(stopping.reason)
+    this.#takeSlot(attempt, queue)
+    this.#running.set(row.key, attempt)
+    attempt.done = this.#components.jobs
+      .run([row], abort.signal, async ([job]) => [await this.#attempt(job as Job, attempt)])
+      .catch(() => {}) // the pinset was not readable, and the row is due again
+      .finally(() => {
+        if (this.#running.get(row.key) === attempt) this.#running.delete(row.key)
+        this.#components.onFree()
+      })
+  }
+
+  async #attempt(job: Job, attempt: Running): Promise<RowChange> {
+    const { jobs, quotas, watch } = this.#components
+    const { row, record } = job
+    const { signal } = attempt.abort
+    const freeBytes = watch.storage?.freeBytes ?? 0
+    if (freeBytes < row.neededBytes) return { ...jobs.fail(row, row.error, 'ERR_NO_SPACE'), queue: 'found' }
+    const fetch: Fetch = (fetching, onBytes) => this.#fetch(job, attempt, { onBytes, signal: fetching })
+    const wasComplete = row.mode === 'recursive' || row.mode === job.pin.mode || row.damage !== 'none'
+    try {
+      return jobs.complete(job, await (wasComplete ? fetch(signal, () => {}) : quotas.fetch(record, signal, fetch)))
+    } catch (error) {
+      if (!signal.aborted) await watch.check()
+      if (error instanceof NoSpaceError) {
+        const { message, neededBytes } = await measureNeededSpace(this.#components, { row, freeBytes, error })
+        return { ...jobs.fail(row, message, error.code), queue: 'found', neededBytes }
+      }
+      if (error instanceof QuotaExceededError) return { ...jobs.fail(row, error, error.code), queue: 'found' }
+      return this.#afterEnd(job, attempt, error)
+    }
+  }
+
+  async #fetch(
+    job: Job,
+    attempt: Running,
+    { onBytes, signal }: { readonly onBytes: (bytes: number) => void; readonly signal: AbortSignal },
+  ): Promise<CompleteCopy> {
+    const { ipfs, jobs, table } = this.#components
+    const { row, pin } = job
+    let { search } = row
+    const onProgress = (progress: PinProgress): void => {
+      attempt.progress = progress
+      // An IPFS node may count the first block before it has come.
+      if (search !== 'unknown' && (progress.bytes > 0 || progress.blocks > 1)) {
+        search = 'unknown'
+        void table.change([[row, { search }]])
+      }
+      this.#components.onProgress(row.cid)
+      onBytes(progress.bytes)
+    }
+    const [result] = await ipfs.fetch([{ ...jobs.toMake(job), origins: pin.origins, oldVersion: pin.pinUpdate }], {
+      sources: row.source === '' ? [] : [row.source],
+      onProgress,
+      onSearch: (found) => (attempt.searched = found),
+      signal,
+    })
+    if (result === undefined || result instanceof Error) throw result ?? new Error('the IPFS node has sent no result')
+    return result
+  }
+
+  /** The change for an attempt that was ended, or has failed. */
+  #afterEnd({ row, pin }: Job, { abort: { signal }, queue, progress, searched }: Running, error: unknown): RowChange {
+    const { jobs, sources, table, watch } = this.#components
+    // While the IPFS node does not respond, its rows wait. This is not a failure of the pins.
+    if (watch.error !== null || (signal.aborted && signal.reason !== GIVE_WAY)) return {}
+    const next =
+      progress === undefined
+        ? ({ queue: 'silent', source: '', askMs: sources.nextAskMs(row, pin) } as const)
+        : ({ queue: 'arriving', source: '' } as const)
+    if (error instanceof NotArrivedError) return { ...jobs.fail(row, error, error.code), ...next }
+    if (!signal.aborted) return { ...jobs.fail(row, error), ...next }
+    if (progress !== undefined) return { ...next, dueMs: table.nowMs, turns: row.turns + 1 }
+    // One short turn without data proves nothing.
+    if (queue !== 'silent' && row.turns === 0) return { ...next, turns: 1 }
+    return { ...jobs.fail(row, nothingCame(searched), 'ERR_NOT_ARRIVED'), ...next }
+  }
+}

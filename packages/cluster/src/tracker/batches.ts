@@ -1,0 +1,119 @@
+/** The steps that pin and unpin many CIDs with one call to the IPFS node. */
+import { type Consensus, type IpfsConnector, type Logger, type PinStatus } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+
+import type { Row, RowChange } from './copy-row.ts'
+import type { CopyTable } from './copy-table.ts'
+import { BATCH_ROWS, type Job, type Jobs, type Step } from './jobs.ts'
+import type { QuotaGuard } from './quota-guard.ts'
+
+export interface BatchComponents {
+  readonly consensus: Pick<Consensus, 'find'>
+  readonly ipfs: Pick<IpfsConnector, 'fetch' | 'pinStored' | 'unpin'>
+  readonly table: CopyTable
+  readonly jobs: Jobs
+  readonly quotas: Pick<QuotaGuard, 'areLimited'>
+  readonly logger: Logger
+}
+
+const UNFINISHED: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
+
+/** Runs one batch of the queues `new` and `unpin`. The pins come first, because they may need blocks of the removed pins. */
+export async function pinAndUnpin(components: BatchComponents, signal: AbortSignal): Promise<void> {
+  const { jobs, table } = components
+  const [pins, unpins] = await Promise.all([
+    table.take('new', BATCH_ROWS),
+    jobs.hasCaughtUp ? table.take('unpin', BATCH_ROWS) : [],
+  ])
+  const pin: Step = (batch) => pinStored(components, batch, signal)
+  // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
+  await jobs
+    .run(pins, signal, pin)
+    .finally(() => jobs.run(unpins, signal, pin, (rows) => unpin(components, rows, signal)))
+}
+
+async function pinStored(
+  { ipfs, jobs, logger, quotas, table }: BatchComponents,
+  batch: readonly Job[],
+  signal: AbortSignal,
+): Promise<readonly RowChange[]> {
+  const areLimited = await quotas.areLimited(batch.map(({ record }) => record))
+  // A quota never costs a copy.
+  const allowed = batch.filter(({ row }, at) => areLimited[at] === false || row.mode === 'recursive')
+  const pins = allowed.map((job) => jobs.toMake(job))
+  // After an error, each pin gets an attempt of its own, which reports the reason.
+  const found = await ipfs.pinStored(pins, { signal }).catch((err: unknown) => {
+    signal.throwIfAborted()
+    logger.debug('Cannot pin stored content', { err })
+    return []
+  })
+  const copies = new Map(found.map((copy, at) => [allowed[at], copy]))
+  return batch.map((job) => {
+    // The node keeps all blocks of this pin until the peer has caught up.
+    if (job.pin.mode === 'direct' && job.row.mode === 'recursive' && !jobs.hasCaughtUp)
+      return { dueMs: table.nowMs + 1_000 }
+    const copy = copies.get(job)
+    return copy === undefined ? { queue: 'ask' } : jobs.complete(job, copy)
+  })
+}
+
+/** Removes the pins of these rows from the node. @returns the change for each row. */
+export async function unpin(
+  { ipfs, jobs, logger }: Pick<BatchComponents, 'ipfs' | 'jobs' | 'logger'>,
+  rows: readonly Row[],
+  signal: AbortSignal,
+): Promise<readonly RowChange[]> {
+  const cids = rows.map(({ cid }) => cid)
+  try {
+    const results = await ipfs.unpin(cids, { signal })
+    for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept')))
+      logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
+    return rows.map(() => null)
+  } catch (error) {
+    signal.throwIfAborted()
+    // The node may have removed some of the pins.
+    return rows.map((row) => ({ ...jobs.fail(row, error), mode: null }))
+  }
+}
+
+export function keptByKubo(cid: CID): string {
+  return `Kubo keeps the content for a pin that Pinset did not make; to free the space, run \`ipfs pin rm ${cid.toString()}\` there`
+}
+
+/** Runs one batch of the queue `small`. A pin that fails, or is not done in time, gets an attempt of its own. */
+export async function fetchSmall(
+  { ipfs, jobs }: BatchComponents,
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<void> {
+  await jobs.runDue('small', signal, async (batch) => {
+    const pins = batch.map((job) => jobs.toMake(job))
+    const sources = [...new Set(batch.map(({ row }) => row.source))].filter((source) => source !== '')
+    const options = { sources, signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]) }
+    const results = await ipfs.fetch(pins, options).catch(() => [])
+    signal.throwIfAborted()
+    return batch.map((job, at) => {
+      const result = results[at]
+      return result === undefined || result instanceof Error ? { queue: 'found', turns: 1 } : jobs.complete(job, result)
+    })
+  })
+}
+
+/**
+ * Pins the stored content of all waiting rows, unless it exceeds a quota or the storage limit. Call this before a garbage
+ * collection: an import may have just pinned this content again.
+ */
+export async function pinWaiting(
+  { consensus, ipfs, quotas, table }: BatchComponents,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let after: CID | null = null; ;) {
+    const rows: readonly Row[] = await table.list(UNFINISHED, after, BATCH_ROWS)
+    after = rows.at(-1)?.cid ?? null
+    if (after === null) return
+    const fitting = rows.flatMap(({ cid, errorCode }) => (errorCode === 'ERR_NO_SPACE' ? [] : cid))
+    const records = (await consensus.find(fitting, { signal })).records.filter((record) => record !== undefined)
+    const areLimited = await quotas.areLimited(records)
+    const pins = records.flatMap(({ pin }, at) => (areLimited[at] === true ? [] : pin))
+    await ipfs.pinStored(pins, { isThorough: true, signal })
+  }
+}

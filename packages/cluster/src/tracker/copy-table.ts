@@ -1,0 +1,308 @@
+/**
+ * The table of copies: one row for each CID that this peer keeps, fetches or gives up. Queues, counts and lists are queries.
+ *
+ * A step takes due rows, and gives them back with its results. Meanwhile no other step gets them, so the calls to the IPFS
+ * node for one CID keep their order.
+ *
+ * The table is a cache. If it is lost, the tracker compares the whole pinset with the IPFS node again.
+ */
+import type { PinStatus } from '@pinset/interface'
+import { CID } from 'multiformats/cid'
+import { mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+
+import {
+  type Damage,
+  type FirstQueue,
+  IS_SEARCHED,
+  type Queue,
+  QUEUES,
+  type Row,
+  type RowChange,
+  type RowFields,
+  SCHEMA,
+  type Search,
+} from './copy-row.ts'
+import { SqliteError, SqliteThread, type Statement } from './sqlite-thread.ts'
+
+/** Begins the work for a CID anew, because the pinset and the IPFS node may differ. */
+export interface NewWork {
+  readonly cid: CID
+  readonly queue: FirstQueue
+  /** The size in the pinset, if it is known. */
+  readonly pinBytes?: number | undefined
+  /** It runs before all work that is not urgent. */
+  readonly isUrgent?: boolean | undefined
+  /** By default, these two stay as they are. Damage also ends the complete copy. */
+  readonly search?: Search | undefined
+  readonly damage?: Damage | undefined
+}
+
+export interface CopyTableInit {
+  readonly directory: string
+  /** Called whenever `waitMs` may have changed. */
+  readonly onChange: () => void
+  /** Called with taken rows whose work has begun anew, and their new queues. */
+  readonly onInterrupt: (rows: readonly Pick<Row, 'key' | 'queue'>[]) => void
+  /** Called once. From then on, the table ignores writes, and may lack the last ones. */
+  readonly onFailure: (error: SqliteError) => void
+}
+
+/** The number of rows with one status and damage, and the sum of their sizes in the pinset. */
+export interface Count {
+  readonly status: PinStatus
+  readonly damage: Damage
+  readonly rows: number
+  readonly pinBytes: number
+}
+
+type StoredRow = Omit<Row, 'cid'>
+type DueTimes = { readonly [Name in Queue | 'ask-again']?: number | null }
+
+const COLUMNS = `id serial changedMs status queue dueMs askMs sinceMs attempts turns error errorCode neededBytes source
+  search damage mode bytes checkedMs`.split(/\s+/u)
+const ROW = `json_object('key', lower(hex(cid)), ${COLUMNS.map((name) => `'${name}', ${name}`).join()}) AS json`
+/** The rows of a JSON array of keys. */
+const OF_KEYS = 'FROM copies WHERE cid IN (SELECT unhex(value) FROM json_each(?1))'
+const DUE = 'FROM copies WHERE queue = ?1 AND takenFrom IS NULL AND dueMs <= ?2 ORDER BY dueMs LIMIT ?3'
+const SEARCHED = `FROM copies INDEXED BY searched WHERE ${IS_SEARCHED}`
+/** The parameters: keys and sizes as JSON, the queue, `dueMs`, the time, `search` and `damage`. An empty text keeps the value of the row. */
+const BEGIN_WORK = `
+  INSERT INTO copies (cid, queue, dueMs, sinceMs, changedMs, pinBytes, search, damage)
+  SELECT unhex(value ->> 0), ?2, ?3, ?4, ?4, value ->> 1, iif(?5 = '', 'unknown', ?5), iif(?6 = '', 'none', ?6)
+  FROM json_each(?1) WHERE true
+  ON CONFLICT DO UPDATE SET serial = serial + 1, queue = ?2, dueMs = ?3, sinceMs = ?4, changedMs = ?4,
+    attempts = 0, error = '', errorCode = NULL, neededBytes = 0, pinBytes = iif(excluded.pinBytes > 0, excluded.pinBytes, pinBytes),
+    search = iif(?5 = '' AND ?2 = 'new', search, excluded.search),
+    damage = iif(?6 = '', damage, ?6), mode = iif(?6 IN ('', 'none'), mode, NULL)`
+const NEXT_DUE = `SELECT json_object(
+  ${QUEUES.map((name) => `'${name}', (SELECT min(dueMs) FROM copies WHERE queue = '${name}' AND takenFrom IS NULL)`).join()},
+  'ask-again', (SELECT min(askMs) ${SEARCHED})) AS json`
+const COUNTS = `SELECT json_object('status', status, 'damage', damage, 'rows', rows, 'pinBytes', pinBytes) AS json
+  FROM counts WHERE rows > 0`
+const FILE = 'copies.sqlite'
+const PAGE_ROWS = 256
+/** Urgent work ranks as if it began this much later. */
+const URGENT_MS = 2 ** 40
+
+export class CopyTable {
+  /** The counts after the last write that has ended. */
+  lastCounts: readonly Count[] = []
+  /** The table has all changes of the pinset up to this revision. */
+  revision = 0
+  /** See `CopyTableInit.onFailure`. */
+  failure: SqliteError | null = null
+  readonly #init: CopyTableInit
+  #thread: SqliteThread | null = null
+  #dueMs: DueTimes = {}
+  #clockOffsetMs = 0
+
+  constructor(init: CopyTableInit) {
+    this.#init = init
+  }
+
+  /** Creates an empty table if it is missing or damaged. */
+  async open(): Promise<void> {
+    await mkdir(this.#init.directory, { recursive: true, mode: 0o700 })
+    await this.#open().catch(async (error: unknown) => {
+      await this.close()
+      if (this.failure?.code !== 'ERR_CORRUPT') throw error
+      this.failure = null
+      await this.#open()
+    })
+  }
+
+  /** Deletes a damaged table. */
+  async close(): Promise<void> {
+    const thread = this.#thread
+    this.#thread = null
+    await thread?.close()
+    if (thread === null || this.failure?.code !== 'ERR_CORRUPT') return
+    for (const suffix of ['-wal', '']) await rm(join(this.#init.directory, FILE + suffix), { force: true })
+  }
+
+  // ---- time ----
+
+  /** The clock for `dueMs` and `askMs`. It never jumps back, and stops while the peer does not run. */
+  get nowMs(): number {
+    return Math.floor(performance.now() + this.#clockOffsetMs)
+  }
+
+  /** Shortens every pause by this time. */
+  skip(durationMs: number): void {
+    this.#clockOffsetMs += durationMs
+    this.#init.onChange()
+  }
+
+  /** The time until a row of this queue is due. 0: now. Infinity: no row waits. */
+  waitMs(queue: Queue | 'ask-again'): number {
+    const dueMs = this.failure === null ? this.#dueMs[queue] : null
+    return Math.max(0, (dueMs ?? Infinity) - this.nowMs)
+  }
+
+  // ---- questions: they throw before `open` and after `close` ----
+
+  /** The counts after all earlier writes. */
+  async counts(): Promise<readonly Count[]> {
+    return (await this.#database.run<[Count[]]>([COUNTS]))[0]
+  }
+
+  /** The row of each CID, in order. */
+  async find(cids: readonly CID[]): Promise<readonly (Row | undefined)[]> {
+    const keys = cids.map(rowKey)
+    const rows = await this.#select(OF_KEYS, JSON.stringify(keys))
+    const byKey = new Map(rows.map((row) => [row.key, row]))
+    return cids.map((cid, at) => {
+      const row = byKey.get(keys[at] ?? '')
+      return row && Object.assign(row, { cid })
+    })
+  }
+
+  /** Unfinished rows with one of these statuses, in the order of their CIDs, beginning after `after`. */
+  async list(statuses: Iterable<PinStatus>, after: CID | null, limit: number): Promise<readonly Row[]> {
+    const sql = `SELECT ${ROW} FROM copies WHERE status <> 'pinned' AND status = ? AND cid > unhex(?) ORDER BY cid LIMIT ?`
+    const from = after === null ? '' : rowKey(after)
+    const lists = await this.#database.run<StoredRow[][]>(
+      ...Array.from(statuses, (status): Statement => [sql, status, from, limit]),
+    )
+    return lists
+      .flat()
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+      .slice(0, limit)
+      .map(withCid)
+  }
+
+  /** All rows in the order of their CIDs. Each page is read when the caller asks for it. */
+  async *pages(): AsyncGenerator<readonly Row[]> {
+    for (let after: string | undefined = ''; after !== undefined;) {
+      const rows: StoredRow[] = await this.#select(
+        'FROM copies WHERE cid > unhex(?) ORDER BY cid LIMIT ?',
+        after,
+        PAGE_ROWS,
+      )
+      if (rows.length > 0) yield rows.map(withCid)
+      after = rows[PAGE_ROWS - 1]?.key
+    }
+  }
+
+  /** The number of due rows in a queue, up to `limit`. */
+  async countDue(queue: Queue, limit: number): Promise<number> {
+    return (await this.#select(DUE, queue, this.nowMs, limit)).length
+  }
+
+  // ---- writes: they never fail, but call `onFailure` ----
+
+  /** Later work runs before earlier work. Each CID may come only once. @param revision - the new value of `revision`, written together with the rows. */
+  async begin(works: readonly NewWork[], revision = this.revision): Promise<void> {
+    if (works.length === 0 && revision === this.revision) return
+    const statements: Statement[] = []
+    const keys: string[] = []
+    for (const group of Map.groupBy(works, (work) =>
+      [work.queue, work.isUrgent, work.search, work.damage].join(),
+    ).values()) {
+      const { queue, isUrgent = false, search = '', damage = '' } = group[0] as NewWork
+      const dueMs = -this.nowMs - (isUrgent ? URGENT_MS : 0)
+      const items = group.map(({ cid, pinBytes = 0 }) => [rowKey(cid), pinBytes] as const)
+      for (const [key] of items) keys.push(key)
+      statements.push([BEGIN_WORK, JSON.stringify(items), queue, dueMs, Date.now(), search, damage])
+    }
+    this.revision = revision
+    const taken = `SELECT ${ROW} ${OF_KEYS} AND takenFrom NOT NULL`
+    const rows = await this.#write<StoredRow>(...statements, [taken, JSON.stringify(keys)])
+    if (rows.length > 0) this.#init.onInterrupt(rows)
+  }
+
+  /** Takes the next due rows of a queue. Give each one back with `finish`. */
+  async take(queue: Queue, limit: number): Promise<readonly Row[]> {
+    if (this.waitMs(queue) > 0) return []
+    const sql = `UPDATE copies SET takenFrom = ?1 WHERE id IN (SELECT id ${DUE}) RETURNING ${ROW}`
+    return (await this.#write<StoredRow>([sql, queue, this.nowMs, limit])).map(withCid)
+  }
+
+  /** Gives taken rows back. A change counts only if its row is still in the same queue, and its work has not begun anew. */
+  async finish(results: readonly (readonly [Row, RowChange])[]): Promise<void> {
+    const release =
+      'UPDATE copies SET takenFrom = NULL WHERE id IN (SELECT value FROM json_each(?)) AND takenFrom NOT NULL'
+    const ids = JSON.stringify(results.map(([{ id }]) => id))
+    await this.#write(...changeStatements(results, ['takenFrom = NULL']), [release, ids])
+  }
+
+  /** The searched rows whose members and origins are to be asked again. They are not taken, because an attempt may run. */
+  async dueAsks(limit: number): Promise<readonly Row[]> {
+    return (await this.#select(`${SEARCHED} AND askMs <= ? ORDER BY askMs LIMIT ?`, this.nowMs, limit)).map(withCid)
+  }
+
+  /** Changes rows that the caller has not taken, on the same conditions as `finish`. */
+  async change(results: readonly (readonly [Row, Partial<RowFields>])[]): Promise<void> {
+    if (results.length > 0) await this.#write(...changeStatements(results, []))
+  }
+
+  get #database(): SqliteThread {
+    if (this.#thread === null) throw new Error('this peer is starting or stopping, and does not know its pins')
+    return this.#thread
+  }
+
+  async #open(): Promise<void> {
+    let isOpen = false
+    const onFailure = (error: SqliteError): void => {
+      this.failure = error
+      if (isOpen) this.#init.onFailure(error)
+    }
+    this.#thread = new SqliteThread({ path: join(this.#init.directory, FILE), schema: SCHEMA, onFailure })
+    const [[[revision, clockMs]]] = await this.#thread.run<[[[number, number]]]>([
+      'SELECT json_array(revision, clockMs) AS json FROM cursor',
+    ])
+    this.revision = revision
+    this.#clockOffsetMs = clockMs - performance.now()
+    await this.#write(['UPDATE copies SET takenFrom = NULL WHERE takenFrom NOT NULL'])
+    if (this.failure !== null) throw this.failure
+    isOpen = true
+  }
+
+  async #select(from: string, ...parameters: readonly (string | number)[]): Promise<StoredRow[]> {
+    return (await this.#database.run<[StoredRow[]]>([`SELECT ${ROW} ${from}`, ...parameters]))[0]
+  }
+
+  /** @returns the rows of the last statement. */
+  async #write<Result>(...statements: readonly Statement[]): Promise<readonly Result[]> {
+    if (this.failure !== null || this.#thread === null) return []
+    const results = await this.#thread
+      .run<unknown[][]>(
+        ...statements,
+        ['UPDATE cursor SET revision = ?, clockMs = ?', this.revision, this.nowMs],
+        [NEXT_DUE],
+        [COUNTS],
+      )
+      .catch(() => null)
+    if (results === null) return []
+    this.lastCounts = results.at(-1) as Count[]
+    this.#dueMs = results.at(-2)?.[0] as DueTimes
+    this.#init.onChange()
+    return results[statements.length - 1] as Result[]
+  }
+}
+
+/** The key of a CID in a `Row`. */
+export function rowKey({ bytes }: CID): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
+}
+
+function withCid(row: StoredRow): Row {
+  return Object.assign(row, { cid: CID.decode(Buffer.from(row.key, 'hex')) })
+}
+
+/** One statement for each set of changed columns. @param more - further assignments. */
+function changeStatements(results: readonly (readonly [Row, RowChange])[], more: readonly string[]): Statement[] {
+  const changed = results.filter(([, change]) => change === null || Object.keys(change).length > 0)
+  const groups = Map.groupBy(changed, ([, change]) => change && Object.keys(change).join())
+  const isSameWork = `copies.id = value ->> 0 AND serial = value ->> 1 AND queue IS value ->> 2`
+  return [...groups].map(([columns, group]) => {
+    const json = JSON.stringify(
+      group.map(([{ id, serial, queue }, change]) => [id, serial, queue, ...Object.values(change ?? {})]),
+    )
+    if (columns === null)
+      return [`DELETE FROM copies WHERE id IN (SELECT copies.id FROM json_each(?), copies WHERE ${isSameWork})`, json]
+    const assignments = [...columns.split(',').map((name, at) => `${name} = value ->> ${at + 3}`), ...more]
+    return [`UPDATE copies SET ${assignments.join()} FROM json_each(?) WHERE ${isSameWork}`, json]
+  })
+}

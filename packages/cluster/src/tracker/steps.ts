@@ -1,0 +1,123 @@
+/** The workers of the tracker, and when each of them may run. The queues are explained in `copy-row.ts`. */
+import type { Consensus, IpfsConnector, Logger, Rpc, Startable } from '@pinset/interface'
+
+import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
+import { Worker } from '../worker.ts'
+import type { Attempts } from './attempts.ts'
+import { fetchSmall, pinAndUnpin } from './batches.ts'
+import type { CopyTable } from './copy-table.ts'
+import type { Cursor } from './cursor.ts'
+import { handOver } from './hand-over.ts'
+import type { Jobs } from './jobs.ts'
+import type { QuotaGuard } from './quota-guard.ts'
+import type { Reconciler } from './reconciler.ts'
+import type { Scrubber } from './scrubber.ts'
+import { reportSizes } from './size-reporter.ts'
+import type { Sources } from './sources.ts'
+import type { TrackerSettings } from './tracker-settings.ts'
+
+export interface StepComponents {
+  readonly consensus: Consensus
+  readonly ipfs: IpfsConnector
+  readonly watch: IpfsWatch
+  readonly rpc: Pick<Rpc, 'call'>
+  readonly table: CopyTable
+  readonly cursor: Cursor
+  readonly jobs: Jobs
+  readonly sources: Sources
+  readonly attempts: Attempts
+  readonly quotas: QuotaGuard
+  readonly reconciler: Reconciler
+  readonly scrubber: Scrubber
+  readonly logger: Logger
+}
+
+export interface Steps extends Startable {
+  /** Call this when a row may have become due, or a step may have become possible. */
+  wake(): void
+  /** Call this when a quota has stopped the first pin. */
+  watchQuotas(): void
+}
+
+/** Pins that nobody has may use this part of the time. */
+const ASK_AGAIN_SHARE = 0.1
+const SCRUB_RETRY_MS = 5_000
+
+export function createSteps(parts: StepComponents, settings: TrackerSettings): Steps {
+  const { attempts, cursor, jobs, logger, quotas, reconciler, scrubber, sources, table, watch } = parts
+  /** A worker that runs `step` while the IPFS node works and `waitMs` returns 0. */
+  const whenDue = (
+    task: string,
+    waitMs: () => number,
+    step: (signal: AbortSignal) => Promise<void>,
+    share = cursor.share,
+  ): Worker =>
+    new Worker({ task, logger, share }, async (signal) => {
+      if (watch.store === null) return Infinity
+      if (waitMs() === 0) await step(signal)
+      return waitMs()
+    })
+  /** Infinity before this peer has caught up. */
+  const whenCaughtUp = (queue: Parameters<CopyTable['waitMs']>[0]): number =>
+    jobs.hasCaughtUp ? table.waitMs(queue) : Infinity
+  const queued = [
+    whenDue(
+      'pin and unpin',
+      () => Math.min(table.waitMs('new'), whenCaughtUp('unpin')),
+      (signal) => pinAndUnpin(parts, signal),
+    ),
+    whenDue(
+      'ask the members for content',
+      () => table.waitMs('ask'),
+      (signal) => sources.askFirst(signal),
+    ),
+    whenDue(
+      'ask for content again',
+      () => table.waitMs('ask-again'),
+      async (signal) => attempts.interrupt((await sources.askAgain(signal)).map((key) => ({ key, queue: 'found' }))),
+      () => ASK_AGAIN_SHARE,
+    ),
+    whenDue(
+      'fetch small pins',
+      () => table.waitMs('small'),
+      (signal) => fetchSmall(parts, { timeoutMs: 2 * settings.firstSliceMs, signal }),
+    ),
+    // Before the reconciliation, the node may lack the pin of a copy that it still stores.
+    whenDue(
+      'hand pins over',
+      () => (reconciler.isReconciled ? whenCaughtUp('hand-over') : Infinity),
+      (signal) => handOver(parts, signal),
+    ),
+    ...(['size', 'large-size'] as const).map((queue) =>
+      whenDue(
+        'record the sizes of pins',
+        () => whenCaughtUp(queue),
+        (signal) => jobs.runDue(queue, signal, (batch, revision) => reportSizes(parts, batch, { revision, signal })),
+      ),
+    ),
+    new Worker({ task: 'fetch pins', logger }, async (signal) =>
+      watch.store === null ? Infinity : await attempts.fillSlots(signal),
+    ),
+  ]
+  const quotaWatch = new Worker({ task: 'read the quotas', logger }, async () => {
+    await table.begin((await quotas.takeFitting()).map((cid) => ({ cid, queue: 'new' })))
+    return quotas.hasStopped ? settings.quotaPauseMs : Infinity
+  })
+  const { scrub } = settings
+  const all = [
+    ...queued,
+    quotaWatch,
+    new Worker({ task: 'ask silent members', logger }, (signal) =>
+      sources.probeSilent(signal).then(() => 2 * settings.retryDelayMs),
+    ),
+    ...(scrub === null
+      ? []
+      : [new Worker({ task: 'scrub', logger, retryMs: SCRUB_RETRY_MS }, (signal) => scrubber.round(scrub, signal))]),
+  ]
+  return {
+    start: async () => void (await Promise.all(all.map((worker) => worker.start()))),
+    stop: async () => void (await Promise.all(all.map((worker) => worker.stop()))),
+    wake: () => queued.forEach((worker) => worker.wake()),
+    watchQuotas: () => quotaWatch.wake(),
+  }
+}
