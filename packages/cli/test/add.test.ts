@@ -311,7 +311,7 @@ describe('the wait for a second copy', () => {
     const status = cluster.status.bind(cluster)
     using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
       const info = await status(...query)
-      const full = { status: 'pin_error', error: DOES_NOT_FIT } as const
+      const full = { status: 'pin_error', error: DOES_NOT_FIT, errorCode: 'ERR_NO_SPACE' } as const
       return { ...info, peers: info.peers.map((peer) => (peer.peerId === PEERS[2] ? { ...peer, ...full } : peer)) }
     })
     const ran = await add('--wait', '--wait-timeout', '12s')

@@ -1,12 +1,4 @@
-import {
-  type Consensus,
-  DOES_NOT_FIT,
-  OverloadedError,
-  type PeerId,
-  type Pin,
-  silentLogger,
-  NO_MEMBERS,
-} from '@pinset/interface'
+import { type Consensus, OverloadedError, type PeerId, type Pin, silentLogger, NO_MEMBERS } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
 import { describe, expect, it, type TestContext } from 'vitest'
 
@@ -277,7 +269,7 @@ describe('Allocator: a peer that cannot complete a pin', () => {
   })
 
   it('is replaced at once if the pin does not fit, and each peer tries only once @long', async ({ onTestFinished }) => {
-    const { history, pass } = clusterWith(on(first), () => ({ ...failed, error: DOES_NOT_FIT }), onTestFinished)
+    const { history, pass } = clusterWith(on(first), () => ({ ...failed, errorCode: 'ERR_NO_SPACE' }), onTestFinished)
     await pass(5)
     expect(history).toHaveLength(1)
     await pass(5000)

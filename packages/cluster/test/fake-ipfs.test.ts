@@ -11,9 +11,11 @@ describePins('FakeIpfs', async () => {
       connector.immediate = false
       return cidOf('missing')
     },
-    store: async (text) => cidOf(text),
-    pinAsUser: async (cid, mode) =>
-      void connector.pinned.set(cid.toString(), { cid, mode, isOwn: false, isUpload: false }),
+    store: async (text) => {
+      connector.local.add(cidOf(text).toString())
+      return cidOf(text)
+    },
+    pinAsUser: async (cid, mode) => void connector.pinned.set(cid.toString(), { cid, mode, isOwn: false }),
     close: async () => {},
   }
 })

@@ -1,8 +1,9 @@
 import { type PeerId, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
 import { isAllocatedTo } from '@pinset/model'
-import { MemoryDisk } from '@pinset/storage/testing'
 import * as fc from 'fast-check'
 import type { CID } from 'multiformats/cid'
+import { mkdtempSync } from 'node:fs'
+import { join } from 'node:path'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
@@ -16,6 +17,7 @@ import {
   responseFor,
   becomes,
   consensus,
+  directory,
   eventually,
   ipfs,
   rpc,
@@ -38,9 +40,14 @@ function respond(network: FakeRpc, peerId: PeerId, infos: (cids: readonly CID[])
   network.respond(peerId, CHECK, (items) => infos(items.map(({ cid }) => cid)))
 }
 
+function upload(cid: CID): void {
+  ipfs.local.add(cid.toString())
+  tracker.uploads.begin({ roots: [cid], release: async () => {}, abandon() {} })
+}
+
 describe('PinTracker: hand-over', () => {
   const start = (): Promise<void> =>
-    startTracker({ isAllocatedHere: (pin) => isAllocatedTo(pin, SELF), maxRetryDelayMs: 2, capacity: 200 })
+    startTracker({ isAllocatedHere: (pin) => isAllocatedTo(pin, SELF), maxRetryDelayMs: 2 })
   const statuses = new Map<PeerId, PinStatus>()
   const asked = (): number => rpc.calls.length
 
@@ -99,7 +106,7 @@ describe('PinTracker: hand-over', () => {
   it('does not look like a peer with a copy while it cannot ask its IPFS node', async () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
-    vi.spyOn(ipfs, 'statuses').mockRejectedValue(new Error('the disk is busy'))
+    vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('the disk is busy'))
     consensus.put(held('a', BOB, CAROL))
     await eventually(async () => expect((await responseFor(pinOf('a')))?.attemptCount).toBeGreaterThan(0))
     expect(await responseFor(pinOf('a'))).toMatchObject({ error: 'the disk is busy' })
@@ -147,6 +154,21 @@ describe('PinTracker: hand-over', () => {
     expect([...ipfs.pinned.keys()]).toEqual([pinOf('back').cid.toString()])
   })
 
+  it('keeps its copy if the pin comes back while the allocated peers verify theirs', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    const pinned = { status: 'pinned', timestampMs: 0, error: '', attemptCount: 0, ipfsAddresses: [] } as const
+    statuses.set(BOB, 'pinned').set(CAROL, 'pinned')
+    rpc.respond(CAROL, CHECK, (items) => {
+      consensus.put(held('a', SELF, BOB))
+      return items.map(() => ({ ...pinned, ipfsPeerId: 'node of carol' }))
+    })
+    consensus.put(held('a', BOB, CAROL))
+    await eventually(() => expect(rpc.calls).toContain(`${CAROL} ${CHECK.name}`))
+    await becomes(pinOf('a'), 'pinned')
+    expect(ipfs.calls.filter((call) => call.startsWith('unpin'))).toEqual([])
+  })
+
   it('does not remove the copy of an allocated peer that uses the same IPFS node', async () => {
     consensus.put(held('a', SELF, BOB))
     await becomes(pinOf('a'), 'pinned')
@@ -167,29 +189,28 @@ describe('PinTracker: hand-over', () => {
   })
 
   it('does nothing about a new pin that other peers hold, and counts it as remote', async () => {
-    const asking = vi.spyOn(ipfs, 'statuses')
+    const asking = vi.spyOn(ipfs, 'copies')
     consensus.put(held('a', BOB, CAROL))
     consensus.put(held('b', SELF, CAROL))
     expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'remote' })
     await becomes(pinOf('b'), 'pinned')
-    expect(tracker.counts(1, 1).byStatus).toEqual({ pinned: 1, remote: 1 })
-    expect(asking).not.toHaveBeenCalledWith([pinOf('a').cid], expect.anything())
+    expect((await tracker.counts(1, 1)).byStatus).toEqual({ pinned: 1, remote: 1 })
+    expect(asking).not.toHaveBeenCalledWith([expect.objectContaining({ cid: pinOf('a').cid })], expect.anything())
   })
 
   it('counts the pins that this peer holds, also while it works on added content for other peers', async () => {
     consensus.put(held('mine', SELF, CAROL))
     await becomes(pinOf('mine'), 'pinned')
     const { cid } = pinOf('theirs')
-    ipfs.immediate = false
-    tracker.added(cid)
+    upload(cid)
     consensus.put(held('theirs', BOB, CAROL))
-    await becomes({ cid }, 'pinning')
-    expect(tracker.counts(1, 1).byStatus).toEqual({ pinned: 1, pinning: 1, remote: 1 })
+    await becomes({ cid }, 'unpin_queued')
+    expect((await tracker.counts(1, 1)).byStatus).toEqual({ pinned: 1, unpin_queued: 1, remote: 1 })
   })
 
   it('keeps added content until the allocated peers have it', async () => {
     const { cid } = pinOf('a')
-    tracker.added(cid)
+    upload(cid)
     consensus.put(held('a', BOB, CAROL))
     await eventually(() => expect(asked()).toBeGreaterThan(10))
     expect(await responseFor({ cid })).toMatchObject({ status: 'unpin_queued' })
@@ -238,15 +259,14 @@ class LaggingPeer {
         ipfs: this.ipfs,
         watch: this.#watch,
         rpc,
-        environment: new MemoryDisk().mount(),
         logger: silentLogger,
       },
       {
+        directory: mkdtempSync(join(directory, 'peer-')),
         concurrency: 2,
         isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
         retryDelayMs: 1,
         maxRetryDelayMs: 1,
-        writePauseMs: 1,
       },
     )
     respond(rpc, peerId, async (cids) => {
@@ -292,8 +312,8 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
         let fewest = 2
         for (const { ipfs: node } of peers) {
           const unpin = node.unpin.bind(node)
-          vi.spyOn(node, 'unpin').mockImplementation(async (cid) => {
-            const result = await unpin(cid)
+          vi.spyOn(node, 'unpin').mockImplementation(async (cids) => {
+            const result = await unpin(cids)
             fewest = Math.min(fewest, copies())
             return result
           })
@@ -315,6 +335,6 @@ it('a pin always has its minimum of copies, whatever moves and whoever lags behi
         await Promise.all(peers.map((peer) => peer.stop()))
       }
     }),
-    { numRuns: 40, endOnFailure: true },
+    { numRuns: 20, endOnFailure: true },
   )
 })

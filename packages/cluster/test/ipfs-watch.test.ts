@@ -1,4 +1,4 @@
-import { type IpfsStorage, silentLogger } from '@pinset/interface'
+import { type IpfsState, type IpfsStorage, silentLogger } from '@pinset/interface'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 
 import { IpfsWatch, type IpfsWatchInit } from '../src/monitor/ipfs-watch.ts'
@@ -8,8 +8,8 @@ import { FakeIpfs } from './fakes/fake-ipfs.ts'
 class MeasuredIpfs extends FakeIpfs {
   measure = (): Promise<IpfsStorage> => Promise.reject(new Error('not known'))
 
-  override storage(): Promise<IpfsStorage> {
-    return this.measure()
+  override async state(): Promise<IpfsState> {
+    return { ...(await super.state()), storage: await this.measure().catch(() => undefined) }
   }
 }
 
@@ -37,14 +37,5 @@ describe('IpfsWatch', () => {
       return Promise.reject(new Error('busy'))
     }
     await vi.waitFor(() => expect([failures > 1, watch.storage]).toEqual([true, expected]))
-  })
-
-  it('health() does not wait for the storage', async () => {
-    const slow = Promise.withResolvers<IpfsStorage>()
-    ipfs.measure = () => slow.promise
-    await start({})
-    expect(await watch.health()).toMatchObject({ error: '' })
-    expect(watch.storage).toBeNull()
-    slow.reject(new Error('stopped'))
   })
 })

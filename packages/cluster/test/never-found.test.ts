@@ -1,13 +1,14 @@
 import type { Pin } from '@pinset/interface'
 import { beforeEach, describe, expect, it } from 'vitest'
 
+import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
   becomes,
   consensus,
-  disconnections,
   eventually,
   ipfs,
+  rpc,
   startTracker,
   stopTracker,
   tracker,
@@ -24,6 +25,7 @@ describe('PinTracker.neverFound', () => {
   beforeEach(() => {
     ipfs.immediate = false
     consensus.members.push(memberOf('other'))
+    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', small: [], large: [] }))
   })
 
   async function start(): Promise<void> {
@@ -112,14 +114,14 @@ describe('PinTracker.neverFound', () => {
   })
 
   it('does not name a pin that was made while a member was away', async () => {
-    consensus.isReachable = false
+    consensus.members.push(memberOf('away'))
     await start()
     consensus.put({ ...pin, timestampMs: Date.now() })
     expect(await isNeverFound()).toBe(false)
   })
 
-  it('does not name a pin that was searched while two IPFS nodes could not connect', async () => {
-    disconnections.push({ peerIds: [], message: 'the IPFS nodes cannot connect' })
+  it('does not name a pin whose first block a member has', async () => {
+    rpc.respond(memberOf('other').peerId, HAS_ROOTS, () => ({ ipfsId: 'other', small: [], large: [0] }))
     await start()
     consensus.put(pin)
     expect(await isNeverFound()).toBe(false)

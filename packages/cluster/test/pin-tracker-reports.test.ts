@@ -1,5 +1,4 @@
 import { type PinStatus, silentLogger } from '@pinset/interface'
-import { diskError } from '@pinset/storage/testing'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it, vi } from 'vitest'
 
@@ -8,9 +7,9 @@ import {
   responseFor,
   becomes,
   consensus,
-  environment,
   eventually,
   ipfs,
+  limitPages,
   pinSome,
   startTracker,
   tracker,
@@ -27,7 +26,7 @@ describe('PinTracker: reports', () => {
     const check = async (): Promise<void> => {
       await expect(responseFor(pin)).rejects.toThrow('starting or stopping')
       await expect(tracker.unfinished(new Set(['pin_queued']), null, 1)).rejects.toThrow('starting or stopping')
-      expect(() => tracker.counts(1)).toThrow('starting or stopping')
+      await expect(tracker.counts(1)).rejects.toThrow('starting or stopping')
     }
 
     await check()
@@ -51,7 +50,7 @@ describe('PinTracker: reports', () => {
     const pin = pinOf('a')
     consensus.put(pin)
     await becomes(pin, 'pinned')
-    const copy = { state: 'complete', bytes: 1, checkedMs: Date.now() - 601_000 } as const
+    const copy = { state: 'complete', isOwn: true, bytes: 1, checkedMs: Date.now() - 601_000 } as const
     vi.spyOn(ipfs, 'copies').mockResolvedValue([copy])
     const reading = Promise.withResolvers<void>()
     const verify = vi.spyOn(ipfs, 'verify').mockImplementation(async () => {
@@ -81,22 +80,16 @@ describe('PinTracker: reports', () => {
 
   describe('reports failures', () => {
     it('reports in every status that its disk has failed, and does not disturb the rest of the peer', async () => {
-      const open = environment.open.bind(environment)
-      vi.spyOn(environment, 'open').mockImplementation(async (...request) => {
-        const store = await open(...request)
-        vi.spyOn(store, 'batch').mockRejectedValue(diskError('ENOSPC'))
-        return store
-      })
+      limitPages(30)
       const pins = Array.from({ length: 3_000 }, (_, n) => pinOf(`p ${n}`))
       for (const pin of pins) consensus.putSilently(pin)
       await startTracker()
       await eventually(async () =>
         expect(await responseFor(pinOf('p 0'))).toMatchObject({
           status: 'pin_error',
-          error: expect.stringContaining('no space left on device') as string,
+          error: expect.stringContaining('free some disk space') as string,
         }),
       )
-      await eventually(() => expect(consensus.listenerCount()).toBe(0))
       expect(tracker.hasFailedWrite, 'so the peer starts a new tracker when there is room').toBe(true)
     })
 
@@ -151,7 +144,7 @@ describe('PinTracker: reports', () => {
       await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 }, logger)
       for (let n = 0; n < 1000; n++) ipfs.failing.add(cidOf(`dead ${n}`).toString())
       pinSome(1000, 'dead')
-      await eventually(() => expect(tracker.counts(1000).byStatus).toEqual({ pin_error: 1000 }))
+      await eventually(async () => expect((await tracker.counts(1000)).byStatus).toEqual({ pin_error: 1000 }))
       expect(warnings).toHaveLength(10)
       expect(warnings[0]).toContain('`pinset status --filter error`')
 
@@ -177,7 +170,7 @@ describe('PinTracker: reports', () => {
 
     it('tries a failed pin again soon after the clock of the machine was set back', async () => {
       const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 365 * 24 * 3_600_000)
-      const failing = vi.spyOn(ipfs, 'pin').mockRejectedValue(new Error('no data'))
+      const failing = vi.spyOn(ipfs, 'fetch').mockRejectedValue(new Error('no data'))
       await startTracker()
       const pin = pinOf('a')
       consensus.put(pin)
@@ -191,8 +184,8 @@ describe('PinTracker: reports', () => {
       ipfs.immediate = false
       await startTracker({ concurrency: 1 })
       const pins = pinSome(3, 'p')
-      await eventually(() =>
-        expect(tracker.counts(10)).toEqual({ byStatus: { pinned: 7, pin_queued: 2, pinning: 1 }, arrivingBytes: 0 }),
+      await eventually(async () =>
+        expect(await tracker.counts(10)).toEqual({ byStatus: { pin_queued: 9, pinning: 1 }, arrivingBytes: 0 }),
       )
       const sorted = pins.map(({ cid }) => cid).toSorted((a, b) => Buffer.compare(a.bytes, b.bytes))
       const all = new Set<PinStatus>(['pin_queued', 'pinning'])
@@ -203,11 +196,13 @@ describe('PinTracker: reports', () => {
       expect(await responseFor({ cid: cidOf('never heard of') })).toMatchObject({ status: 'unpinned' })
     })
 
-    it('lists each unfinished pin once, page by page, from memory and from disk', async () => {
+    it('lists each unfinished pin once, page by page', async () => {
       ipfs.immediate = false
-      await startTracker({ capacity: 50, newSliceMs: 3_600_000 })
+      await startTracker({ firstSliceMs: 3_600_000 })
       const pins = pinSome(600, 'dead')
-      await eventually(() => expect(tracker.counts(600).byStatus).toEqual({ pin_queued: 598, pinning: 2 }))
+      await eventually(async () =>
+        expect((await tracker.counts(600)).byStatus).toEqual({ pin_queued: 598, pinning: 2 }),
+      )
       for (const [statuses, count] of [
         [['pin_queued', 'pinning'], 600],
         [['pin_queued'], 598],

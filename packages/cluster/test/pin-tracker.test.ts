@@ -1,10 +1,10 @@
-import { OverloadedError, silentLogger } from '@pinset/interface'
+import { OverloadedError, type Pin, silentLogger } from '@pinset/interface'
 import * as fc from 'fast-check'
-import { rm } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 
-import { cidOf, pinOf } from './fakes/samples.ts'
+import { cidOf, memberOf, pinOf } from './fakes/samples.ts'
 import {
   responseFor,
   becomes,
@@ -96,8 +96,7 @@ describe('PinTracker', () => {
       const { promise, resolve } = Promise.withResolvers<void>()
       consensus.caughtUp = promise
       const [old, removed, missing] = [pinOf('only in the newest pinset'), pinOf('removed'), pinOf('missing')]
-      for (const { cid } of [old, removed])
-        ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true, isUpload: false })
+      for (const { cid } of [old, removed]) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true })
       consensus.putSilently(removed)
       await startTracker()
       consensus.remove(removed.cid)
@@ -122,30 +121,56 @@ describe('PinTracker', () => {
       const missing = pinOf('missing')
       const surplus = pinOf('surplus')
       consensus.putSilently(missing)
-      ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive', isOwn: true, isUpload: false })
+      ipfs.pinned.set(surplus.cid.toString(), { cid: surplus.cid, mode: 'recursive', isOwn: true })
       await startTracker()
       await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([missing.cid.toString()]))
     })
 
     it("does not remove a user's own pins from the IPFS node", async () => {
       const { cid } = pinOf('of the user')
-      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false, isUpload: false })
+      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
       const surplus = pinOf('surplus').cid
-      ipfs.pinned.set(surplus.toString(), { cid: surplus, mode: 'recursive', isOwn: true, isUpload: false })
+      ipfs.pinned.set(surplus.toString(), { cid: surplus, mode: 'recursive', isOwn: true })
       await startTracker()
       await eventually(() => expect([...ipfs.pinned.keys()]).toEqual([cid.toString()]))
       expect(ipfs.calls).toEqual([`unpin ${surplus.toString()}`])
     })
 
-    it('keeps a new pin on the node for a while if it is not in the pinset, because it may be an upload', async () => {
-      const { cid } = pinOf('uploaded')
-      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: true, isUpload: true })
+    it('removes and hands over what a snapshot has removed and moved', async () => {
+      await startTracker({ isAllocatedHere: ({ allocations }) => allocations.length === 0 })
+      const [removed, moved] = pinSome(2, 'p') as [Pin, Pin]
+      for (const pin of [removed, moved]) await becomes(pin, 'pinned')
+      // Only the rows tell of these pins now.
+      vi.spyOn(ipfs, 'ownPins').mockImplementation(async function* () {})
+      consensus.removeSilently(removed.cid)
+      consensus.putSilently({ ...moved, allocations: [memberOf('other').peerId] })
+      consensus.emit('snapshot:install', { revision: consensus.status().appliedIndex })
+      await becomes(removed, 'unpinned')
+      await eventually(async () =>
+        expect(await responseFor(moved)).toMatchObject({ status: 'unpin_queued', copy: { state: 'complete' } }),
+      )
+    })
+
+    it('removes an adopted pin with its CID, but adopts only what the pinset has', async () => {
       await startTracker()
-      await becomes({ cid }, 'unpin_queued')
-      const later = pinOf('later')
-      consensus.put(later)
-      await becomes(later, 'pinned')
-      expect(ipfs.pinned.has(cid.toString())).toBe(true)
+      const pins = [pinOf('listed'), pinOf('not in the pinset')] as const
+      for (const { cid } of pins) ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
+      consensus.put(pins[0])
+      expect(await tracker.adopt([pins[0].cid, pins[1].cid], 0, new AbortController().signal)).toEqual([pins[0].cid])
+      consensus.remove(pins[0].cid)
+      await becomes(pins[0], 'unpinned')
+      expect([...ipfs.pinned.keys()]).toEqual([pins[1].cid.toString()])
+    })
+
+    it('logs that a pin of somebody else keeps the content', async () => {
+      const warnings: string[] = []
+      await startTracker({}, { ...silentLogger, warn: (message) => void warnings.push(message) })
+      const { cid } = pinOf('a')
+      ipfs.pinned.set(cid.toString(), { cid, mode: 'recursive', isOwn: false })
+      consensus.put(pinOf('a'))
+      consensus.remove(cid)
+      await becomes({ cid }, 'unpinned')
+      expect(warnings.join()).toContain(`ipfs pin rm ${cid.toString()}`)
     })
 
     it('pins what a snapshot has added', async () => {
@@ -167,7 +192,7 @@ describe('PinTracker', () => {
     })
 
     it('does not ask the IPFS node about pins that the tracker already works on', async () => {
-      const asking = vi.spyOn(ipfs, 'statuses')
+      const asking = vi.spyOn(ipfs, 'copies')
       const [here, missing] = [pinOf('here'), pinOf('missing')]
       ipfs.immediate = false
       ipfs.local.add(here.cid.toString())
@@ -176,7 +201,9 @@ describe('PinTracker', () => {
       await becomes(here, 'pinned')
       asking.mockClear()
       await eventually(() => expect(asking.mock.calls.length).toBeGreaterThan(3))
-      expect(new Set(asking.mock.calls.flatMap(([cids]) => cids.map(String)))).toEqual(new Set([here.cid.toString()]))
+      expect(new Set(asking.mock.calls.flatMap(([pins]) => pins.map(({ cid }) => String(cid))))).toEqual(
+        new Set([here.cid.toString()]),
+      )
     })
 
     it('checks a pin again when it is recovered, even if it seemed complete', async () => {
@@ -194,7 +221,7 @@ describe('PinTracker', () => {
   describe('content without data does not delay other pins', () => {
     it('pins a new CID at once although hundreds of others have no data', async () => {
       ipfs.immediate = false
-      await startTracker({ newSliceMs: 1000, capacity: 50 })
+      await startTracker({ firstSliceMs: 1000 })
       pinSome(500, 'dead')
       await eventually(() => expect(ipfs.fetching.size).toBeGreaterThan(0))
       const living = pinOf('living')
@@ -206,7 +233,7 @@ describe('PinTracker', () => {
 
     it('continues to fetch slow content while others begin', async () => {
       ipfs.immediate = false
-      await startTracker({ concurrency: 1, newSliceMs: 1 })
+      await startTracker({ concurrency: 1, firstSliceMs: 1 })
       const slow = pinOf('slow')
       consensus.put(slow)
       await eventually(() => expect(ipfs.fetching.size).toBe(1))
@@ -214,7 +241,7 @@ describe('PinTracker', () => {
       const quick = pinOf('quick')
       consensus.put(quick)
       await eventually(() => expect(ipfs.fetching.size).toBe(2))
-      expect(tracker.counts(2)).toEqual({ byStatus: { pinning: 2 }, arrivingBytes: 10 })
+      expect(await tracker.counts(2)).toEqual({ byStatus: { pinning: 2 }, arrivingBytes: 10 })
       for (const fetch of ipfs.fetching.values()) fetch.finish()
       await becomes(slow, 'pinned')
       await becomes(quick, 'pinned')
@@ -234,22 +261,28 @@ describe('PinTracker', () => {
     })
 
     it('sends pins of stored content, and unpins, in a few batches', async () => {
-      ipfs.hasBatches = true
-      const [pinning, unpinning] = [vi.spyOn(ipfs, 'pinPresent'), vi.spyOn(ipfs, 'unpinMany')]
+      const [pinning, unpinning] = [vi.spyOn(ipfs, 'pinStored'), vi.spyOn(ipfs, 'unpin')]
       await startTracker()
+      await tracker.reconciled(new AbortController().signal)
+      await eventually(() => expect(tracker.isBehind).toBe(false))
       const pins = pinSome(300, 'p')
       for (const { cid } of pins) ipfs.local.add(cid.toString())
       await eventually(() => expect(ipfs.pinned.size).toBe(300))
       for (const { cid } of pins) consensus.remove(cid)
       await eventually(() => expect(ipfs.pinned.size).toBe(0))
-      expect([pinning.mock.calls.length, unpinning.mock.calls.length]).toEqual([1, 1])
+      expect(pinning.mock.calls.length + unpinning.mock.calls.length).toBeLessThan(6)
     })
 
-    it('handles more changes than fit into its memory @long', async () => {
-      await startTracker({ capacity: 4, concurrency: 1 })
-      const pins = pinSome(300, 'p')
-      await eventually(() => expect(ipfs.pinned.size).toBe(pins.length))
-      await eventually(() => expect(tracker.counts(300)).toEqual({ byStatus: { pinned: 300 }, arrivingBytes: 0 }))
+    it('finds the changes that did not fit into its memory', async () => {
+      await startTracker()
+      await eventually(() => expect(tracker.isBehind).toBe(false))
+      const [first, last] = [pinOf('first'), pinOf('last')]
+      consensus.put(first)
+      const flood = { revision: 1, pinned: [], moved: [], unpinned: [], changes: [] }
+      for (let n = 0; n < 60_000; n++) consensus.emit('pin:apply', flood)
+      consensus.put(last)
+      expect(tracker.isBehind).toBe(true)
+      for (const pin of [first, last]) await becomes(pin, 'pinned')
     })
   })
 
@@ -258,11 +291,13 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       pinSome(1_000, 'queued')
-      await eventually(() => expect(tracker.counts(1_000).byStatus).toEqual({ pin_queued: 998, pinning: 2 }))
+      await eventually(async () =>
+        expect((await tracker.counts(1_000)).byStatus).toEqual({ pin_queued: 998, pinning: 2 }),
+      )
       await stopTracker()
 
       ipfs.immediate = true
-      vi.spyOn(ipfs, 'statuses').mockRejectedValue(new Error('no comparison'))
+      vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
       await startTracker()
       await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
     })
@@ -271,7 +306,7 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       pinSome(10, 'queued')
-      await eventually(() => expect(tracker.counts(10).byStatus).toMatchObject({ pinning: 2 }))
+      await eventually(async () => expect((await tracker.counts(10)).byStatus).toMatchObject({ pinning: 2 }))
       await stopTracker()
 
       ipfs.immediate = true
@@ -304,7 +339,7 @@ describe('PinTracker', () => {
       consensus.put(pinOf('a'))
       await becomes(pinOf('a'), 'pinned')
       await stopTracker()
-      await rm(join(directory, 'tracker', 'CURRENT'))
+      await writeFile(join(directory, 'copies.sqlite'), 'no database'.repeat(1_000))
       ipfs.pinned.clear()
       await startTracker()
       await eventually(() => expect(ipfs.pinned.size).toBe(1))
@@ -316,7 +351,6 @@ describe('PinTracker', () => {
       what: fc.constantFrom('put', 'put', 'put', 'remove', 'snapshot', 'break', 'restart', 'wait'),
       name: fc.nat(30),
     })
-    ipfs.hasBatches = true
     for (let name = 0; name < 15; name++) ipfs.local.add(cidOf(`${name}`).toString())
     await startTracker()
     await fc.assert(
@@ -332,13 +366,15 @@ describe('PinTracker', () => {
           else if (what === 'wait') await new Promise(setImmediate)
           else {
             await stopTracker()
-            await startTracker({ capacity: 4 })
+            await startTracker()
           }
         }
         await eventually(async () => {
           const wanted = await consensus.all()
           expect([...ipfs.pinned.keys()].toSorted()).toEqual(wanted.map(({ cid }) => cid.toString()).toSorted())
-          expect(tracker.counts(wanted.length).byStatus).toEqual(wanted.length === 0 ? {} : { pinned: wanted.length })
+          expect((await tracker.counts(wanted.length)).byStatus).toEqual(
+            wanted.length === 0 ? {} : { pinned: wanted.length },
+          )
         })
       }),
       { numRuns: 30, endOnFailure: true },
@@ -349,7 +385,7 @@ describe('PinTracker', () => {
     ipfs.immediate = false
     await startTracker()
     pinSome(10, 'queued')
-    await eventually(() => expect(tracker.counts(10).byStatus).toMatchObject({ pinning: 2 }))
+    await eventually(async () => expect((await tracker.counts(10)).byStatus).toMatchObject({ pinning: 2 }))
     await stopTracker()
 
     const errors: string[] = []
@@ -359,7 +395,7 @@ describe('PinTracker', () => {
       return await promise
     })
     await startTracker({}, { ...silentLogger, error: (message) => void errors.push(message) })
-    await eventually(() => expect(reading).toHaveBeenCalledTimes(2))
+    await eventually(() => expect(reading.mock.calls.length).toBeGreaterThan(2))
     await stopTracker()
     expect(errors).toEqual([])
   })

@@ -21,6 +21,7 @@ const SLOW_RETRIES = { retryDelayMs: 600_000, quotaPauseMs: 2, sizeTurnMs: 20, c
 async function start(): Promise<void> {
   consensus.setQuota('alice', { maxBytes: 1000 })
   await startTracker(SLOW_RETRIES)
+  await tracker.reconciled(new AbortController().signal)
 }
 
 async function pin(name: string, bytes: number, owner = 'alice', options: Partial<Pin> = {}): Promise<Pin> {
@@ -71,8 +72,7 @@ describe('a pin of unknown size', () => {
     await becomes(three, 'pinned')
   })
 
-  it.each([true, false])('is not kept beyond the quota if many arrive without progress (batches: %s)', async (has) => {
-    ipfs.hasBatches = has
+  it('is not kept beyond the quota if many arrive without progress', async () => {
     await start()
     const names = Array.from({ length: 30 }, (_, n) => `${n}`)
     for (const name of names) ipfs.local.add(pinOf(name).cid.toString())
@@ -114,7 +114,7 @@ describe('a pin of unknown size', () => {
 
   it('never costs a copy: a pin of the node stays, and a pin with a size is fetched', async () => {
     const old = pinOf('old')
-    ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true, isUpload: false })
+    ipfs.pinned.set(old.cid.toString(), { cid: old.cid, mode: 'recursive', isOwn: true })
     await start()
     await becomes(await pin('old', 5000), 'pinned')
     await becomes(await pin('known', 5000, 'alice', { bytes: 5000 }), 'pinned')

@@ -1,6 +1,8 @@
 /** The pin tracker with a real built-in node that loses pins and blocks. The bytes that the node can read are the judge. */
 import { type IpfsConnector, type Pin, silentLogger } from '@pinset/interface'
-import { MemoryDisk } from '@pinset/storage/testing'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { raceSignal } from 'race-signal'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
@@ -19,6 +21,7 @@ describe('PinTracker: reconciliation', () => {
   const [sound, other] = [leaf(), leaf()]
   const root = parent(sound, other)
   const pin: Pin = { ...pinOf('files'), cid: root.cid }
+  let directory: string
   let node: NodeUnderTest
   let ipfs: IpfsConnector
   let consensus: FakeConsensus
@@ -26,14 +29,15 @@ describe('PinTracker: reconciliation', () => {
   let tracker: PinTracker
 
   beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
     node = await builtInNode.start()
     ipfs = node.connector
     consensus = new FakeConsensus()
     // Only the tests ask for health checks, so the tracker never sees that the node is down.
     watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 3_600_000 })
     tracker = new PinTracker(
-      { consensus, ipfs, watch, rpc: new FakeRpc(), environment: new MemoryDisk().mount(), logger: silentLogger },
-      { concurrency: 2, retryDelayMs: 1, writePauseMs: 1, isAllocatedHere: () => true },
+      { consensus, ipfs, watch, rpc: new FakeRpc(), logger: silentLogger },
+      { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true },
     )
     await store(ipfs, root, sound, other)
     await watch.start()
@@ -42,6 +46,7 @@ describe('PinTracker: reconciliation', () => {
     await tracker.stop()
     await watch.stop()
     await node.close()
+    await rm(directory, { recursive: true })
   })
 
   const statusOf = async ({ cid }: Pin): Promise<unknown> =>
@@ -64,7 +69,7 @@ describe('PinTracker: reconciliation', () => {
     await node.losePins()
     await watch.check()
     await collectGarbage()
-    expect(await ipfs.statuses([root.cid])).toMatchObject([{ kind: 'pinned' }])
+    expect(await ipfs.findPins([root.cid])).toMatchObject([{ mode: 'recursive' }])
     expect(await readable(ipfs, root, sound)).toEqual([true, true])
     await becomes({ copy: { state: 'damaged' } })
   })
@@ -99,8 +104,8 @@ describe('PinTracker: reconciliation', () => {
   it('pins stored content before a collection, even if its job has not ended', async () => {
     await tracker.start()
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))
-    vi.spyOn(ipfs, 'pinPresent').mockResolvedValue([undefined])
-    vi.spyOn(ipfs, 'pin').mockImplementation((_, { signal }) => raceSignal(new Promise<never>(() => {}), signal))
+    vi.spyOn(ipfs, 'pinStored').mockResolvedValueOnce([undefined])
+    vi.spyOn(ipfs, 'fetch').mockImplementation((_, { signal } = {}) => raceSignal(new Promise<never>(() => {}), signal))
     consensus.put(pin)
     await becomes({ status: 'pinning' })
     await tracker.reconciled(AbortSignal.timeout(WAIT.timeout))

@@ -31,13 +31,13 @@ const expectSizes = (expected: unknown[]): Promise<void> =>
   eventually(async () => expect(await sizes()).toEqual(expected))
 
 describe('the sizes of copies', () => {
-  it('are written in batches, also if more pins come than the queue holds', async () => {
+  it('are written in batches', async () => {
     const expected = Array.from({ length: 120 }, (_, n) => n)
     for (const n of expected) consensus.putSilently(folder(`${n}`, n))
     const writes = vi.spyOn(consensus, 'logUpdates')
     const ready = Promise.withResolvers<void>()
     consensus.caughtUp = ready.promise
-    await startTracker({ ...QUICK, capacity: 2 })
+    await startTracker({ ...QUICK })
     await eventually(() => expect(ipfs.pinned.size).toBe(expected.length))
     ready.resolve()
     await expectSizes(expected)
@@ -97,7 +97,6 @@ describe('the sizes of copies', () => {
   })
 
   it('are those of the first block after the last recursive request is removed, and the node keeps only this block', async () => {
-    ipfs.hasBatches = true
     await startTracker(QUICK)
     const pin = folder('a', 1000)
     ipfs.local.add(pin.cid.toString())

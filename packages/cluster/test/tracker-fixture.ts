@@ -1,6 +1,5 @@
 /** A pin tracker with a real disk, a fake pinset and a fake IPFS node. Each test gets new ones. */
-import { type IpfsDisconnection, type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
-import { LevelEnvironment } from '@pinset/storage'
+import { type Logger, type Pin, type PinStatus, silentLogger } from '@pinset/interface'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,6 +8,7 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
+import { SqliteThread } from '../src/tracker/sqlite-thread.ts'
 import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
@@ -16,7 +16,6 @@ import { FakeRpc } from './fakes/fake-rpc.ts'
 import { pinOf } from './fakes/samples.ts'
 
 export let directory: string
-export let environment: LevelEnvironment
 export let consensus: FakeConsensus
 export let ipfs: FakeIpfs
 export let rpc: FakeRpc
@@ -27,11 +26,9 @@ let watch: IpfsWatch
 export function useTracker(): void {
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'pinset-tracker-'))
-    environment = new LevelEnvironment(directory)
     consensus = new FakeConsensus()
     ipfs = new FakeIpfs()
     rpc = new FakeRpc()
-    disconnections.length = 0
     createTracker()
   })
 
@@ -43,14 +40,23 @@ export function useTracker(): void {
   })
 }
 
-/** What the tracker knows about IPFS nodes that cannot connect. */
-export const disconnections: IpfsDisconnection[] = []
+/** Makes the next table that opens fail like on a full disk, when it needs more pages. @returns a function that ends this. */
+export function limitPages(pages: number): () => void {
+  const spy = vi.spyOn(SqliteThread.prototype, 'run').mockImplementationOnce(async function (
+    this: SqliteThread,
+    ...statements
+  ) {
+    await this.run([`PRAGMA max_page_count = ${pages}`])
+    return await this.run(...statements)
+  })
+  return () => spy.mockRestore()
+}
 
 function createTracker(init: Partial<PinTrackerInit> = {}, logger: Logger = silentLogger): void {
   watch = new IpfsWatch({ ipfs, logger: silentLogger }, { intervalMs: 5 })
   tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, environment, logger, ipfsConnections: { own: disconnections } },
-    { concurrency: 2, retryDelayMs: 1, writePauseMs: 1, isAllocatedHere: () => true, ...init },
+    { consensus, ipfs, watch, rpc, logger },
+    { directory, concurrency: 2, retryDelayMs: 1, isAllocatedHere: () => true, ...init },
   )
 }
 

@@ -1,4 +1,4 @@
-import { CommitOutcomeUnknownError, type TemporaryPin } from '@pinset/interface'
+import { CommitOutcomeUnknownError, type Lease } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
@@ -6,15 +6,15 @@ import { becomes, consensus, eventually, ipfs, startTracker, tracker, useTracker
 
 useTracker()
 
-describe('PinTracker: the temporary pin of an upload', () => {
+describe('PinTracker: the lease of an upload', () => {
   const pin = pinOf('uploaded')
   const key = pin.cid.toString()
 
-  /** @returns a list that tells, at the end of the temporary pin, whether the content has another pin. */
+  /** @returns a list that tells, at the end of the lease, whether the content has another pin. */
   async function endUpload(): Promise<readonly boolean[]> {
     const ends: boolean[] = []
-    const remove: TemporaryPin['remove'] = async () => void ends.push(ipfs.pinned.has(key))
-    await tracker.uploads.end({ roots: [pin.cid], remove, abandon() {} })
+    const release: Lease['release'] = async () => void ends.push(ipfs.pinned.has(key))
+    await tracker.uploads.begin({ roots: [pin.cid], release, abandon() {} })()
     return ends
   }
 
@@ -28,6 +28,31 @@ describe('PinTracker: the temporary pin of an upload', () => {
       expect(ends).toHaveLength(1)
     })
     expect(ends).toEqual([true])
+  })
+
+  it('stays while an older pin of the same content is being removed', async () => {
+    await startTracker()
+    consensus.put(pin)
+    await becomes(pin, 'pinned')
+    const unpin = ipfs.unpin.bind(ipfs)
+    const [begun, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    ipfs.unpin = async (cids) => {
+      const results = await unpin(cids)
+      begun.resolve()
+      await allowed.promise
+      return results
+    }
+    consensus.remove(pin.cid)
+    await begun.promise
+    consensus.put(pin, { isUpload: true })
+    const ends = await endUpload().finally(allowed.resolve)
+    await eventually(() => expect(ends).toHaveLength(1))
+    expect(ends).toEqual([true])
+  })
+
+  it('ends with its request if the pinset does not want the content', async () => {
+    await startTracker()
+    expect([await endUpload(), tracker.addedPins]).toEqual([[false], 0])
   })
 
   it('stays while a write of its request may still be committed', async () => {

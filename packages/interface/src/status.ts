@@ -132,8 +132,8 @@ export interface PinInfo {
   readonly timestampMs: number
   /** Empty unless the status is an error. */
   readonly error: string
-  /** Missing if the error has no code. */
-  readonly errorCode?: PinErrorCode
+  /** Missing if the error has no code. A newer peer may have further codes. */
+  readonly errorCode?: PinErrorCode | (string & {})
   readonly attemptCount: number
   readonly priorityPin: boolean
   /** Only while the content is being fetched. */

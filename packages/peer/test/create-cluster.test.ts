@@ -11,7 +11,6 @@ import {
   type RpcMethod,
   silentLogger,
 } from '@pinset/interface'
-import { MemoryDisk } from '@pinset/storage/testing'
 import { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
 
@@ -59,8 +58,8 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
   const ipfs = new FakeIpfs()
   const watch = new IpfsWatch({ ipfs, logger: silentLogger })
   const tracker = new PinTracker(
-    { consensus, ipfs, watch, rpc, environment: new MemoryDisk().mount(), logger: silentLogger },
-    { concurrency: 1, isAllocatedHere: () => true },
+    { consensus, ipfs, watch, rpc, logger: silentLogger },
+    { directory: 'never opened', concurrency: 1, isAllocatedHere: () => true },
   )
   const { reports, awayCopies } = withReports({ consensus, rpc })
   const allocator = new Allocator(

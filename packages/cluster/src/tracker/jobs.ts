@@ -16,7 +16,7 @@ import {
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
-import type { FirstQueue, Queue, Row, RowChange, RowFields } from './copy-row.ts'
+import type { Damage, FirstQueue, Queue, Row, RowChange, RowFields } from './copy-row.ts'
 import type { CopyTable } from './copy-table.ts'
 import type { TrackerSettings } from './tracker-settings.ts'
 
@@ -164,7 +164,7 @@ export class Jobs {
     const rows = await table.find(losses.map(({ cid }) => cid))
     const works = losses.flatMap(({ cid, state }, at) => {
       const row = rows[at]
-      const damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
+      const damage: Damage = state === 'damaged' || (row !== undefined && row.mode !== null) ? state : 'none'
       const isKnown = row !== undefined && (row.queue === 'unpin' || damage === 'none' || row.damage !== 'none')
       return isKnown
         ? []

@@ -229,7 +229,7 @@ export class Reconciler {
       const isNew = areNew[at] === true || table.failure !== null
       const isAllocated = jobs.firstQueue(record) === 'new'
       // Stored content that the table does not know yet may be a copy that waits for its hand-over.
-      const mayKeep = isAllocated || row !== undefined || isNew
+      const mayKeep = row === undefined ? isAllocated || isNew : row.errorCode !== 'ERR_QUOTA_EXCEEDED' || isNew
       const isBusy = isNew || (row !== undefined && row.status !== 'pinned')
       const keepsIncomplete = row !== undefined && (row.mode !== null || row.damage !== 'none')
       // Kubo needs a request for each CID that is missing. The tracker already works on most of them.

@@ -103,7 +103,7 @@ export class Uploads {
     void write
       .catch(
         (err: unknown) =>
-          err instanceof CommitOutcomeUnknownError && this.#components.consensus.ready({ signal: this.#signal }),
+          err instanceof CommitOutcomeUnknownError ? this.#components.consensus.ready({ signal: this.#signal }) : undefined,
       )
       .catch(() => {}) // this peer has stopped or halted
       .then(() => {

@@ -1,140 +1,156 @@
 /** A fake IPFS node. Tests decide when the content of a pin has arrived. */
-import type {
-  AddedEntry,
-  IpfsConnector,
-  IpfsGarbage,
-  IpfsIdentity,
-  IpfsPin,
-  IpfsPinOptions,
-  IpfsPinState,
-  IpfsStorage,
-  IpfsCopy,
-  IpfsStoreHealth,
-  CompleteCopy,
-  NamedIpfsPin,
-  WantedPin,
+import {
+  type AddedEntry,
+  type CompleteCopy,
+  type Fetched,
+  type FetchedPin,
+  type FetchOptions,
+  type IpfsConnector,
+  type IpfsCopy,
+  IpfsError,
+  type IpfsGarbage,
+  type IpfsIdentity,
+  type IpfsPin,
+  type IpfsSibling,
+  type IpfsState,
+  type Pin,
+  type PinMode,
+  type PinToMake,
+  type WantedPin,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 interface Fetch {
   readonly finish: () => void
   readonly fail: (error: Error) => void
-  readonly options: IpfsPinOptions
+  readonly options: FetchOptions & FetchedPin
 }
 
 export class FakeIpfs implements IpfsConnector {
-  readonly pinned = new Map<string, IpfsPin>()
-  /** The names of other people's pins, by CID. */
-  readonly names = new Map<string, string>()
+  readonly pinned = new Map<string, { readonly cid: CID; readonly mode: PinMode; readonly isOwn: boolean }>()
   readonly fetching = new Map<string, Fetch>()
-  /** Calls in order: `pin <cid>`, `unpin <cid>`. */
+  /** Fetches and unpins in order: `pin <cid>`, `unpin <cid>`. */
   readonly calls: string[] = []
   /** If false, a fetch waits for `fetching.get(cid).finish()`. */
   immediate = true
-  /** CIDs that are always fetched at once. */
+  /** CIDs whose content is stored. */
   readonly local = new Set<string>()
+  /** CIDs that another node sends at once. */
+  readonly available = new Set<string>()
   /** While set, every call throws this error. */
   broken: Error | undefined
-  /** The next attempt to pin one of these CIDs fails. */
+  /** The next attempt to fetch one of these CIDs fails. */
   readonly failing = new Set<string>()
-  /** Like the built-in node: `pinPresent` pins the `local` CIDs, and `unpinMany` works. */
-  hasBatches = false
   /** The size of content, by CID. Other content has one byte. */
   readonly bytes = new Map<string, number>()
-  siblings: readonly string[] = []
+  siblings: readonly IpfsSibling[] = []
   nodeId = 'ipfs'
-  #most = 0
-
   /** The highest number of pins that were fetched at the same time. */
-  get mostFetching(): number {
-    return this.#most
-  }
+  mostFetching = 0
 
-  async pin(cid: CID, options: IpfsPinOptions): Promise<CompleteCopy> {
-    this.calls.push(`pin ${cid.toString()}`)
-    if (this.broken !== undefined) throw this.broken
+  async fetch(pins: readonly FetchedPin[], options: FetchOptions = {}): Promise<readonly Fetched[]> {
+    this.#check()
     options.signal?.throwIfAborted()
-    const key = cid.toString()
-    if (this.pinned.get(key)?.mode === 'recursive') return this.#copy(cid)
-    if (this.failing.delete(key)) throw new Error('it did not work this time')
-    if (!this.immediate && !this.local.has(key)) {
-      const { promise, resolve, reject } = Promise.withResolvers<void>()
-      this.fetching.set(key, { finish: resolve, fail: reject, options })
-      this.#most = Math.max(this.#most, this.fetching.size)
-      options.signal?.addEventListener('abort', () => reject(options.signal?.reason as Error))
-      try {
-        await promise
-      } finally {
-        this.fetching.delete(key)
-      }
-    }
-    const isOwn = this.pinned.get(key)?.isOwn ?? true
-    this.pinned.set(key, { cid, mode: options.mode, isOwn, isUpload: false })
-    return this.#copy(cid)
+    const results = await Promise.all(
+      pins.map((pin) => this.#fetch(pin, options).catch((err: unknown) => err as IpfsError)),
+    )
+    options.signal?.throwIfAborted()
+    return results
   }
 
-  async unpin(cid: CID, { isAdopted = false } = {}): Promise<'unpinned' | 'kept'> {
-    this.calls.push(`unpin ${cid.toString()}`)
-    if (this.broken !== undefined) throw this.broken
-    const [pin] = this.#named([cid])
-    if (pin?.name === 'own' || (isAdopted && pin?.name === '')) this.pinned.delete(cid.toString())
-    return this.pinned.has(cid.toString()) ? 'kept' : 'unpinned'
+  async pinStored(pins: readonly PinToMake[]): Promise<readonly (CompleteCopy | undefined)[]> {
+    await new Promise(setImmediate)
+    this.#check()
+    return pins.map((pin) => (this.#isStored(pin) ? this.#pin(pin) : undefined))
   }
 
-  async makeDirect(cid: CID): Promise<void> {
-    const pin = this.pinned.get(cid.toString())
-    if (pin?.isOwn === true) this.pinned.set(cid.toString(), { ...pin, mode: 'direct' })
-  }
-
-  async namedPins(cids: readonly CID[]): Promise<readonly (NamedIpfsPin | undefined)[]> {
-    if (this.broken !== undefined) throw this.broken
-    return this.#named(cids)
-  }
-
-  #named(cids: readonly CID[]): readonly (NamedIpfsPin | undefined)[] {
-    return cids.map((cid) => {
-      const pin = this.pinned.get(cid.toString())
-      return pin && { mode: pin.mode, name: pin.isOwn ? 'own' : (this.names.get(cid.toString()) ?? '') }
+  async unpin(cids: readonly CID[]): Promise<readonly ('unpinned' | 'kept')[]> {
+    await new Promise(setImmediate)
+    this.#check()
+    return cids.map(String).map((key) => {
+      this.calls.push(`unpin ${key}`)
+      if (this.pinned.get(key)?.isOwn === true) this.pinned.delete(key)
+      return this.pinned.has(key) ? 'kept' : 'unpinned'
     })
   }
 
-  async statuses(cids: readonly CID[]): Promise<readonly IpfsPinState[]> {
-    if (this.broken !== undefined) throw this.broken
-    return cids.map((cid) => {
-      const pin = this.pinned.get(cid.toString())
-      return pin === undefined ? { kind: 'unpinned' } : { kind: 'pinned', mode: pin.mode, isOwn: pin.isOwn }
+  async adopt(pins: readonly Omit<WantedPin, 'name'>[]): Promise<readonly boolean[]> {
+    return pins.map(({ cid, mode }) => {
+      const isAdoptable = this.pinned.get(cid.toString())?.mode === mode
+      if (isAdoptable) this.pinned.set(cid.toString(), { cid, mode, isOwn: true })
+      return isAdoptable
     })
   }
 
-  async *pins(): AsyncIterable<IpfsPin> {
-    if (this.broken !== undefined) throw this.broken
-    yield* this.pinned.values()
+  async findPins(cids: readonly CID[]): Promise<readonly (IpfsPin | undefined)[]> {
+    this.#check()
+    return cids.map((cid) => {
+      const pin = this.pinned.get(cid.toString())
+      return pin && { mode: pin.mode, isOwn: pin.isOwn, isAdoptable: !pin.isOwn }
+    })
+  }
+
+  async *ownPins(): AsyncIterable<readonly CID[]> {
+    this.#check()
+    yield [...this.pinned.values()].flatMap(({ cid, isOwn }) => (isOwn ? cid : []))
+  }
+
+  async copies(pins: readonly WantedPin[]): Promise<readonly IpfsCopy[]> {
+    this.#check()
+    return pins.map(({ cid, mode }) => {
+      const pin = this.pinned.get(cid.toString())
+      const isPinned = pin !== undefined && (pin.mode === 'recursive' || mode === 'direct')
+      return isPinned ? { state: 'complete', isOwn: pin.isOwn, ...this.#copy(cid) } : { state: 'missing' }
+    })
+  }
+
+  async stat(cids: readonly CID[]): Promise<readonly (number | undefined)[]> {
+    this.#check()
+    return cids.map((cid) => (this.#isStored({ cid, mode: 'direct' }) ? this.#copy(cid).bytes : undefined))
+  }
+
+  async askOrigins(pins: readonly Pick<Pin, 'cid'>[]): Promise<readonly boolean[]> {
+    return pins.map(({ cid }) => this.available.has(cid.toString()))
+  }
+
+  async sizes(pins: readonly Pick<WantedPin, 'cid'>[]): Promise<readonly (number | undefined)[]> {
+    this.#check()
+    return pins.map(({ cid }) => (this.pinned.has(cid.toString()) ? this.#copy(cid).bytes : undefined))
+  }
+
+  async verify(pin: WantedPin): ReturnType<IpfsConnector['verify']> {
+    const [copy = { state: 'missing' } as const] = await this.copies([pin])
+    return { blocks: 1, repaired: 0, lost: [], copy }
   }
 
   async id(): Promise<IpfsIdentity> {
-    if (this.broken !== undefined) throw this.broken
+    this.#check()
     return { id: this.nodeId, addresses: ['/ip4/127.0.0.1/tcp/4001/p2p/ipfs'] }
   }
 
-  async setSiblings(addresses: readonly string[]): Promise<void> {
-    this.siblings = addresses
+  async state(): Promise<IpfsState> {
+    const store = { instance: 'fake', damagedPins: [], damagedBlocks: 0 }
+    return { identity: await this.id(), store, storage: { usedBytes: 0, freeBytes: 0 } }
   }
 
-  async stop(): Promise<void> {}
-
-  async *add(): AsyncIterable<AddedEntry> {}
-  async *blocks(): AsyncIterable<Uint8Array> {}
-  async connect(): Promise<void> {}
+  async setSiblings(siblings: readonly IpfsSibling[]): Promise<void> {
+    this.siblings = siblings
+  }
 
   async neighbours(): Promise<readonly string[]> {
     return ['neighbour']
   }
 
-  async open(): Promise<never> {
-    throw new Error('not part of this fake')
+  async collectGarbage(): Promise<IpfsGarbage> {
+    return { blocks: 0, cids: [], freedBytes: 0 }
   }
 
-  async stat(): Promise<never> {
+  async stop(): Promise<void> {}
+  async reconciled(): Promise<void> {}
+  async *add(): AsyncIterable<AddedEntry> {}
+  async *blocks(): AsyncIterable<Uint8Array> {}
+
+  async open(): Promise<never> {
     throw new Error('not part of this fake')
   }
 
@@ -146,56 +162,36 @@ export class FakeIpfs implements IpfsConnector {
     throw new Error('not part of this fake')
   }
 
-  async storage(): Promise<IpfsStorage> {
-    return { usedBytes: 0, freeBytes: 0 }
+  async #fetch(pin: FetchedPin, options: FetchOptions): Promise<CompleteCopy> {
+    const key = pin.cid.toString()
+    this.calls.push(`pin ${key}`)
+    if (this.failing.delete(key)) throw new IpfsError('it did not work this time')
+    if (this.immediate || this.#isStored(pin) || this.available.has(key)) return this.#pin(pin)
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    this.fetching.set(key, { finish: resolve, fail: reject, options: { ...options, ...pin } })
+    this.mostFetching = Math.max(this.mostFetching, this.fetching.size)
+    options.signal?.addEventListener('abort', () => reject(options.signal?.reason as Error))
+    await promise.finally(() => this.fetching.delete(key))
+    return this.#pin(pin)
   }
 
-  async collectGarbage(): Promise<IpfsGarbage> {
-    return { blocks: 0, cids: [], freedBytes: 0 }
+  #isStored({ cid, mode }: Omit<WantedPin, 'name'>): boolean {
+    const present = this.pinned.get(cid.toString())?.mode
+    return this.local.has(cid.toString()) || present === 'recursive' || present === mode
   }
 
-  async storeHealth(): Promise<IpfsStoreHealth> {
-    return { instance: 'fake', damagedPins: [], damagedBlocks: 0 }
+  #pin({ cid, mode, mayWeaken = false }: PinToMake): CompleteCopy {
+    const { isOwn = true, mode: present = mode } = this.pinned.get(cid.toString()) ?? {}
+    const staysRecursive = present === 'recursive' && !(mayWeaken && isOwn)
+    this.pinned.set(cid.toString(), { cid, mode: staysRecursive ? present : mode, isOwn })
+    return this.#copy(cid)
   }
 
-  async copies(pins: readonly WantedPin[]): Promise<readonly IpfsCopy[]> {
-    const states = await this.statuses(pins.map(({ cid }) => cid))
-    return states.map((state, at) =>
-      state.kind === 'pinned' && (state.mode === 'recursive' || pins[at]?.mode === 'direct')
-        ? { state: 'complete', ...this.#copy(pins[at]?.cid) }
-        : { state: 'missing' },
-    )
+  #copy(cid: CID): CompleteCopy {
+    return { bytes: this.bytes.get(cid.toString()) ?? 1, checkedMs: Date.now() }
   }
 
-  async sizes(pins: readonly Pick<WantedPin, 'cid'>[]): Promise<readonly (number | undefined)[]> {
+  #check(): void {
     if (this.broken !== undefined) throw this.broken
-    return pins.map(({ cid }) => (this.pinned.has(cid.toString()) ? (this.bytes.get(cid.toString()) ?? 1) : undefined))
-  }
-
-  async verify(pin: WantedPin): ReturnType<IpfsConnector['verify']> {
-    const [copy = { state: 'missing' } as const] = await this.copies([pin])
-    return { blocks: 1, repaired: 0, lost: [], copy }
-  }
-
-  async pinPresent(pins: readonly WantedPin[]): Promise<readonly (CompleteCopy | undefined)[]> {
-    if (!this.hasBatches) return pins.map(() => undefined)
-    await new Promise(setImmediate)
-    return await Promise.all(
-      pins.map(async (pin) => (this.local.has(pin.cid.toString()) ? await this.pin(pin.cid, pin) : undefined)),
-    )
-  }
-
-  async unpinMany(cids: readonly CID[]): Promise<boolean> {
-    if (!this.hasBatches) return false
-    await new Promise(setImmediate)
-    for (const cid of cids) await this.unpin(cid)
-    return true
-  }
-
-  async restorePins(): Promise<void> {}
-  async reconciled(): Promise<void> {}
-
-  #copy(cid: CID | undefined): CompleteCopy {
-    return { bytes: this.bytes.get(String(cid)) ?? 1, checkedMs: Date.now() }
   }
 }

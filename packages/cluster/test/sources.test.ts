@@ -1,0 +1,117 @@
+import type { Pin } from '@pinset/interface'
+import type { CID } from 'multiformats/cid'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
+
+import { HAS_ROOTS } from '../src/tracker/sources.ts'
+import { memberOf, pinOf } from './fakes/samples.ts'
+import {
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  pinSome,
+  responseFor,
+  rpc,
+  startTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
+
+useTracker()
+
+const BOB = memberOf('bob')
+/** No search gives its slot away, and no pause ends by itself. */
+const STUCK = { firstSliceMs: 3_600_000, retryDelayMs: 1, maxRetryDelayMs: 3_600_000 }
+
+function respond(size: 'small' | 'large'): void {
+  rpc.respond(BOB.peerId, HAS_ROOTS, (cids: readonly CID[]) => {
+    const positions = cids.flatMap((cid, at) => (ipfs.available.has(cid.toString()) ? at : []))
+    return { ipfsId: 'node of bob', small: [], large: [], [size]: positions }
+  })
+}
+
+async function fillWithDeadPins(): Promise<void> {
+  pinSome(2_000, 'dead')
+  await eventually(() => expect(ipfs.fetching.size).toBe(2))
+}
+
+async function waits(pin: Pin): Promise<void> {
+  consensus.put(pin)
+  await eventually(() => expect(rpc.requests.flat().map(String)).toContain(pin.cid.toString()))
+}
+
+describe('PinTracker: what somebody has comes first', () => {
+  beforeEach(() => {
+    ipfs.immediate = false
+    consensus.members.push(BOB)
+  })
+
+  it.each(['small', 'large'] as const)(
+    'fetches a %s pin that a member has, while all searches are stuck',
+    async (size) => {
+      respond(size)
+      await startTracker(STUCK)
+      await fillWithDeadPins()
+      const pin = pinOf('a')
+      ipfs.available.add(pin.cid.toString())
+      const fetch = vi.spyOn(ipfs, 'fetch')
+      consensus.put(pin)
+      await becomes(pin, 'pinned')
+      expect(fetch.mock.calls).toMatchObject([[[{ cid: pin.cid }], { sources: ['node of bob'] }]])
+    },
+  )
+
+  it('fetches a pin whose origin returns, while all searches are stuck', async () => {
+    respond('large')
+    await startTracker(STUCK)
+    await fillWithDeadPins()
+    const pin = pinOf('a', { origins: ['/ip4/10.0.0.1/tcp/4001'] })
+    await waits(pin)
+    ipfs.available.add(pin.cid.toString())
+    await becomes(pin, 'pinned')
+  })
+
+  it('ends a search that brings nothing when a source appears', async () => {
+    respond('large')
+    await startTracker(STUCK)
+    const pin = pinOf('a')
+    consensus.put(pin)
+    await becomes(pin, 'pinning')
+    ipfs.available.add(pin.cid.toString())
+    await becomes(pin, 'pinned')
+  })
+
+  it('asks a member that returns at once, however long the pause has become', async () => {
+    await startTracker(STUCK)
+    await fillWithDeadPins()
+    const pin = pinOf('a')
+    // Each reading of the clock makes the pin look a day older.
+    let nowMs = Date.now()
+    using _ = vi.spyOn(Date, 'now').mockImplementation(() => (nowMs += 86_400_000))
+    await waits(pin)
+    await eventually(async () =>
+      expect((await tracker.counts(2_001)).byStatus).toEqual({ pinning: 2, pin_queued: 1_999 }),
+    )
+    ipfs.available.add(pin.cid.toString())
+    respond('large')
+    await becomes(pin, 'pinned')
+  })
+
+  it('fetches small pins with a few calls', async () => {
+    respond('small')
+    await startTracker()
+    const fetch = vi.spyOn(ipfs, 'fetch')
+    for (const { cid } of pinSome(1_000, 'small')) ipfs.available.add(cid.toString())
+    await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
+    expect([fetch.mock.calls.length, rpc.calls.length]).toEqual([2, 2])
+  })
+
+  it('completes the other small pins of a batch if one does not arrive, and reports this one', async () => {
+    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => ({ ipfsId: 'bob', small: cids.map((_, at) => at), large: [] }))
+    await startTracker({ firstSliceMs: 10, silentMs: 0 })
+    const [lost, ...others] = pinSome(5, 'small') as [Pin, ...Pin[]]
+    for (const { cid } of others) ipfs.available.add(cid.toString())
+    for (const pin of others) await becomes(pin, 'pinned')
+    await eventually(async () => expect(await responseFor(lost)).toMatchObject({ errorCode: 'ERR_NOT_ARRIVED' }))
+  })
+})
