@@ -31,6 +31,7 @@ describe('PinTracker.neverFound', () => {
   async function start(): Promise<void> {
     await startTracker({ isAllocatedHere, retryDelayMs: 600_000 })
     await eventually(() => expect(tracker.isBehind).toBe(false))
+    await tracker.counts(0) // by now, it knows whether the peer has caught up
   }
 
   /** The response once the IPFS node searches for the content. */
