@@ -10,7 +10,6 @@ import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -380,7 +379,10 @@ export function bytesOf(seed: string, length: number): Uint8Array {
 }
 
 /** What the owner of the machine can do: call the built-in IPFS node of a running peer, as the peer does. Its idle sockets need no closing. */
-export async function connectIpfsNode(peer: TestPeer, api = join(peer.directory, 'ipfs', 'api')): Promise<BuiltInConnector> {
+export async function connectIpfsNode(
+  peer: TestPeer,
+  api = join(peer.directory, 'ipfs', 'api'),
+): Promise<BuiltInConnector> {
   const { clusterId } = await peer.cluster()
   return new BuiltInConnector({ api, clusterId: () => clusterId })
 }

@@ -9,7 +9,16 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
-import { bytesOf, callProxy, cidOf, connectIpfsNode, connectNodeTo, TestCluster, type TestPeer, until } from './harness.ts'
+import {
+  bytesOf,
+  callProxy,
+  cidOf,
+  connectIpfsNode,
+  connectNodeTo,
+  TestCluster,
+  type TestPeer,
+  until,
+} from './harness.ts'
 
 /** How long an outsider tries to get a block that it must not get. */
 const TRY = 'timeout=2s'
@@ -224,10 +233,15 @@ describe.skipIf(!hasKubo)('private content (N=3)', () => {
     const [open] = await blocksOf((await post('/add?visibility=public', formOf('open'))).cid)
     // The removed member tells its node that it may ask everybody.
     const pinOf = (text = '', mode: PinMode = 'recursive'): WantedPin => ({ cid: CID.parse(text), mode, name: '' })
-    await node.access.setRoots([root, inner, open].map((text) => ({ ...pinOf(text), state: 'public' })), 'first')
+    await node.access.setRoots(
+      [root, inner, open].map((text) => ({ ...pinOf(text), state: 'public' })),
+      'first',
+    )
     const member = await nodeOf(a)
     await node.setSiblings([{ ...member, tunnel: member.addresses[0]?.replace(/\/p2p\/.*/u, '') ?? '' }])
-    expect(await node.fetch([pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([{ bytes: expect.any(Number) as number }])
+    expect(await node.fetch([pinOf(open)], { signal: AbortSignal.timeout(60_000) })).toMatchObject([
+      { bytes: expect.any(Number) as number },
+    ])
     await Promise.all(
       [pinOf(root), pinOf(inner, 'direct')].map((pin) =>
         expect(node.fetch([pin], { signal: AbortSignal.timeout(2_000) })).rejects.toThrow('timeout'),

@@ -33,10 +33,7 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
   })
   afterAll(() => stack.disposeAsync())
 
-  async function start(
-    root: string,
-    address: string,
-  ): Promise<{ child: ChildProcess; node: TestNode }> {
+  async function start(root: string, address: string): Promise<{ child: ChildProcess; node: TestNode }> {
     const node = new TestNode(mkdtempSync(join(folder, 'node-')))
     const args = [
       `--directory=${node.directory}`,
@@ -73,7 +70,9 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
     const { node } = await start(root, address)
     const pin = { cid: CID.parse(cid), mode: 'recursive', name: '', origins: [address] } as const
     const [failure] = await connectTo(node.api, { stallMs: 3_000 }).fetch([pin])
-    expect(String(failure as Error)).toMatch(/none can be reached.*QUIC, which is not available.*QUIC is not available/u)
+    expect(String(failure as Error)).toMatch(
+      /none can be reached.*QUIC, which is not available.*QUIC is not available/u,
+    )
     const [copy] = await node.ipfs.fetch([{ ...pin, origins: [await addressOf(kubo, 'ws', pem)] }])
     expect(copy).not.toBeInstanceOf(Error)
   })

@@ -65,7 +65,9 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
     JSON.parse(await outsider.call('bitswap/stat')) as { MessagesReceived: number; BlocksSent: number }
   const isServed = (path: string) => until(`${path} is served`, async () => (await get(path)).status === 200)
   const childOf = async (cid: string, name: string): Promise<string> =>
-    (JSON.parse(await callProxy(peer, `resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice('/ipfs/'.length)
+    (JSON.parse(await callProxy(peer, `resolve?arg=/ipfs/${cid}/${name}`)) as { Path: string }).Path.slice(
+      '/ipfs/'.length,
+    )
 
   async function add(name: string, files: Record<string, string>, ...flags: readonly string[]): Promise<string> {
     return (await peer.must('add', '-Q', writeFiles(cluster.directoryOf(name), files), ...flags)).trim()

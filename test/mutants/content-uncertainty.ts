@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts'
 const cluster = 'packages/cluster/src'
 const connector = 'packages/ipfs-connector/src'
 const peer = 'packages/peer/src'
-const builtIn = 'packages/ipfs-connector/test/conformance/built-in.test.ts'
 const wanted = 'test/end-to-end/wanted-content.test.ts'
 const uploads = { file: 'packages/cluster/test/uploads.test.ts' }
 

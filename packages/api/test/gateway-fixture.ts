@@ -16,7 +16,8 @@ export interface GatewayFixture extends ApiFixture {
 
 export async function startGateway(init: ApiInit = {}): Promise<GatewayFixture> {
   const nodes = new TestNodes()
-  const { ipfs } = await nodes.start()
+  const node = await nodes.start()
+  const { ipfs } = node
   const fixture = await startApi(init)
   fixture.cluster.content = ipfs
   return {

@@ -80,7 +80,7 @@ async function expectStored({ cid, code }: { readonly cid: string; readonly code
 }
 
 async function deleteAllBlocks(): Promise<void> {
-  for (const { cid } of await collect(ipfs.pins())) await ipfs.unpin(cid)
+  for (const page of await collect(ipfs.ownPins())) await ipfs.unpin(page)
   await ipfs.collectGarbage()
 }
 

@@ -1,4 +1,4 @@
-import { NO_MEMBERS, type PeerId, silentLogger, type Startable } from '@pinset/interface'
+import { type IpfsSibling, NO_MEMBERS, type PeerId, silentLogger, type Startable } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 
 import { followMembers } from '../src/members/follow-members.ts'
@@ -20,9 +20,9 @@ function withIpfs(id: string): PeerResponse {
 
 const WITHOUT_IPFS: PeerResponse = toResponse({ ipfs: null, ipfsError: 'it starts' })
 
-/** The addresses of nodes behind their tunnels. The id of a node begins with the name of its member. */
-function tunnelsTo(...ids: string[]): string[] {
-  return ids.map((id) => `/tunnel/${memberOf(id.slice(0, 1)).peerId}/p2p/${id}`)
+/** Nodes with their tunnels. The id of a node begins with the name of its member. */
+function tunnelsTo(...ids: string[]): IpfsSibling[] {
+  return ids.map((id) => ({ id, addresses: [`/own/p2p/${id}`], tunnel: `/tunnel/${memberOf(id.slice(0, 1)).peerId}` }))
 }
 
 describe('followSiblings', () => {
@@ -30,7 +30,6 @@ describe('followSiblings', () => {
   let rpc: FakeRpc
   let ipfs: FakeIpfs
   let parts: readonly Startable[]
-  let memberNodes: readonly string[]
   let restartNode: () => void
   let absent: Set<PeerId>
   let onRouteChange: (peer: PeerId) => void
@@ -78,7 +77,6 @@ describe('followSiblings', () => {
         entrance: async (peer: PeerId) => `/tunnel/${peer}`,
         onClose: (listener: typeof onTunnelClose) => void listeners.tunnel.push(listener),
       },
-      access: { setMembers: async (ids: readonly string[]) => void (memberNodes = ids) },
       watch: { store, onCheck, health: async () => ({ identity: await ipfs.id() }) },
       ipfsConnections: { check: async () => {} },
       logger: silentLogger,
@@ -101,7 +99,7 @@ describe('followSiblings', () => {
     await vi.advanceTimersByTimeAsync(0)
   }
 
-  it('sends only the tunnels to all other peers to the IPFS node, and asks each member once', async () => {
+  it('sends the tunnels to all other peers to the IPFS node, and asks each member once', async () => {
     start()
     await settle()
 
@@ -118,19 +116,6 @@ describe('followSiblings', () => {
     expect(rpc.requests).toMatchObject(
       [false, true, true, false, false, false, true, true].map((askBack) => ({ askBack })),
     )
-  })
-
-  it('adds the addresses of a node if it is a Kubo, or if the own node is one', async () => {
-    rpc.respond(b.peerId, INFO, () => toResponse({ ipfs: { id: 'b', addresses: ['/own/p2p/b'], isKubo: true } }))
-    start()
-    await settle()
-    const before = ipfs.siblings
-    ipfs.id = async () => ({ id: 'a', addresses: [], isKubo: true })
-    restartNode()
-    await settle()
-
-    expect(before).toEqual([...tunnelsTo('b'), '/own/p2p/b', ...tunnelsTo('c')])
-    expect(ipfs.siblings).toEqual([...before, '/own/p2p/c'])
   })
 
   it('an absent member causes no further requests, and is asked at once when it has a link', async () => {
@@ -169,7 +154,7 @@ describe('followSiblings', () => {
     await vi.advanceTimersByTimeAsync(SEARCHING_MS)
 
     expect(before).toEqual(tunnelsTo('c'))
-    expect(ipfs.siblings.toSorted()).toEqual(tunnelsTo('b', 'c'))
+    expect(ipfs.siblings).toEqual(tunnelsTo('b', 'c'))
   })
 
   it('a member whose IPFS node does not run yet is asked again soon', async () => {
@@ -227,7 +212,6 @@ describe('followSiblings', () => {
     await settle()
 
     expect(ipfs.siblings).toEqual(tunnelsTo('b', 'd'))
-    expect(memberNodes).toEqual(['b', 'd'])
   })
 
   it('a change of the membership during a round is not lost', async () => {
@@ -249,10 +233,10 @@ describe('followSiblings', () => {
     start()
     await settle()
     await stop()
-    await ipfs.setSiblings(['/before'])
+    await ipfs.setSiblings(tunnelsTo('before'))
     await vi.advanceTimersByTimeAsync(SETTLED_MS)
 
     expect(rpc.calls).toHaveLength(3)
-    expect(ipfs.siblings).toEqual(['/before'])
+    expect(ipfs.siblings).toEqual(tunnelsTo('before'))
   })
 })

@@ -100,8 +100,8 @@ describe.skipIf(!hasKubo)('generated trees', () => {
 
       const added = await collect(ipfs.add(entriesOf(upload), options))
       const root = must(added.at(-1)).cid
-      await ipfs.pin(root, { mode: 'recursive' })
-      onTestFinished(async () => void (await ipfs.unpin(root)))
+      await node.pin(root)
+      onTestFinished(() => node.unpin(root))
       expect(
         added.map(({ cid, dagBytes }) => `${cid.toString()} ${dagBytes}`).toSorted(),
         JSON.stringify(options),
@@ -110,12 +110,12 @@ describe.skipIf(!hasKubo)('generated trees', () => {
       const other = seed % 10 === 0 ? await collect(throughKubo.add(entriesOf(upload), options)) : added
       expect(other).toEqual(added)
 
-      await node.lines('repo/gc')
+      await node.collectGarbage()
       const car = await kubo.exportDag(root)
       expect((await node.exportDag(root)).equals(car), 'the same CAR file').toBe(true)
       const blocks = await collect(await CarBlockIterator.fromBytes(car))
       const { size } = new Set(blocks.map(({ cid }) => cid.multihash.bytes.join()))
-      expect(await node.one('repo/stat'), 'no other blocks').toMatchObject({ NumObjects: size })
+      expect(node.running?.store.index.usage().blocks, 'no other blocks').toBe(size)
 
       // Files and links are reported in the order of the upload.
       for (const [at, { kind, bytes }] of entries.filter((entry) => entry.kind !== 'directory').entries()) {

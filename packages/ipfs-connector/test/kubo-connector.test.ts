@@ -6,7 +6,6 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
@@ -232,10 +231,9 @@ describe('KuboConnector with a node that misbehaves', () => {
   it('no call waits forever: before the response, during the response, or while the node does not read an upload', async () => {
     const silent = await nodeThat(() => {}, { responseTimeoutMs: 50, stallMs: 50 })
     const halfway = await nodeThat((_, res) => void res.write('{"Cid":"'), { responseTimeoutMs: 50 })
-    const notReading = await nodeThat(
-      ({ url }, res) => void (url?.includes('/repo/stat') === true && res.end('{}')),
-      { stallMs: 50 },
-    )
+    const notReading = await nodeThat(({ url }, res) => void (url?.includes('/repo/stat') === true && res.end('{}')), {
+      stallMs: 50,
+    })
     let given = 0
     const endless = async function* (): AsyncGenerator<Uint8Array> {
       for (; ; given += 1) yield new Uint8Array(1 << 20)

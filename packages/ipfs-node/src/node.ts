@@ -148,7 +148,8 @@ export async function openNode(
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
     return {
-      directory, libp2p,
+      directory,
+      libp2p,
       store,
       access,
       reprovider,

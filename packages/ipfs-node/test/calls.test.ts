@@ -135,6 +135,24 @@ describe('calls', () => {
     await expect(ipfs.id()).rejects.toThrow(StoppedError)
   })
 
+  it('make siblings members, and give the node their own addresses only for a Kubo', async () => {
+    const [node, builtIn, kubo] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start(), nodes.start()])
+    const { access, peering } = must(node.running)
+    const add = vi.spyOn(peering, 'add')
+    const tunnel = '/ip4/127.0.0.1/tcp/1'
+    const siblings = [
+      { ...(await builtIn.ipfs.id()), tunnel },
+      { ...(await kubo.ipfs.id()), tunnel, isKubo: true as const },
+    ]
+    await node.ipfs.setSiblings(siblings)
+    expect(add.mock.calls.map(([, addresses]) => addresses.length)).toEqual([1, 2])
+    await node.ipfs.setSiblings(siblings.slice(1))
+    expect(siblings.map(({ id }) => [access.isMember(id), peering.has(id)])).toEqual([
+      [false, false],
+      [true, true],
+    ])
+  })
+
   it('refuse a CID with a hash that is easy to forge', async () => {
     const node = await nodes.start()
     const { multihash } = CID.parse(await node.add('short'))

@@ -1,3 +1,4 @@
+import { multiaddr } from '@multiformats/multiaddr'
 import type { Block } from '@pinset/dag'
 import { multiaddrToEndpoint } from '@pinset/libp2p'
 import { once } from 'node:events'
@@ -172,8 +173,10 @@ describe('the transfer of a DAG', () => {
   it('gives up a member that connects again and again, and sends nothing', async () => {
     const { nodes } = await members(2)
     const [node, source] = nodes
-    const address = must(source.peering.list()[0]).addresses
-    const dial = async (): Promise<void> => void (await source.libp2p.dial([...address], { force: true }))
+    const address = multiaddr(
+      `/ip4/127.0.0.1/tcp/${must(source.peering.tcpEndpoint(nodeId(node))).port}/p2p/${nodeId(node)}`,
+    )
+    const dial = async (): Promise<void> => void (await source.libp2p.dial(address, { force: true }))
     await source.libp2p.handle(PROTOCOL, dial, { force: true })
     await pin(node, await add(source, tree(100)))
     expect(cidsOf(node)).toEqual(cidsOf(source))

@@ -101,9 +101,10 @@ export class Uploads {
   addWrite(root: CID, write: Promise<unknown>): void {
     count(this.#writes, root, 1)
     void write
-      .catch(
-        (err: unknown) =>
-          err instanceof CommitOutcomeUnknownError ? this.#components.consensus.ready({ signal: this.#signal }) : undefined,
+      .catch((err: unknown) =>
+        err instanceof CommitOutcomeUnknownError
+          ? this.#components.consensus.ready({ signal: this.#signal })
+          : undefined,
       )
       .catch(() => {}) // this peer has stopped or halted
       .then(() => {
