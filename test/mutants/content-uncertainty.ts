@@ -11,7 +11,7 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-power-cut-ignores-the-log',
     file: `${cluster}/tracker/reconciler.ts`,
-    find: '!isUrgent || (await this.#restoreUnapplied())',
+    find: '!isUrgent || (await this.#restoreUnapplied(signal))',
     replace: 'true',
     harm: 'A peer that starts alone deletes the acknowledged files that only its log names.',
     test: { file: wanted, name: 'keeps the files of its log' },
@@ -43,16 +43,16 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-upload-ends-before-its-job',
     file: `${cluster}/tracker/uploads.ts`,
-    find: 'roots.length > 0;',
-    replace: 'false;',
+    find: 'areNew[at] === false && isSettled(record, row, ended)',
+    replace: 'true',
     harm: 'Garbage collection deletes an acknowledged upload whose pin job still waits.',
     test: uploads,
   },
   {
     id: 'content-upload-ends-with-an-unknown-outcome',
     file: `${cluster}/tracker/uploads.ts`,
-    find: 'if (writes.length > 0) {',
-    replace: 'if (false) {',
+    find: 'count(this.#writes, root, 1)',
+    replace: '',
     harm: 'A pin is committed after its uploaded content was deleted.',
     test: uploads,
   },
@@ -75,9 +75,17 @@ export const uncertaintyMutants: readonly Mutant[] = [
   {
     id: 'content-gc-overtakes-a-queued-pin',
     file: `${cluster}/tracker/pin-tracker.ts`,
-    find: 'await pinQueued({ ...this.#components, jobs: this.#jobs, quotas: this.#quotas }, signal)',
+    find: 'await pinWaiting({ ...this.#parts, table: this.#table }, signal)',
     replace: '',
     harm: 'Garbage collection deletes stored content that was just pinned again.',
     test: { file: 'packages/cluster/test/reconciliation.test.ts' },
+  },
+  {
+    id: 'content-upload-trusts-a-copy-on-its-way-out',
+    file: `${cluster}/tracker/uploads.ts`,
+    find: 'hasPin && (row.mode',
+    replace: '(row.mode',
+    harm: 'A lease ends while the older pin of its content is being removed.',
+    test: uploads,
   },
 ]

@@ -43,6 +43,14 @@ describe('CopyTable', () => {
     expect(await table.take('unpin', 10)).toMatchObject([{ mode: null, status: 'unpinning' }])
   })
 
+  it('keeps a row in its queue if its work has begun anew there', async () => {
+    await table.begin([work('a')])
+    const [row] = (await table.take('new', 10)) as [Row]
+    await table.begin([work('a')])
+    await table.finish([[row, { queue: null }]])
+    expect(await table.take('new', 10)).toHaveLength(1)
+  })
+
   it('gives out urgent work first, then the newest, and a paused row only when it is due', async () => {
     for (const each of [work('paused'), work('urgent', { isUrgent: true }), work('old'), work('new')]) {
       await table.begin([each])
