@@ -49,10 +49,10 @@ export const privacyMutants: readonly Mutant[] = [
   },
   {
     id: 'content-privacy-removed-member-stays',
-    file: `${cluster}/monitor/ipfs-siblings.ts`,
-    find: 'nodes.map(({ id }) => id)',
+    file: `${node}/calls/node-calls.ts`,
+    find: 'access.setMembers([...known.keys()])',
     replace:
-      "Object.assign(components, { ever: [...(Reflect.get(components, 'ever') ?? []), ...nodes.map(({ id }) => id)] }).ever",
+      "access.setMembers(Object.assign(access, { ever: [...(Reflect.get(access, 'ever') ?? []), ...known.keys()] }).ever)",
     harm: 'The node of a removed member still gets private content.',
     test: { file: 'test/end-to-end/privacy.test.ts', name: 'does not reach a removed member' },
   },
