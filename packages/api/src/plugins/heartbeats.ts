@@ -1,7 +1,7 @@
 import { fastifyPlugin } from 'fastify-plugin'
 
 import type { ApiSettings } from '../api-init.ts'
-import { ResponseStream } from '../server/response-stream.ts'
+import { ResponseStream } from './response-stream.ts'
 
 declare module 'fastify' {
   interface FastifyReply {

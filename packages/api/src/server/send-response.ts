@@ -20,7 +20,7 @@ import { PassThrough } from 'node:stream'
 import type { ApiResponse } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
 import { isProxied } from '../plugins/fetch-metadata.ts'
-import { ResponseStream } from './response-stream.ts'
+import { ResponseStream } from '../plugins/response-stream.ts'
 
 interface SendInit {
   readonly logger: Logger
