@@ -12,9 +12,9 @@ import { settingsToArguments } from './settings.ts'
 import type { NodeSettings } from './settings.ts'
 
 /** The young generation of V8's heap needs three times as much. By default it grows to 128 MB, which makes the node larger, and no faster. */
-const SEMI_SPACE_MB = 4
-/** Blocks count towards this limit. With V8's default, a copy of a large file spends a quarter of its time in full collections. */
-const OLD_SPACE_MB = 64
+const SEMI_SPACE_MB = 2
+/** By default, the old generation grows to four times its live data before V8 collects it. */
+const HEAP_GROWTH_PERCENT = 50
 /** Threads for file operations. An operation that never returns blocks one of them. */
 const THREADS = 64
 /** Time limit of `start` for a node that neither answers nor ends, for example because of a broken disk. */
@@ -88,7 +88,7 @@ export class IpfsNodeProcess implements Startable {
       process.execPath,
       [
         `--max-semi-space-size=${SEMI_SPACE_MB}`,
-        `--initial-old-space-size=${OLD_SPACE_MB}`,
+        `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
         '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
         ...(isSource ? SOURCE_FLAGS : []),
         main,
@@ -99,7 +99,8 @@ export class IpfsNodeProcess implements Startable {
         stdio: ['pipe', 'pipe', 'pipe'],
         // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have stopped.
         detached: true,
-        env: { ...process.env, UV_THREADPOOL_SIZE: String(THREADS) },
+        // By default, glibc keeps freed memory for each group of threads.
+        env: { MALLOC_ARENA_MAX: '1', ...process.env, UV_THREADPOOL_SIZE: String(THREADS) },
       },
     )
     this.#child = child

@@ -7,7 +7,6 @@
 import { shrinkWhenIdle } from '@pinset/dag'
 import type { LogFields, Logger } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
-import { setFlagsFromString } from 'node:v8'
 
 import { toError } from './errors.ts'
 import { serve } from './serve.ts'
@@ -36,10 +35,6 @@ const end = (): void => {
   process.removeAllListeners('SIGTERM')
   process.kill(process.pid, 'SIGTERM')
 }
-
-// Blocks are outside of V8's heap. By default, V8 collects the whole heap after every 64 MB of blocks, which takes a third of the time. Node.js 22
-// does not have this option and would log a warning.
-if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
 
 shrinkWhenIdle()
 
