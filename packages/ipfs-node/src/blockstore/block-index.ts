@@ -9,6 +9,7 @@
  *
  * Call the methods that change rows inside a transaction.
  */
+import { RAW } from '@pinset/dag'
 import { CID } from 'multiformats/cid'
 import * as Digest from 'multiformats/hashes/digest'
 
@@ -70,6 +71,12 @@ export class BlockIndex {
 
   find({ multihash, code }: CID): BlockRow | undefined {
     return this.#db.get('SELECT * FROM blocks WHERE multihash = ? AND codec = ?', multihash.bytes, code)
+  }
+
+  /** 0 if the DAG is complete. Undefined if the block has no row. Faster than `find`. */
+  pending({ multihash, code }: CID): number | undefined {
+    const sql = 'SELECT pending FROM blocks WHERE multihash = ? AND codec = ?'
+    return this.#db.get<Pick<BlockRow, 'pending'>>(sql, multihash.bytes, code)?.pending
   }
 
   /** The stored bytes with this multihash, whatever their codec. */
@@ -179,10 +186,11 @@ export class BlockIndex {
 
   /** Blocks of a DAG that are missing, damaged or not decoded. */
   missing(root: CID, limit: number): CID[] {
+    const count = this.pending(root)
+    if (count === undefined) return [root]
+    if (count === 0) return []
     const found: CID[] = []
-    const rows = [this.find(root)].filter((row) => row !== undefined)
-    if (rows.length === 0) return [root]
-    for (const row of this.#walk(rows, ({ pending }) => pending > 0))
+    for (const row of this.#walk([this.find(root) as BlockRow], ({ pending }) => pending > 0))
       if (!isUsable(row) && found.push(cidOfRow(row)) === limit) break
     return found
   }
@@ -363,7 +371,7 @@ export class BlockIndex {
     push(roots)
     for (let row = stack.pop(); row !== undefined; row = stack.pop()) {
       yield row
-      push(this.#children(row.id))
+      if (row.codec !== RAW) push(this.#children(row.id))
     }
   }
 }

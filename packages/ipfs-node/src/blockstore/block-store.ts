@@ -176,7 +176,7 @@ export class BlockStore {
 
   /** Whether all blocks of the DAG are stored, and none is known to be damaged. Reads no block. */
   isComplete(cid: CID): boolean {
-    return this.index.find(cid)?.pending === 0
+    return this.index.pending(cid) === 0
   }
 
   /**

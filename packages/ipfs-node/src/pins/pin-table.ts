@@ -1,4 +1,5 @@
 /** The pins of this node. They are in the database of the block store, so garbage collection sees each pin at once. */
+import { cidText } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
@@ -25,7 +26,7 @@ export class PinTable {
   }
 
   get(cid: CID): Pin | undefined {
-    const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cid.toString())
+    const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cidText(cid))
     return row && { cid, isRecursive: row.isRecursive === 1, name: row.name }
   }
 
@@ -34,7 +35,7 @@ export class PinTable {
     const sql = 'INSERT OR REPLACE INTO pins VALUES (?, ?, ?, ?)'
     db.transaction(() => {
       const { id } = index.reserve(cid)
-      db.run(sql, cid.toString(), id, Number(isRecursive), name)
+      db.run(sql, cidText(cid), id, Number(isRecursive), name)
       // The pin may have been recursive until now.
       if (!isRecursive) index.renewLease(id)
     })
@@ -44,7 +45,7 @@ export class PinTable {
   delete(cid: CID): void {
     const { db, index } = this.#store
     db.transaction(() => {
-      const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cid.toString())
+      const row = db.get<{ block: number }>('DELETE FROM pins WHERE cid = ? RETURNING block', cidText(cid))
       if (row !== undefined) index.renewLease(row.block)
     })
   }

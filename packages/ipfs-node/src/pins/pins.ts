@@ -93,9 +93,11 @@ export class Pins {
 
   /** Undefined unless the store has all blocks that this pin would need. Reads no block. */
   copy({ cid, isRecursive }: Omit<Pin, 'name'>): Copy | undefined {
-    const row = this.#components.store.index.find(cid)
-    const isComplete = isRecursive ? row?.pending === 0 : row?.pack !== null && row?.isDamaged === 0
-    return row && isComplete ? { bytes: isRecursive ? row.dagBytes : row.length, checkedMs: row.checkedMs } : undefined
+    const sql = isRecursive
+      ? 'SELECT dagBytes AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
+      : 'SELECT length AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged'
+    const row = this.#components.store.db.get<Copy>(sql, cid.multihash.bytes, cid.code)
+    return row && { bytes: row.bytes, checkedMs: row.checkedMs }
   }
 
   /** Fetches missing and damaged blocks, then pins. An existing pin gets the new name. */
