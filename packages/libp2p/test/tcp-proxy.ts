@@ -9,7 +9,10 @@ export interface TcpProxy {
   readonly stalled: Promise<void>
 }
 
-/** Forwards connections to a node until the node has sent `maxBytes`. Then they stay open and silent, as after a change of address. */
+/**
+ * Forwards connections to a node until the node has sent `maxBytes`. Then they stay open and silent, as after a change of address.
+ * Later connections work, as at the entrance of a tunnel.
+ */
 export async function stallingProxy(address: string, maxBytes: number): Promise<TcpProxy> {
   const [, port = ''] = /\/tcp\/(\d+)/u.exec(address) ?? []
   const sockets: Socket[] = []
@@ -18,6 +21,7 @@ export async function stallingProxy(address: string, maxBytes: number): Promise<
   const server = createServer((client) => {
     const node = connect(Number(port), '127.0.0.1')
     for (const socket of [client, node]) sockets.push(socket.on('error', () => {}))
+    if (bytes > maxBytes) return void client.pipe(node).pipe(client)
     client.on('data', (data) => bytes <= maxBytes && node.write(data))
     node.on('data', (data: Buffer) => {
       bytes += data.byteLength

@@ -26,8 +26,8 @@ export const CHANNEL_PREFIX = Uint8Array.of(0x16)
 export const TICKET_BYTES = 16
 const KEY_BYTES = 32
 const HEADER_BYTES = 8
-/** As long as a tunnel may need to open. */
-const HANDSHAKE_MS = 15_000
+/** Longer than a tunnel may need to open, and than `DagClient` waits. */
+const HANDSHAKE_MS = 20_000
 /** The channel stops reading while this many frames wait for `read`. */
 const MAX_WAITING_FRAMES = 16
 

@@ -24,6 +24,8 @@ export class DagClient {
   readonly connection: Connection
   /** When a request has failed, as in `performance.now()`. */
   failedAtMs: number | undefined
+  /** The member has neither responded nor refused. Maybe a firewall drops new connections. */
+  isUnreachable = false
   readonly #closed = new AbortController()
   readonly #opened: Promise<BlockChannel>
   #channel: BlockChannel | undefined
@@ -89,7 +91,8 @@ export class DagClient {
     const before = this.#receivedBytes
     this.#receivedBytes = this.#channel?.receivedBytes ?? 0
     this.#silentMs = this.#receivedBytes === before ? this.#silentMs + CHECK_MS : 0
-    if (this.#silentMs > (this.#due.length > 0 ? SILENT_MS : UNUSED_MS))
-      this.close(new Error('the other node sends nothing'))
+    if (this.#silentMs <= (this.#due.length > 0 ? SILENT_MS : UNUSED_MS)) return
+    this.isUnreachable = this.#receivedBytes === 0
+    this.close(new Error('the other node sends nothing'))
   }
 }

@@ -285,7 +285,9 @@ export class DagTransfer {
     if (!this.#components.isMember(member)) return undefined
     const known = this.#clients.get(member)
     if (known !== undefined && !known.isClosed) return known
-    if (performance.now() - (known?.failedAtMs ?? -Infinity) < failedMs) return undefined
+    // Otherwise each pin would wait for the time limit, although Bitswap may work.
+    const pauseMs = known?.isUnreachable === true ? FAILED_MS : failedMs
+    if (performance.now() - (known?.failedAtMs ?? -Infinity) < pauseMs) return undefined
     const connection = this.#newestConnection(member)
     const endpoint = this.#components.findEndpoint(member)
     if (connection === undefined || endpoint === undefined) return undefined
