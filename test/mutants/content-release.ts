@@ -8,6 +8,14 @@ const removal = { file: 'packages/cluster/test/move-pins-away.test.ts' }
 
 export const releaseMutants: readonly Mutant[] = [
   {
+    id: 'content-away-copy-of-a-later-pin',
+    file: `${cluster}/members/away-copies.ts`,
+    find: 'modifiedIndex <= last.revision && ',
+    replace: '',
+    harm: 'A person deletes their own files, because the status shows a copy on a laptop that never had it.',
+    test: { file: 'packages/cluster/test/away-copies.test.ts' },
+  },
+  {
     id: 'content-hand-over-to-a-peer-without-a-copy',
     file: `${cluster}/release/verify-copies.ts`,
     find: "if (responses[row]?.status === 'pinned')",

@@ -5,16 +5,12 @@ import { isSliceOver, pause, takeTurn } from '../src/pacer.ts'
 
 /** Counts the turns of the event loop until it is disposed. */
 function countTurns(): Disposable & { count: number } {
-  let isRunning = true
-  const turns = { count: 0, [Symbol.dispose]: () => void (isRunning = false) }
-  const next = (): void =>
-    void (
-      isRunning &&
-      turn()
-        .then(() => (turns.count += 1))
-        .then(next)
-    )
-  next()
+  const ended = new AbortController()
+  const turns = { count: 0, [Symbol.dispose]: () => ended.abort() }
+  const count = async (): Promise<void> => {
+    for (await turn(); !ended.signal.aborted; await turn()) turns.count += 1
+  }
+  void count()
   return turns
 }
 

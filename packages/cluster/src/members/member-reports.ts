@@ -103,15 +103,14 @@ export class MemberReports {
     const { respondedMs, failedMs } = this.get(peerId)
     if (this.#refreshing.has(peerId) || clock.nowMs() - Math.max(respondedMs, failedMs) < maxAgeMs) return null
     this.#refreshing.add(peerId)
-    return this.ask(member, options).then(
-      ({ response }) => {
-        this.#refreshing.delete(peerId)
-        if (response === null)
-          this.#update(peerId, { failures: this.get(peerId).failures + 1, failedMs: clock.nowMs() })
-      },
-      // The signal is aborted, which says nothing about the member.
-      () => void this.#refreshing.delete(peerId),
-    )
+    const run = async (): Promise<void> => {
+      // An aborted signal says nothing about the member.
+      const result = await this.ask(member, options).catch(() => null)
+      this.#refreshing.delete(peerId)
+      if (result?.response === null)
+        this.#update(peerId, { failures: this.get(peerId).failures + 1, failedMs: clock.nowMs() })
+    }
+    return run()
   }
 
   /** Call this when the membership has changed. A removed peer may come back with another IPFS node. */

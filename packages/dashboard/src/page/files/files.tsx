@@ -6,13 +6,13 @@ import { ipfsAddressIn } from '../address.ts'
 import { useApp } from '../app.ts'
 import { AddButtons } from '../parts/add-buttons.tsx'
 import { UploadList } from '../parts/uploads.tsx'
+import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from '../state/pin-list.ts'
+import { type Place, placeToHash } from '../state/place.ts'
 import { homeText } from '../text.ts'
 import { Pager } from './controls.tsx'
 import { NamePage } from './details/name-page.tsx'
 import { Finder } from './finder.tsx'
 import { NameTable } from './name-table.tsx'
-import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from '../state/pin-list.ts'
-import { type Place, placeToHash } from '../state/place.ts'
 
 /** For domains, and for pins that become complete. Neither changes the pinset. */
 const REFRESH_MS = 10_000

@@ -7,9 +7,9 @@ import { useEffect } from 'preact/hooks'
 import { useApp } from '../app.ts'
 import { type Copies, copiesOf } from '../copies.ts'
 import { StateMark } from '../parts/icons.tsx'
+import { placeOf, placeToHash } from '../state/place.ts'
 import { titleOf } from '../text.ts'
 import { moveBetweenRows, Time } from './controls.tsx'
-import { placeOf, placeToHash } from '../state/place.ts'
 
 interface Row extends ListedName {
   readonly copies: Copies

@@ -9,14 +9,14 @@ import type { Mark } from '../copies.ts'
 import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
+import { Logo, StateMark } from '../parts/icons.tsx'
+import { Toast } from '../parts/toast.tsx'
+import { withCode } from '../parts/with-code.tsx'
 import { CONNECTING, othersText, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
-import { Logo, StateMark } from '../parts/icons.tsx'
 import { showFiles, Tabs, useTab } from './tabs.tsx'
-import { Toast } from '../parts/toast.tsx'
-import { withCode } from '../parts/with-code.tsx'
 
 export function Page(): JSX.Element {
   const { cluster, session, place } = useApp()

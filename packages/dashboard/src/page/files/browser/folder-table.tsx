@@ -6,10 +6,10 @@ import { useMemo, useState } from 'preact/hooks'
 
 import { useApp } from '../../app.ts'
 import { Download, File, Folder, Search } from '../../parts/icons.tsx'
+import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable } from '../../text.ts'
 import { moveBetweenRows, Pager } from '../controls.tsx'
 import { type Content, downloadLinkTo } from '../links.ts'
-import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { type Listing, MAX_ENTRIES } from './listing.ts'
 import { Message } from './unreadable.tsx'
 

@@ -5,9 +5,9 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
 import { useApp } from '../../app.ts'
+import { isAddressable, type Place } from '../../state/place.ts'
 import { DAY_MS, readable, timeText, titleOf } from '../../text.ts'
 import { linkTo } from '../links.ts'
-import { isAddressable, type Place } from '../../state/place.ts'
 import { PublishButton, PublishedDomain } from './domains.tsx'
 
 interface Props {

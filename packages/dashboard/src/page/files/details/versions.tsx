@@ -7,9 +7,9 @@ import { useState } from 'preact/hooks'
 
 import { useApp } from '../../app.ts'
 import { FormDialog } from '../../parts/forms.tsx'
+import { type Place, placeToHash } from '../../state/place.ts'
 import { allOf, titleOf } from '../../text.ts'
 import { Pager, Time } from '../controls.tsx'
-import { type Place, placeToHash } from '../../state/place.ts'
 
 /** The page reads the newest versions up to this number. */
 export const MAX_VERSIONS = 1000
