@@ -12,8 +12,6 @@ import { dirname, join } from 'node:path'
 const MAX_LOOSE_FILES = 15
 /** These packages must not import `node:` modules, because they run in any JavaScript engine or must be deterministic. */
 const WITHOUT_NODE = new Set(['interface', 'model', 'raft', 'endpoints', 'client', 'dashboard'])
-/** The folders of these packages still import each other. */
-const TANGLED = new Set(['cluster', 'ipfs-node'])
 
 const rows = readFileSync('ARCHITECTURE.md', 'utf8').matchAll(/^\| (\d+) \| \[`([\w-]+)`\]/gmu)
 const levels = new Map(Array.from(rows, ([, level, name]) => [name, Number(level)]))
@@ -50,7 +48,7 @@ function checkFile(name: string, file: string): void {
   const targets = Array.from(code.matchAll(/(?:from|import)\s*\(?\s*'([^']+)'/gu), ([, target = '']) => target)
   const files = targets.filter((target) => target.startsWith('.')).map((target) => join(dirname(file), target))
   imports.set(file, files)
-  if (!TANGLED.has(name)) for (const other of files) addNeighbour(file, other)
+  for (const other of files) addNeighbour(file, other)
   for (const other of files)
     if (!other.startsWith(`packages/${name}/`)) problems.push(`${file}: import ${other} by the name of its package`)
     else if (other.includes('/testing/') && !file.includes('/testing/')) problems.push(`${file}: imports a test double`)

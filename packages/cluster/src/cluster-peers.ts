@@ -17,7 +17,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { movePinsAway } from './allocator/move-pins-away.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
-import { describePeer } from './rpc/handlers.ts'
+import { describePeer } from './member-requests.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
 import type { PinStatusReader } from './status/pin-status.ts'
 

@@ -10,11 +10,11 @@ import { Alerts } from './monitor/alerts.ts'
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
  * runs, it also answers the requests of other members.
  */
+import { clusterPins } from './cluster-pins.ts'
+import { handleMemberRequests } from './member-requests.ts'
 import { findIpfsProblems, type Problem } from './monitor/ipfs-problems.ts'
 import { withLinks } from './monitor/links.ts'
-import { clusterPins } from './pins/cluster-pins.ts'
 import { clusterVisibility, handlePublicParents } from './privacy/content-visibility.ts'
-import { handleMemberRequests } from './rpc/handlers.ts'
 import { PinStatusReader } from './status/pin-status.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
 

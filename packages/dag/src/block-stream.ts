@@ -7,12 +7,12 @@
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 
-import { joinSmall, LARGE_BYTES, share } from './buffers.ts'
 import { MAX_BLOCK_BYTES } from './car.ts'
 import { multihashKey } from './cid-set.ts'
 import { FrameReader } from './frame-reader.ts'
 import { IDENTITY, isBlockOf } from './hashes.ts'
 import { isLeaf } from './links.ts'
+import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 
 /** Resolves only with bytes that have the hash of the CID. The caller may `release` them; a block with links or several readers then stays. */
 export type GetBlock = (cid: CID) => Promise<Uint8Array>

@@ -3,8 +3,8 @@ import * as dagCbor from '@ipld/dag-cbor'
 import { varint } from 'multiformats'
 import { CID } from 'multiformats/cid'
 
-import { joinSmall, LARGE_BYTES } from './buffers.ts'
 import { FrameReader } from './frame-reader.ts'
+import { joinSmall, LARGE_BYTES } from './memory/buffers.ts'
 
 /** The largest block that IPFS nodes exchange: https://specs.ipfs.tech/bitswap-protocol/#block-sizes. */
 export const MAX_BLOCK_BYTES = 2 << 20

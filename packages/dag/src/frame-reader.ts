@@ -1,4 +1,4 @@
-import { allocate } from './buffers.ts'
+import { allocate } from './memory/buffers.ts'
 
 /**
  * Reads the lengths and frames of CAR files and block streams. Each byte is copied once.

@@ -1,13 +1,11 @@
-import type { PinRequest, PinWriteOptions } from '@pinset/interface'
-
-import type { ClusterComponents } from '../components.ts'
+import type { Consensus, IpfsConnector, PinRequest, PinWriteOptions } from '@pinset/interface'
 
 /**
  * Gives an upload its size, so the quota and the allocator can count it at once. The IPFS node measures it, because an
  * upload may consist of blocks that came earlier, and its root may declare any size.
  */
 export async function withSize(
-  { consensus, ipfs }: Pick<ClusterComponents, 'consensus' | 'ipfs'>,
+  { consensus, ipfs }: { readonly consensus: Pick<Consensus, 'find'>; readonly ipfs: Pick<IpfsConnector, 'sizes'> },
   request: PinRequest,
   { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
 ): Promise<PinRequest> {

@@ -5,7 +5,7 @@ import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model
 import type { CID } from 'multiformats/cid'
 
 import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
-import { UnfinishedPins } from '../status/unfinished-pins.ts'
+import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
 import { verifyCopies } from './verify-copies.ts'
 
 /** The caller reports progress, and repeats its request to the leader, at least this often. */

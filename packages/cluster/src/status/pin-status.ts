@@ -37,7 +37,7 @@ import {
   STATUS,
   UNFINISHED,
 } from '../rpc/methods.ts'
-import { UnfinishedPins } from './unfinished-pins.ts'
+import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
 
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
 const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST

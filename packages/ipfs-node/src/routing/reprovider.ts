@@ -9,7 +9,6 @@ import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
 import type { Access } from '../access.ts'
-import type { PinTable } from '../pins/pin-table.ts'
 
 const MAX_ANNOUNCED = 8
 const MAX_WAITING = 10_000
@@ -20,7 +19,8 @@ const TIMEOUT_MS = 120_000
 
 export interface ReproviderComponents {
   readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide' | 'cancelReprovide'> }
-  readonly table: Pick<PinTable, 'get' | 'list'>
+  /** The pins of the node. `get` returns undefined for other CIDs. */
+  readonly table: { get(cid: CID): unknown; list(): Iterable<{ readonly cid: CID }> }
   readonly access: Pick<Access, 'isPublic'>
   readonly logger: Logger
 }

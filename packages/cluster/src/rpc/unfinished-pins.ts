@@ -1,7 +1,7 @@
 /** The CIDs that one member still has to pin or unpin, read in pages and in the order of the pinset. */
 import type { CID } from 'multiformats/cid'
 
-import { byBytes, MAX_UNFINISHED } from '../rpc/methods.ts'
+import { byBytes, MAX_UNFINISHED } from './methods.ts'
 
 export class UnfinishedPins {
   readonly #readPage: (after: CID | null) => Promise<readonly CID[]>

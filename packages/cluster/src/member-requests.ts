@@ -3,10 +3,8 @@ import type { AbortOptions } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { ClusterComponents, ClusterInit } from '../components.ts'
-import { handleAdoption } from '../pins/adoption.ts'
-import { countPins } from '../status/count-pins.ts'
-import { keptByKubo } from '../tracker/batches.ts'
+import type { ClusterComponents, ClusterInit } from './components.ts'
+import { handleAdoption } from './pins/adoption.ts'
 import {
   CHECK,
   COLLECT_GARBAGE,
@@ -24,7 +22,9 @@ import {
   TRANSFER,
   UNFINISHED,
   VERIFY,
-} from './methods.ts'
+} from './rpc/methods.ts'
+import { countPins } from './status/count-pins.ts'
+import { keptByKubo } from './tracker/batches.ts'
 
 const KUBO_WAIT_MS = 2_000
 /** The caller still waits for its own response. */

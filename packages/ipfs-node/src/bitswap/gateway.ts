@@ -11,11 +11,11 @@ import type { IncomingMessage } from 'node:http'
 import { Agent, request } from 'node:https'
 import pLimit from 'p-limit'
 
-import { blockKey } from '../bitswap/keys.ts'
-import { WANT_BLOCK } from '../bitswap/remote-peer.ts'
-import type { BlockSource } from '../bitswap/wants.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { PullOptions } from '../dag-transfer/dag-transfer.ts'
+import { blockKey } from './keys.ts'
+import { WANT_BLOCK } from './remote-peer.ts'
+import type { BlockSource } from './wants.ts'
 
 const MAX_REQUESTS = 8
 const IDLE_TIMEOUT_MS = 15_000

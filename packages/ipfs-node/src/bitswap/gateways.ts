@@ -7,11 +7,11 @@ import type { Logger } from '@pinset/interface'
 import type { Endpoint } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 
-import { blockKey } from '../bitswap/keys.ts'
-import type { BlockSource, Wants } from '../bitswap/wants.ts'
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { PullOptions } from '../dag-transfer/dag-transfer.ts'
 import type { Gateway } from './gateway.ts'
+import { blockKey } from './keys.ts'
+import type { BlockSource, Wants } from './wants.ts'
 
 const MAX_GATEWAYS = 16
 const UNUSED_MS = 300_000
