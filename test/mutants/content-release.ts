@@ -50,7 +50,7 @@ export const releaseMutants: readonly Mutant[] = [
   {
     id: 'content-hand-over-unpins-on-a-shared-node',
     file: `${cluster}/tracker/hand-over.ts`,
-    find: 'if (identity !== null && verdict?.nodes.has(identity.id) === true) continue',
+    find: 'if (verdict?.nodes.has(identity.id) === true) continue',
     replace: '',
     harm: 'A peer removes the copy of an allocated peer that uses the same Kubo.',
     test: handOver,

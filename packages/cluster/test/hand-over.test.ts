@@ -188,6 +188,25 @@ describe('PinTracker: hand-over', () => {
     expect(ipfs.pinned.size).toBe(1)
   })
 
+  it('keeps a copy on a shared IPFS node also if the health check of this node has just failed', async () => {
+    consensus.put(held('a', SELF, BOB))
+    await becomes(pinOf('a'), 'pinned')
+    const pinned = {
+      status: 'pinned',
+      timestampMs: 0,
+      error: '',
+      attemptCount: 0,
+      ipfsPeerId: ipfs.nodeId,
+      ipfsAddresses: [],
+    } as const
+    respond(rpc, BOB, async (cids) => cids.map(() => pinned))
+    using health = vi.spyOn(IpfsWatch.prototype, 'health').mockResolvedValue({ identity: null, error: 'it is slow' })
+    consensus.put({ ...held('a', BOB), replicationFactorMin: 1 })
+    await eventually(() => expect(health.mock.calls.length).toBeGreaterThan(0))
+    await eventually(async () => expect(await responseFor(pinOf('a'))).not.toMatchObject({ status: 'unpin_queued' }))
+    expect(ipfs.pinned.size).toBe(1)
+  })
+
   it('does nothing about a new pin that other peers hold, and counts it as remote', async () => {
     const asking = vi.spyOn(ipfs, 'copies')
     consensus.put(held('a', BOB, CAROL))

@@ -65,6 +65,22 @@ describe('PinTracker: reports', () => {
     expect(verify).toHaveBeenCalledOnce()
   })
 
+  it('does not take the result of a check for a pin whose mode has changed meanwhile', async () => {
+    await startTracker()
+    consensus.put(pinOf('a'))
+    await becomes(pinOf('a'), 'pinned')
+    const verify = ipfs.verify.bind(ipfs)
+    ipfs.verify = async (pin) => {
+      const result = await verify(pin)
+      consensus.put(pinOf('a', { mode: 'direct' }))
+      await becomes(pin, 'pinned')
+      return result
+    }
+    await tracker.verify([], new AbortController().signal)
+    expect(await responseFor(pinOf('a'))).toMatchObject({ status: 'pinned' })
+    expect(await tracker.complete([cidOf('a')])).toEqual([])
+  })
+
   it('says what to do if no data arrives for a while, even if the other lines are empty', async () => {
     ipfs.immediate = false
     await startTracker({ silentMs: 50 })
@@ -91,6 +107,19 @@ describe('PinTracker: reports', () => {
         }),
       )
       expect(tracker.hasFailedWrite, 'so the peer starts a new tracker when there is room').toBe(true)
+    })
+
+    it('pins stored content before a garbage collection, also if its table cannot be written', async () => {
+      limitPages(30)
+      await startTracker()
+      await tracker.reconciled(new AbortController().signal)
+      pinSome(3_000, 'filler')
+      await eventually(() => expect(tracker.hasFailedWrite).toBe(true))
+      const key = cidOf('a').toString()
+      ipfs.local.add(key)
+      consensus.put(pinOf('a'))
+      await tracker.reconciled(new AbortController().signal)
+      expect(ipfs.pinned.has(key)).toBe(true)
     })
 
     it('shows why a pin has failed and how often, even during the next attempt', async () => {

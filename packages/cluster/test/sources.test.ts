@@ -2,6 +2,7 @@ import type { Pin } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 
+import { CopyTable } from '../src/tracker/copy-table.ts'
 import { HAS_ROOTS } from '../src/tracker/sources.ts'
 import { memberOf, pinOf } from './fakes/samples.ts'
 import {
@@ -95,6 +96,18 @@ describe('PinTracker: what somebody has comes first', () => {
     ipfs.available.add(pin.cid.toString())
     respond('large')
     await becomes(pin, 'pinned')
+  })
+
+  it('does not end all pauses again and again for a member that fails only real requests', async () => {
+    rpc.respond(BOB.peerId, HAS_ROOTS, (cids) => {
+      if (cids.length > 0) throw new Error('too slow')
+      return { ipfsId: 'bob', small: [], large: [] }
+    })
+    using skip = vi.spyOn(CopyTable.prototype, 'skip')
+    await startTracker(STUCK)
+    consensus.put(pinOf('a'))
+    await eventually(() => expect(rpc.calls.length).toBeGreaterThan(8))
+    expect(skip).toHaveBeenCalledTimes(1)
   })
 
   it('fetches small pins with a few calls', async () => {

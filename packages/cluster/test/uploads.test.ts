@@ -2,7 +2,17 @@ import { CommitOutcomeUnknownError, type Lease } from '@pinset/interface'
 import { describe, expect, it } from 'vitest'
 
 import { pinOf } from './fakes/samples.ts'
-import { becomes, consensus, eventually, ipfs, startTracker, tracker, useTracker } from './tracker-fixture.ts'
+import {
+  becomes,
+  consensus,
+  eventually,
+  ipfs,
+  limitPages,
+  pinSome,
+  startTracker,
+  tracker,
+  useTracker,
+} from './tracker-fixture.ts'
 
 useTracker()
 
@@ -48,6 +58,18 @@ describe('PinTracker: the lease of an upload', () => {
     const ends = await endUpload().finally(allowed.resolve)
     await eventually(() => expect(ends).toHaveLength(1))
     expect(ends).toEqual([true])
+  })
+
+  it('stays while the table cannot be written', async () => {
+    limitPages(30)
+    await startTracker()
+    pinSome(3_000, 'filler')
+    await eventually(() => expect(tracker.hasFailedWrite).toBe(true))
+    consensus.put(pin, { isUpload: true })
+    const ends = await endUpload()
+    // Each of these requests makes the tracker look at all leases.
+    for (const _ of [1, 2]) await tracker.uploads.begin({ roots: [], release: async () => {}, abandon() {} })()
+    expect(ends).toEqual([])
   })
 
   it('ends with its request if the pinset does not want the content', async () => {

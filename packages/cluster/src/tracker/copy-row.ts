@@ -41,7 +41,7 @@ export type Damage = 'none' | 'damaged' | 'missing'
 export interface RowFields extends CompleteCopy {
   /** Null: nothing is left to do. */
   readonly queue: Queue | null
-  /** When the row is due, on the clock of the table. The lowest value runs first, so a negative one ranks among new rows. */
+  /** When the row is due, on the clock of the table. The lowest value runs first. New work has its time with a minus sign, so the newest runs first. */
   readonly dueMs: number
   /** While the row waits for a search: when to ask the members and origins again, on the same clock. */
   readonly askMs: number

@@ -2,7 +2,7 @@
  * The hand-over rule: when a pin is no longer allocated to a peer, the peer keeps what it has until the allocated peers
  * have verified copies. It also keeps a damaged or partial copy, which may have the only sound copy of some blocks.
  */
-import { type Consensus, type IpfsConnector, type Logger, messageOf } from '@pinset/interface'
+import { type Consensus, type IpfsConnector, IpfsError, type Logger, messageOf } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
 import { verifyCopies, type VerifyCopiesComponents } from '../release/verify-copies.ts'
@@ -45,7 +45,8 @@ async function decide(
   const held = await keepStored(components, batch, signal)
   const begun = new Map([...held.keys()].map(({ pin, row }) => [pin, row.changedMs]))
   const verdicts = await verifyCopies(components, [...begun.keys()], { sinceMs: (pin) => begun.get(pin) ?? 0, signal })
-  const { identity } = await watch.health()
+  const { identity, error } = await watch.health()
+  if (identity === null) throw new IpfsError(error)
   const { records } = await consensus.find(
     [...begun.keys()].map(({ cid }) => cid),
     { signal },
@@ -55,7 +56,7 @@ async function decide(
   for (const [at, [job, copy]] of [...held].entries()) {
     const verdict = verdicts[at]
     // If an allocated peer uses the IPFS node of this peer, the copy on this node belongs to that peer.
-    if (identity !== null && verdict?.nodes.has(identity.id) === true) continue
+    if (verdict?.nodes.has(identity.id) === true) continue
     const isUnchanged = records[at]?.modifiedIndex === job.record.modifiedIndex
     if (verdict?.kind === 'verified' && isUnchanged) released.push(job)
     else

@@ -113,7 +113,7 @@ export class Jobs {
     } finally {
       const later = signal.aborted ? {} : { dueMs: table.nowMs + Math.min(this.#settings.retryDelayMs, 1_000) }
       await table.finish(rows.map((row) => [row, changes.has(row) ? (changes.get(row) ?? null) : later]))
-      for (const [row, change] of changes) if (isNews(row, change)) this.#onResult(row.cid)
+      for (const [row, change] of changes) if (changesStatus(row, change)) this.#onResult(row.cid)
     }
   }
 
@@ -129,7 +129,7 @@ export class Jobs {
   complete({ pin }: Job, { bytes, checkedMs }: CompleteCopy): RowChange {
     const queue = bytes > LARGE_BYTES ? 'large-size' : 'size'
     const next: Partial<RowFields> = pin.bytes === undefined ? { queue, dueMs: this.#sizeDueMs(pin) } : { queue: null }
-    return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown' }
+    return { ...NO_FAILURE, ...next, mode: pin.mode, bytes, checkedMs, damage: 'none', search: 'unknown', turns: 0 }
   }
 
   /** The row waits for its next attempt. The pauses grow. */
@@ -157,7 +157,7 @@ export class Jobs {
     return (this.#named[kind] += 1) <= MAX_NAMED
   }
 
-  /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns how many are news. */
+  /** The node has no complete copy of these pins. A copy that was complete shows its damage until it is repaired. @returns the number of losses that were not known. */
   async lost(losses: readonly { readonly cid: CID; readonly state: 'damaged' | 'missing' }[]): Promise<number> {
     if (losses.length === 0) return 0
     const { table } = this.#components
@@ -198,7 +198,7 @@ export function beganIn({ queue }: Pick<Row, 'queue'>): FirstQueue {
   return queue === 'hand-over' || queue === 'unpin' ? queue : 'new'
 }
 
-function isNews(row: Row, change: RowChange): boolean {
+function changesStatus(row: Row, change: RowChange): boolean {
   if (change === null || change.mode !== undefined) return true
   return change.error !== undefined && change.error !== '' && change.error !== row.error
 }

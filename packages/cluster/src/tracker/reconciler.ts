@@ -29,7 +29,7 @@ export interface ReconcilerComponents {
   readonly watch: IpfsWatch
   readonly table: CopyTable
   readonly jobs: Jobs
-  readonly cursor: Pick<Cursor, 'isNew'>
+  readonly cursor: Pick<Cursor, 'isBehind' | 'isNew'>
   readonly logger: Logger
 }
 
@@ -112,13 +112,18 @@ export class Reconciler {
 
   /** Resolves when garbage collection is safe. @throws {IpfsError} when the node does not work, or after a minute. */
   async reconciled(signal: AbortSignal): Promise<void> {
-    const { consensus, watch } = this.#components
+    const { consensus, cursor, table, watch } = this.#components
     const { error } = await watch.check()
     if (error !== '') throw new IpfsError(error)
     if ((await consensus.unapplied()).pins() === null)
       throw new IpfsError(
         'This peer cannot read its log, so it deletes nothing. `pinset cluster status` says what to do.',
       )
+    // Without rows for the newest pins, only a comparison finds their stored content.
+    if (this.#node?.state === 'reconciled' && (table.failure !== null || cursor.isBehind)) {
+      this.#node = { ...this.#node, state: 'compared' }
+      this.compareSoon()
+    }
     if (this.isReconciled) return
     const timeout = AbortSignal.timeout(WAIT_MS)
     await once(this.#events, 'reconciled', { signal: AbortSignal.any([signal, timeout, this.#init.signal]) }).catch(

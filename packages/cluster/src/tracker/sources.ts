@@ -49,12 +49,15 @@ interface Source {
 const SMALL_BYTES = 64 << 10
 /** An origin gives no sign when it is back, so it is asked more often than members. */
 const MAX_ORIGIN_PAUSE_MS = 30_000
+/** The least time between two ends of all pauses, as a part of the longest pause. */
+const SKIP_PAUSE_SHARE = 0.1
 
 export class Sources {
   readonly #components: SourcesComponents
   readonly #settings: TrackerSettings
   /** The members that have not responded to the last request. */
   readonly #silent = new Set<PeerId>()
+  #nextSkipMs = 0
 
   constructor(components: SourcesComponents, settings: TrackerSettings) {
     this.#components = components
@@ -173,7 +176,12 @@ export class Sources {
   }
 
   #heard(peerId: PeerId): void {
-    if (this.#silent.delete(peerId)) this.#components.table.skip(this.#settings.maxRetryDelayMs)
+    const { maxRetryDelayMs } = this.#settings
+    // A member may fail large requests and respond to probes. It must not end the pauses all the time.
+    if (!this.#silent.has(peerId) || performance.now() < this.#nextSkipMs) return
+    this.#silent.delete(peerId)
+    this.#nextSkipMs = performance.now() + maxRetryDelayMs * SKIP_PAUSE_SHARE
+    this.#components.table.skip(maxRetryDelayMs)
   }
 
   #others(): readonly PeerId[] {

@@ -133,6 +133,8 @@ export class Uploads {
     void cursor.flush()
     const areNew = records.map((record) => record !== undefined && cursor.isNew(record))
     const rows = await table.find(cids)
+    // A table that has failed may lack any row.
+    if (table.failure !== null) areNew.fill(true)
     const works = new Map<string, NewWork>()
     let at = -1
     for (const ended of leases) {
@@ -159,7 +161,7 @@ export class Uploads {
 
 /** Whether the tracker keeps this content by itself, or must not keep it. */
 function isSettled({ pin }: PinRecord, row: Row | undefined, { isFresh }: Ended): boolean {
-  // A hand-over has ended.
+  // The first look has made a row. Only a hand-over that has ended deletes it.
   if (row === undefined) return !isFresh
   if (row.errorCode === 'ERR_QUOTA_EXCEEDED') return true
   const hasPin = row.status === 'pinned' || (row.queue === 'hand-over' && row.attempts > 0 && row.errorCode === null)

@@ -145,7 +145,8 @@ export class Verifier {
     const { jobs, table } = this.#components
     if (copy.state !== 'complete') return void (await jobs.lost([{ cid, state: copy.state }]))
     const [row] = await table.find([cid])
-    if (row === undefined) return
+    // The mode may have changed during the check.
+    if (row === undefined || (row.mode ?? mode) !== mode) return
     await table.change([[row, { mode, bytes: copy.bytes, checkedMs: copy.checkedMs }]])
     if (row.damage !== 'none') await table.begin([{ cid, queue: beganIn(row), damage: 'none' }])
   }
