@@ -41,7 +41,7 @@ const mebibytes = count('--mebibytes', values.mebibytes ?? (values.quick ? '16' 
 const files = count('--files', values.files ?? (values.quick ? '200' : '5000'), 100_000)
 const uploads = count('--uploads', values.uploads ?? (values.quick ? '50' : '2000'), 100_000)
 const runs = count('--runs', values.runs ?? (values.quick ? '1' : '3'), 100)
-const idleMs = values.quick ? 1000 : 30_000
+const idleMs = values.quick ? 1000 : 60_000
 
 /** The lines of the result: a title, and the rows with their targets. */
 const TABLE = [

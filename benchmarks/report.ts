@@ -21,9 +21,12 @@ import { etcdVersion } from './support/etcd.ts'
 import { ipfsClusterVersion } from './support/ipfs-cluster.ts'
 import { type Part, PART_NAMES, readReport, REPORT_FILE } from './support/report-file.ts'
 
-const MAX_PART_MINUTES = 15
+const MAX_PART_MINUTES = 30
 /** Options that skip the measurements without a comparison. */
-const OPTIONS: Readonly<Record<string, readonly string[]>> = { gateway: ['--only', 'small,large'] }
+const OPTIONS: Readonly<Record<string, readonly string[]>> = {
+  content: ['--rows', 'add,get,add-files,add-again,get-files,uploads,idle,peak'],
+  gateway: ['--only', 'small,large'],
+}
 const ROOT = join(import.meta.dirname, '..')
 
 const { values, positionals } = parseArgs({

@@ -20,7 +20,6 @@ export function tuneHeap(): void {
   // Collect garbage when the old generation has doubled, as Go does. By default it grows to four times its live data.
   setFlagsFromString('--heap-growing-percent=100')
   setFlagsFromString('--semi-space-growth-factor=1')
-  tuneForBlocks()
   shrinkWhenIdle()
   let oldBytes = Infinity
   let isGrowing = false
@@ -33,13 +32,4 @@ export function tuneHeap(): void {
     if (mayGrow !== isGrowing) setFlagsFromString(`--semi-space-growth-factor=${mayGrow ? 2 : 1}`)
     isGrowing = mayGrow
   }, CHECK_MS).unref()
-}
-
-/**
- * Blocks are outside of V8's heap. By default, V8 collects the whole heap several times for each 100 MB of a download, which can take half of the
- * CPU time. Node.js 22 does not have this option and would log a warning.
- */
-function tuneForBlocks(): void {
-  if (Number.parseInt(process.versions.node, 10) >= 24)
-    setFlagsFromString('--external-memory-accounted-in-global-limit')
 }

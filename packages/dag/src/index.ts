@@ -1,12 +1,11 @@
 /** IPLD blocks: their hashes and links, and CAR files. */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
-export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release, share } from './memory/buffers.ts'
+export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar, splitCar, type SplitCar } from './car.ts'
 export { CidSet, multihashKey } from './cid-set.ts'
 export { DagMembers } from './dag-members.ts'
 export { DagLimitError, DagWalk } from './dag-walk.ts'
 export { exportDag } from './export-dag.ts'
-export { FrameReader } from './frame-reader.ts'
 export { checkHash, cidOf, codecOf, DAG_PB, hasherOf, IDENTITY, isBlockOf, multihashOf, RAW } from './hashes.ts'
 export { shrinkWhenIdle } from './memory/idle-memory.ts'
 export { LinkCache, readableLinks } from './link-cache.ts'

@@ -49,10 +49,10 @@ describe('BlockCache', () => {
     expect(await isCached(CID_A)).toBe(false)
   })
 
-  it('holds at most 32 MiB', async () => {
+  it('holds at most 16 MiB', async () => {
     const { open, isCached } = setUp()
     for (const cid of cids(40)) await open(MIB)(cid)
-    expect((await Promise.all(cids(40).map(isCached))).filter(Boolean)).toHaveLength(31)
+    expect((await Promise.all(cids(40).map(isCached))).filter(Boolean)).toHaveLength(15)
   })
 
   it('keeps small files during a large download', async () => {

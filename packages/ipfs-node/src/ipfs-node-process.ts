@@ -99,8 +99,13 @@ export class IpfsNodeProcess implements Startable {
         stdio: ['pipe', 'pipe', 'pipe'],
         // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have stopped.
         detached: true,
-        // By default, glibc keeps freed memory for each group of threads.
-        env: { MALLOC_ARENA_MAX: '1', ...process.env, UV_THREADPOOL_SIZE: String(THREADS) },
+        // By default, glibc keeps freed memory for each group of threads, and also keeps large buffers.
+        env: {
+          MALLOC_ARENA_MAX: '1',
+          MALLOC_MMAP_THRESHOLD_: '131072',
+          ...process.env,
+          UV_THREADPOOL_SIZE: String(THREADS),
+        },
       },
     )
     this.#child = child

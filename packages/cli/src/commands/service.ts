@@ -42,6 +42,8 @@ TimeoutStartSec=15min
 # The peer stops its IPFS node itself.
 KillMode=mixed
 LimitNOFILE=65536
+# With these settings, glibc returns freed memory to the system.
+Environment=MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=131072
 
 # The peer needs its data directory and the network, and nothing else.
 CapabilityBoundingSet=
