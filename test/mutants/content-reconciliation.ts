@@ -69,7 +69,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-drops-a-damaged-copy',
     file: `${node}/pins/pins.ts`,
-    find: ' || (wasComplete === true && store.size(cid) !== undefined)',
+    find: ' || (keepsIncomplete === true && store.size(cid) !== undefined)',
     replace: '',
     harm: 'A copy with one damaged block does not get its pin back, and its sound blocks are deleted.',
     test: { file: builtIn, name: 'lost pins' },
@@ -77,7 +77,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-removes-foreign-pins',
     file: `${node}/calls/pin-calls.ts`,
-    find: 'pin?.name === owner ? pin : undefined',
+    find: 'pin?.owner === owner ? pin : undefined',
     replace: 'pin',
     harm: 'A data directory that joins another cluster loses the content of its old one.',
     test: { file: builtIn, name: 'pins of another cluster' },

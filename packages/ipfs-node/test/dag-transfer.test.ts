@@ -109,7 +109,7 @@ describe('the source of new content', () => {
       const root = await add(source, tree(100))
       await pin(first, root)
       if (fault === 'has deleted them') {
-        first.pins.remove(root.cid, true)
+        first.pins.remove(root.cid)
         for await (const _ of first.garbage.collect({ signal: AbortSignal.timeout(15_000) }));
       }
       if (fault === 'has a damaged one') rot(must(packedBlocks(first.directory)[20]))

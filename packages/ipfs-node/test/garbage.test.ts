@@ -12,9 +12,9 @@ import type { Bitswap } from '../src/bitswap/bitswap.ts'
 import { BlockStore, type BlockStoreInit } from '../src/blockstore/block-store.ts'
 import { collectGarbage } from '../src/blockstore/collect-garbage.ts'
 import { PackFiles } from '../src/blockstore/pack-files.ts'
-import { NodeError } from '../src/errors.ts'
 import { GarbageCollector } from '../src/pins/garbage-collector.ts'
 import { Pins } from '../src/pins/pins.ts'
+import { addPin } from './open-nodes.ts'
 import { TestNodes, until } from './test-nodes.ts'
 
 const nodes = new TestNodes()
@@ -131,17 +131,17 @@ async function play(
 ): Promise<void> {
   const { store, pins, collect } = parts
   const act = async (kind: string, cid: CID): Promise<void> => {
-    if (kind === 'pin') await pins.add(cid, { isRecursive: true, name: '', signal })
-    else if (kind === 'pin direct') await pins.add(cid, { isRecursive: false, name: '', signal })
-    else if (kind === 'give up') await pins.add(cid, { isRecursive: true, name: '', signal: AbortSignal.timeout(1) })
-    else if (kind === 'unpin') pins.remove(cid, true)
+    if (kind === 'pin') await addPin(pins, { cid, isRecursive: true }, signal)
+    else if (kind === 'pin direct') await addPin(pins, { cid, isRecursive: false }, signal)
+    else if (kind === 'give up') await addPin(pins, { cid, isRecursive: true }, AbortSignal.timeout(1))
+    else if (kind === 'unpin') pins.remove(cid)
     else if (kind === 'collect') await collect()
     else {
       const transfer = store.begin()
       try {
         for (const block of blocks) await transfer.put(block.cid, block.bytes)
         await transfer.flush()
-        await pins.addPresent([{ cid, isRecursive: true, name: '' }])
+        await pins.addPresent([{ cid, isRecursive: true, owner: '' }])
       } finally {
         transfer.end()
       }
@@ -155,9 +155,8 @@ async function play(
         try {
           await act(kind, cid)
         } catch (err) {
-          // The CID was not pinned, or already pinned recursively, or the disk is full, or the call was aborted.
-          if (!(err instanceof NodeError || err instanceof NoSpaceError) && (err as Error).name !== 'TimeoutError')
-            throw err
+          // The disk is full, or the call was aborted.
+          if (!(err instanceof NoSpaceError) && (err as Error).name !== 'TimeoutError') throw err
         }
       }),
     )
@@ -199,7 +198,7 @@ describe('a full disk', () => {
     )
     const transfer = store.begin()
     await transfer.put(cid, bytes)
-    await expect(pins.add(cid, { isRecursive: true, name: '', signal })).rejects.toThrow(NoSpaceError)
+    await expect(addPin(pins, { cid, isRecursive: true }, signal)).rejects.toThrow(NoSpaceError)
     await expect(transfer.flush()).rejects.toThrow(/disk of the IPFS node is full. Remove pins/u)
   })
 

@@ -54,13 +54,13 @@ async function upload(blocks: readonly Block[], transfer = node.store.begin()): 
 async function pin(dag: Dag): Promise<Dag> {
   const hold = node.store.begin(dag.cid)
   await upload(dag.blocks)
-  await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, name: '' }])
+  await node.pins.addPresent([{ cid: dag.cid, isRecursive: true, owner: '' }])
   hold.end()
   return dag
 }
 
 function remove(dag: Dag): Dag {
-  node.pins.remove(dag.cid, true)
+  node.pins.remove(dag.cid)
   skippedMs += 1000
   return dag
 }
@@ -150,7 +150,7 @@ describe('a lease', () => {
     await start()
     const dag = await pin(createDag(30 * KB))
     await pass(30 * DAY_MS)
-    await node.pins.addPresent([{ cid: dag.cid, isRecursive: false, name: '', mayWeaken: true }])
+    await node.pins.addPresent([{ cid: dag.cid, isRecursive: false, owner: '', mayWeaken: true }])
     await pass(6.9 * DAY_MS)
     expect(countStored(dag.blocks)).toBe(4)
     await pass(0.2 * DAY_MS)

@@ -9,6 +9,7 @@ import { setImmediate } from 'node:timers/promises'
 import { expect, it, onTestFinished } from 'vitest'
 
 import { openNode } from '../src/node.ts'
+import { addPin } from './open-nodes.ts'
 
 it('finishes a waiting pin when its block is uploaded', async ({ signal }) => {
   const directory = await mkdtemp(join(tmpdir(), 'pinset-node-'))
@@ -19,7 +20,7 @@ it('finishes a waiting pin when its block is uploaded', async ({ signal }) => {
   })
   const bytes = Buffer.from('late block')
   const cid = CID.createV1(raw.code, await sha256.digest(bytes))
-  const pin = node.pins.add(cid, { isRecursive: true, name: '', signal })
+  const pin = addPin(node.pins, { cid, isRecursive: true }, signal)
   await setImmediate() // now the pin waits for other nodes
 
   await node.store.begin().put(cid, bytes)

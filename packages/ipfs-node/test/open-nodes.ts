@@ -10,7 +10,7 @@ import { expect, onTestFinished } from 'vitest'
 
 import { must } from '../../ipfs-connector/test/samples.ts'
 import { type IpfsNode, openNode } from '../src/node.ts'
-import type { PinToAdd } from '../src/pins/pins.ts'
+import type { Pins, PinToAdd } from '../src/pins/pins.ts'
 import type { NodeSettings } from '../src/settings.ts'
 
 export async function openTestNode(
@@ -67,5 +67,11 @@ export async function putBlocks({ store }: IpfsNode, blocks: readonly Block[]): 
 }
 
 export function toPin({ cid }: Pick<Block, 'cid'>): PinToAdd {
-  return { cid, isRecursive: true, name: '' }
+  return { cid, isRecursive: true, owner: '' }
+}
+
+/** Fetches and pins. @throws the first cause of a failure. */
+export async function addPin(pins: Pins, pin: Omit<PinToAdd, 'owner'>, signal: AbortSignal): Promise<void> {
+  const [result] = await pins.addMany([{ ...pin, owner: '' }], { signal })
+  if (result instanceof Error) throw result.cause instanceof Error ? result.cause : result
 }

@@ -18,7 +18,7 @@ describe('Reprovider', () => {
           cancelReprovide: async () => {},
         },
       },
-      table: { get: (cid) => ({ cid, isRecursive: true, name: '' }), *list() {} },
+      table: { get: (cid) => ({ cid, isRecursive: true, owner: '' }), *list() {} },
       access: { isPublic: (cid) => cid.equals(PUBLIC) },
       logger: silentLogger,
     })

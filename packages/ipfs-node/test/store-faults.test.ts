@@ -14,6 +14,7 @@ import { BlockStore } from '../src/blockstore/block-store.ts'
 import { collectGarbage } from '../src/blockstore/collect-garbage.ts'
 import { PackFiles } from '../src/blockstore/pack-files.ts'
 import { Pins } from '../src/pins/pins.ts'
+import { addPin } from './open-nodes.ts'
 import { TestNodes } from './test-nodes.ts'
 
 const nodes = new TestNodes()
@@ -77,7 +78,7 @@ class Disk {
 
   async pin(dag: Dag, isRecursive = true): Promise<void> {
     for (const block of blocksOf(dag)) this.#remote.set(keyOf(block), block.bytes)
-    await this.pins.add(dag.cid, { isRecursive, name: '', signal: AbortSignal.timeout(5_000) })
+    await addPin(this.pins, { cid: dag.cid, isRecursive }, AbortSignal.timeout(5_000))
   }
 
   async addGarbage({ cid, bytes }: Block = dagOf('garbage')): Promise<void> {
@@ -149,7 +150,7 @@ describe('a rebuilt index', () => {
   it('keeps the bytes that a pin needs with another codec', async () => {
     const disk = await Disk.create(aliasOf(one), root)
     await disk.restart(() => fs.rmSync(disk.index))
-    disk.pins.table.put({ cid: root.cid, isRecursive: true, name: '' })
+    disk.pins.table.put({ cid: root.cid, isRecursive: true, owner: '' })
     await disk.collect()
     expect(disk.sound()).toEqual(all)
   })

@@ -56,7 +56,7 @@ const SCHEMA = `
     cid TEXT PRIMARY KEY,
     block INTEGER NOT NULL,
     isRecursive INTEGER NOT NULL,
-    name TEXT NOT NULL
+    owner TEXT NOT NULL
   ) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS pinsByBlock ON pins (block);
   CREATE TABLE IF NOT EXISTS roots (

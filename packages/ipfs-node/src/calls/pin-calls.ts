@@ -34,7 +34,7 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
       inOrder(() => {
         signal.throwIfAborted()
         store.db.transaction(() => {
-          for (const cid of cids) if (findOwn(node, cid, owner) !== undefined) pins.remove(cid, true)
+          for (const cid of cids) if (findOwn(node, cid, owner) !== undefined) pins.remove(cid)
         })
       }),
     async fetch({ owner, pins: wanted, sources, stallMs }, call) {
@@ -120,7 +120,7 @@ async function estimate({ store }: IpfsNode, cid: CID): Promise<number | undefin
 
 function findOwn({ pins }: IpfsNode, cid: CID, owner: string): Pin | undefined {
   const pin = pins.table.get(cid)
-  return pin?.name === owner ? pin : undefined
+  return pin?.owner === owner ? pin : undefined
 }
 
 function findCopy(node: IpfsNode, { cid, mode }: NodePin, owner: string): IpfsCopy {
@@ -133,7 +133,6 @@ function toCopy(copy: CompleteCopy | undefined): IpfsCopy {
   return copy === undefined ? { state: 'damaged', isOwn: true } : { state: 'complete', isOwn: true, ...copy }
 }
 
-function toPin(pin: NodePin, owner: string): PinToAdd & { readonly wasComplete: boolean | undefined } {
-  const { cid, mode, mayWeaken, origins, keepsIncomplete } = pin
-  return { cid, isRecursive: mode === 'recursive', name: owner, mayWeaken, origins, wasComplete: keepsIncomplete }
+function toPin({ cid, mode, mayWeaken, keepsIncomplete, origins }: NodePin, owner: string): PinToAdd {
+  return { cid, isRecursive: mode === 'recursive', owner, mayWeaken, keepsIncomplete, origins }
 }

@@ -12,7 +12,7 @@ const ROWS_PER_TURN = 5_000
 /** The bytes of the distinct blocks of a pin. Undefined if blocks are missing. */
 export async function dagSize(
   { db, index }: Pick<BlockStore, 'db' | 'index'>,
-  { cid, isRecursive }: Omit<Pin, 'name'>,
+  { cid, isRecursive }: Omit<Pin, 'owner'>,
   signal: AbortSignal,
 ): Promise<number | undefined> {
   if (!isRecursive) return index.size(cid.multihash.bytes)

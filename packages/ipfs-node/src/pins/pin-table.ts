@@ -7,13 +7,14 @@ import type { BlockStore } from '../blockstore/block-store.ts'
 export interface Pin {
   readonly cid: CID
   readonly isRecursive: boolean
-  readonly name: string
+  /** The id of the cluster that has made the pin. */
+  readonly owner: string
 }
 
 interface Row {
   readonly cid: string
   readonly isRecursive: number
-  readonly name: string
+  readonly owner: string
 }
 
 const PAGE_ROWS = 1024
@@ -27,15 +28,15 @@ export class PinTable {
 
   get(cid: CID): Pin | undefined {
     const row = this.#store.db.get<Row>('SELECT * FROM pins WHERE cid = ?', cidText(cid))
-    return row && { cid, isRecursive: row.isRecursive === 1, name: row.name }
+    return row && { cid, isRecursive: row.isRecursive === 1, owner: row.owner }
   }
 
-  put({ cid, isRecursive, name }: Pin): void {
+  put({ cid, isRecursive, owner }: Pin): void {
     const { db, index } = this.#store
     const sql = 'INSERT OR REPLACE INTO pins VALUES (?, ?, ?, ?)'
     db.transaction(() => {
       const { id } = index.reserve(cid)
-      db.run(sql, cidText(cid), id, Number(isRecursive), name)
+      db.run(sql, cidText(cid), id, Number(isRecursive), owner)
       // The pin may have been recursive until now.
       if (!isRecursive) index.renewLease(id)
     })
@@ -54,15 +55,16 @@ export class PinTable {
   *list(): Generator<Pin> {
     for (let after: string | undefined = ''; after !== undefined;) {
       const page: Row[] = this.#store.db.all('SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?', after, PAGE_ROWS)
-      for (const { cid, isRecursive, name } of page) yield { cid: CID.parse(cid), isRecursive: isRecursive === 1, name }
+      for (const { cid, isRecursive, owner } of page)
+        yield { cid: CID.parse(cid), isRecursive: isRecursive === 1, owner }
       after = page.at(-1)?.cid
     }
   }
 
-  /** The CIDs of the next pins with this name. */
-  page(name: string, after: CID | undefined, limit: number): CID[] {
-    const sql = 'SELECT cid FROM pins WHERE cid > ? AND name = ? ORDER BY cid LIMIT ?'
-    return this.#store.db.all<Row>(sql, after?.toString() ?? '', name, limit).map(({ cid }) => CID.parse(cid))
+  /** The CIDs of the next pins of this owner. */
+  page(owner: string, after: CID | undefined, limit: number): CID[] {
+    const sql = 'SELECT cid FROM pins WHERE cid > ? AND owner = ? ORDER BY cid LIMIT ?'
+    return this.#store.db.all<Row>(sql, after?.toString() ?? '', owner, limit).map(({ cid }) => CID.parse(cid))
   }
 
   /** The CIDs of pins with missing or damaged blocks. */

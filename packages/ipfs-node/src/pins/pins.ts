@@ -15,22 +15,22 @@ import type { Gateways } from '../bitswap/gateways.ts'
 import { Session } from '../bitswap/wants.ts'
 import type { BlockStore, Transfer } from '../blockstore/block-store.ts'
 import type { DagTransfer } from '../dag-transfer/dag-transfer.ts'
-import { NodeError, toError } from '../errors.ts'
+import { toError } from '../errors.ts'
 import type { Origins } from '../routing/origins.ts'
 import { type Pin, PinTable } from './pin-table.ts'
 import { walkDag } from './walk-dag.ts'
 
 /** `Bitswap` lets only small blocks reach this limit. */
 const FETCH_CONCURRENCY = 256
-const MAX_NAME_BYTES = 255
 const STALL_MS = 120_000
 const ASK_ORIGINS_MS = 2_000
 const FOUND = new Error('a member has the block')
 const NOT_FOUND = 'Maybe no IPFS node that can be reached has it'
 
-/** A pin that may exist already. Then it gets the new name, but stays recursive unless `mayWeaken` is set. */
+/** A pin that may exist already. Then it gets the new owner, but stays recursive unless `mayWeaken` is set. */
 export interface PinToAdd extends Pin {
   readonly mayWeaken?: boolean | undefined
+  readonly keepsIncomplete?: boolean | undefined
   /** Addresses of nodes that are likely to have the content. */
   readonly origins?: readonly string[] | undefined
 }
@@ -92,23 +92,12 @@ export class Pins {
   }
 
   /** Undefined unless the store has all blocks that this pin would need. Reads no block. */
-  copy({ cid, isRecursive }: Omit<Pin, 'name'>): Copy | undefined {
+  copy({ cid, isRecursive }: Omit<Pin, 'owner'>): Copy | undefined {
     const sql = isRecursive
       ? 'SELECT dagBytes AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
       : 'SELECT length AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged'
     const row = this.#components.store.db.get<Copy>(sql, cid.multihash.bytes, cid.code)
     return row && { bytes: row.bytes, checkedMs: row.checkedMs }
-  }
-
-  /** Fetches missing and damaged blocks, then pins. An existing pin gets the new name. */
-  async add(cid: CID, options: Omit<Pin, 'cid'> & FetchOptions): Promise<void> {
-    const { isRecursive, name, progress } = options
-    const call = { ...options, onBlock: (bytes: number) => count(progress, bytes) }
-    await this.#add({ cid, isRecursive, name }, new Session(cid), call, () => {
-      if (!isRecursive && this.table.get(cid)?.isRecursive === true)
-        throw new NodeError(`pin: ${cid.toString()} already pinned recursively`)
-      this.table.put({ cid, isRecursive, name })
-    })
   }
 
   /**
@@ -142,16 +131,12 @@ export class Pins {
 
   /**
    * Pins the CIDs whose blocks are all stored, in one transaction. An identity CID contains its first block.
-   * With `wasComplete`, the first block is enough: this restores the pin of a damaged copy.
+   * With `keepsIncomplete`, the first block is enough: this restores the pin of a damaged copy.
    *
    * @returns for each pin its copy, or undefined if blocks are missing.
    */
-  async addPresent(
-    pins: readonly (PinToAdd & { readonly wasComplete?: boolean | undefined })[],
-    signal?: AbortSignal,
-  ): Promise<(Copy | undefined)[]> {
+  async addPresent(pins: readonly PinToAdd[], signal?: AbortSignal): Promise<(Copy | undefined)[]> {
     const { store } = this.#components
-    for (const { name } of pins) checkName(name)
     store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
     const werePresent = pins.map((pin) => this.copy(pin) !== undefined)
@@ -159,7 +144,8 @@ export class Pins {
     signal?.throwIfAborted()
     const copies = pins.map((pin, at) => (werePresent[at] === true ? this.copy(pin) : undefined))
     const present = pins.filter(
-      ({ cid, wasComplete }, at) => copies[at] !== undefined || (wasComplete === true && store.size(cid) !== undefined),
+      ({ cid, keepsIncomplete }, at) =>
+        copies[at] !== undefined || (keepsIncomplete === true && store.size(cid) !== undefined),
     )
     store.db.transaction(() => present.forEach((pin) => this.#record(pin)))
     for (const { cid } of present) this.#onPin(cid)
@@ -184,10 +170,7 @@ export class Pins {
     return pins.map(({ cid }) => found.has(cid))
   }
 
-  remove(cid: CID, isRecursive: boolean): void {
-    const pin = this.table.get(cid)
-    if (pin === undefined) throw new NodeError('not pinned or pinned indirectly')
-    if (pin.isRecursive && !isRecursive) throw new NodeError(`${cid.toString()} is pinned recursively`)
+  remove(cid: CID): void {
     this.table.delete(cid)
     this.#onUnpin()
   }
@@ -195,7 +178,7 @@ export class Pins {
   #record(pin: PinToAdd): void {
     const known = this.table.get(pin.cid)
     if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put(pin)
-    else if (known.name !== pin.name) this.table.put({ ...known, name: pin.name })
+    else if (known.owner !== pin.owner) this.table.put({ ...known, owner: pin.owner })
     if (known?.isRecursive === true && pin.mayWeaken === true) this.#onUnpin()
   }
 
@@ -219,7 +202,7 @@ export class Pins {
     for (const address of pin.origins ?? [])
       this.#components.origins?.connect(address).catch((err: unknown) => unreachable.push(toError(err).message))
     try {
-      return await this.#add(pin, session, call, () => this.#record(pin))
+      return await this.#add(pin, session, call)
     } catch (cause) {
       const { message } = toError(cause)
       if (cause instanceof NoSpaceError) return cause
@@ -229,11 +212,9 @@ export class Pins {
     }
   }
 
-  /** @param record - writes the pin. */
-  async #add(pin: Pin, session: Session, call: Call, record: () => void): Promise<Copy> {
+  async #add(pin: PinToAdd, session: Session, call: Call): Promise<Copy> {
     const { store } = this.#components
     const { signal, progress } = call
-    checkName(pin.name)
     const transfer = store.begin(pin.cid)
     try {
       if (progress !== undefined) progress.session = session
@@ -245,7 +226,7 @@ export class Pins {
         signal.throwIfAborted()
         copy = this.copy(pin)
       } while (copy === undefined)
-      record()
+      this.#record(pin)
       this.#onPin(pin.cid)
       return copy
     } catch (err) {
@@ -323,9 +304,4 @@ function count(progress: PinProgress | undefined, bytes: number): void {
   if (progress === undefined) return
   progress.blocks += 1
   progress.bytes += bytes
-}
-
-function checkName(name: string): void {
-  const bytes = Buffer.byteLength(name)
-  if (bytes > MAX_NAME_BYTES) throw new NodeError(`pin name is ${bytes} bytes (max ${MAX_NAME_BYTES} bytes)`)
 }

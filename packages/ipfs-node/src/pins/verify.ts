@@ -59,7 +59,7 @@ export class Verification {
     this.#fetchMs = options.fetchMs ?? FETCH_MS
   }
 
-  async run({ cid, isRecursive }: Omit<Pin, 'name'>): Promise<void> {
+  async run({ cid, isRecursive }: Omit<Pin, 'owner'>): Promise<void> {
     this.#session = new Session(cid)
     const transfer = this.#store.begin(cid)
     try {
