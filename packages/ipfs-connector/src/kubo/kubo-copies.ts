@@ -22,7 +22,7 @@ import pLimit from 'p-limit'
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { covers, type KuboPinOptions, type KuboPins } from './kubo-pins.ts'
 import { type KuboUploadsComponents, protectBlock } from './kubo-uploads.ts'
-import { CheckedDags, KuboVerification, type VerificationInit } from './kubo-verification.ts'
+import { CheckedDags, type VerificationInit, verifyOnKubo } from './kubo-verification.ts'
 import { KuboError } from './rpc-client.ts'
 
 export interface KuboCopiesComponents extends KuboUploadsComponents {
@@ -161,7 +161,7 @@ export class KuboCopies {
     }
     // Without a pin, garbage collection may have deleted blocks since the last check.
     const init = { sinceMs: isPinned ? 0 : Date.now(), repairTimeoutMs: 0, budget, onDamage, signal }
-    const copy = await new KuboVerification(this.#blocks, this.#checked, init).run([cid], mode)
+    const { copy } = await verifyOnKubo({ blocks: this.#blocks, checked: this.#checked }, pin, init)
     if (copy === undefined) return undefined
     if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
     this.#offerCanary(cid, copy.bytes)
@@ -205,13 +205,12 @@ export class KuboCopies {
     options: Omit<VerificationInit, 'onDamage'>,
   ): Promise<IpfsVerification & { readonly copy: Checked }> {
     const onDamage = (block: CID): void => this.#foundDamage(cid, block)
-    const verification = new KuboVerification(this.#blocks, this.#checked, { ...options, onDamage })
-    const copy = await verification.run([cid], mode)
-    const { blocks, repaired, lost } = verification
-    if (copy === undefined) return { blocks, repaired, lost, copy }
+    const parts = { blocks: this.#blocks, checked: this.#checked }
+    const result = await verifyOnKubo(parts, { cid, mode }, { ...options, onDamage })
+    if (result.copy === undefined) return result
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
-    this.#offerCanary(cid, copy.bytes)
-    return { blocks, repaired, lost, copy }
+    this.#offerCanary(cid, result.copy.bytes)
+    return result
   }
 
   /** A dead disk has millions of damaged blocks, so the log gets the 1st, 2nd, 4th, 8th and so on. */

@@ -1,5 +1,5 @@
 /** The calls about pins. Most of them read only the index, so one call answers for many CIDs. */
-import { type CompleteCopy, type IpfsCopy, MAX_DAMAGED_LISTED } from '@pinset/interface'
+import { type CompleteCopy, type IpfsCopy } from '@pinset/interface'
 import { type CallRequest, type CallResult, type NodePin, readDeclaredBytes } from '@pinset/ipfs-connector'
 import type { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
@@ -8,7 +8,7 @@ import type { IpfsNode } from '../node.ts'
 import { dagSize } from '../pins/dag-size.ts'
 import type { Pin } from '../pins/pin-table.ts'
 import type { PinProgress, PinToAdd } from '../pins/pins.ts'
-import { Verification } from '../pins/verify.ts'
+import { verifyPin } from '../pins/verify.ts'
 import type { Call, Handlers } from './call-server.ts'
 
 type Questions = 'findPins' | 'copies' | 'ownPins' | 'stat' | 'askOrigins' | 'sizes' | 'verify'
@@ -87,24 +87,13 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
 
 async function verify(node: IpfsNode, request: CallRequest<'verify'>, call: Call): Promise<CallResult<'verify'>> {
   const { owner, mode, sinceMs, maxBytesPerSecond, repairTimeoutMs } = request
-  const result = { blocks: 0, repaired: 0, lost: [] as CID[] }
   await node.store.check()
-  if (findCopy(node, request, owner).state === 'missing') return { ...result, copy: { state: 'missing' } }
+  if (findCopy(node, request, owner).state === 'missing')
+    return { blocks: 0, repaired: 0, lost: [], copy: { state: 'missing' } }
   call.report()
   const startMs = Date.now()
   const pin = toPin(request, owner)
-  const verification = new Verification(node, {
-    signal: call.signal,
-    sinceMs: Math.min(Math.floor(sinceMs), startMs),
-    maxBytesPerSecond,
-    fetchMs: repairTimeoutMs,
-    onBlock: (cid, state) => {
-      result.blocks += 1
-      if (state === 'repaired') result.repaired += 1
-      if (state === 'lost' && result.lost.length < MAX_DAMAGED_LISTED) result.lost.push(cid)
-    },
-  })
-  await verification.run(pin)
+  const result = await verifyPin(node, pin, { sinceMs, maxBytesPerSecond, repairTimeoutMs, signal: call.signal })
   const copy = node.pins.copy(pin)
   // The index has the time of a check only for whole DAGs.
   return { ...result, copy: toCopy(copy && mode === 'direct' ? { ...copy, checkedMs: startMs } : copy) }
