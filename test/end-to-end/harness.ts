@@ -400,7 +400,9 @@ export async function connectNodeTo(peer: TestPeer, address: string): Promise<vo
 /** How the built-in IPFS node of a peer has pinned this CID. */
 export async function findNodePin(peer: TestPeer, cid: string): Promise<PinMode | undefined> {
   const node = await connectIpfsNode(peer)
-  return (await node.findPins([CID.parse(cid)]).finally(() => node.stop()))[0]?.mode
+  const [pin] = await node.findPins([CID.parse(cid)])
+  await node.stop()
+  return pin?.mode
 }
 
 export function login({ directory }: TestPeer): Record<string, string> {

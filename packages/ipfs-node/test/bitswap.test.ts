@@ -62,6 +62,7 @@ describe('two nodes', () => {
       await pin.catch(() => {})
     }
     await taker.pin(cid)
+    expect(await taker.pinned()).toEqual([cid])
   })
 
   it('fetches only the missing blocks', async () => {

@@ -175,7 +175,7 @@ export class BuiltInConnector implements IpfsConnector {
     }
     const stats = await this.#client.importBlocks(request, { car: car(), roots }, { idleTimeoutMs: stallMs, signal })
     const end = (): Promise<void> => this.#call('release', request)
-    const abandon = (): void => void setTimeout(() => end().catch(() => {}), abandonedMs).unref()
+    const abandon = (): void => void setTimeout(() => void end().catch(() => {}), abandonedMs).unref()
     const lease = { roots: roots(), release: () => end().catch(abandon), abandon }
     return { ...stats, lease: lease.roots.length === 0 ? undefined : lease }
   }

@@ -56,7 +56,7 @@ export class KuboLeases {
       if (this.#abandoned.delete(key)) await this.#pins.remove(wrapper)
     }
     const onError = (err: unknown): void => this.#logger.debug('Cannot remove the lease of an upload', { err })
-    this.#abandoned.set(key, setTimeout(() => remove().catch(onError), this.#abandonedMs).unref())
+    this.#abandoned.set(key, setTimeout(() => void remove().catch(onError), this.#abandonedMs).unref())
   }
 
   /** See `IpfsCopies.reconciled`. */

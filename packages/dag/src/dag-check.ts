@@ -7,7 +7,7 @@
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
-import { CidSet, multihashKey } from '../cid-set.ts'
+import { CidSet, multihashKey } from './cid-set.ts'
 
 /** A complete DAG. */
 export interface CheckedDag {
