@@ -201,6 +201,13 @@ describe('blocks', () => {
     await paused.return?.()
   })
 
+  it('end with the reason of their signal, also if it has a code', async () => {
+    const { ipfs } = await nodes.start()
+    const [abort, reason] = [new AbortController(), Object.assign(new Error('too late'), { code: 'ERR_OF_THE_CALLER' })]
+    setImmediate(() => abort.abort(reason))
+    await expect(collect(ipfs.blocks([MISSING], { signal: abort.signal }))).rejects.toBe(reason)
+  })
+
   it('of an upload that does not fit get a typed error, and the next upload works', async () => {
     const { ipfs } = await nodes.start({ maxBytes: 2_000_000 })
     await expect(collect(ipfs.add(streamOf([file('large', bytesOf(20_000_000, 1))])))).rejects.toThrow(NoSpaceError)

@@ -100,7 +100,7 @@ export class CallClient {
     try {
       yield* call.idleTimeout.received(chunks())
     } catch (err) {
-      throw this.#explain(err)
+      throw this.#explain(err, options)
     }
   }
 
@@ -125,7 +125,7 @@ export class CallClient {
       // The node reports an error without waiting for the rest of the upload.
       return call.finish(await socket.next()) as CallResult<'importBlocks'>
     } catch (err) {
-      throw sourceError === undefined ? this.#explain(err) : sourceError.reason
+      throw sourceError === undefined ? this.#explain(err, options) : sourceError.reason
     }
   }
 
@@ -183,8 +183,9 @@ export class CallClient {
     return socket
   }
 
-  #explain(err: unknown): unknown {
-    if (!isConnectionError(err)) return err
+  /** The reason of a signal passes unchanged, although it may have a code like the error of a socket. */
+  #explain(err: unknown, { signal }: AbortOptions = {}): unknown {
+    if (err === signal?.reason || !isConnectionError(err)) return err
     const startError = this.#init.startError?.()
     if (startError === undefined) return unreachable(this.#init.api, err)
     return new IpfsError(`The IPFS node of this peer cannot start: ${startError}`, { cause: err })
