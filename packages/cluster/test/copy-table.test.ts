@@ -118,7 +118,8 @@ describe('CopyTable', () => {
           await table.begin([work(`${name}`, more)])
           if (name % 2 === 0) await table.finish((await table.take(more.queue, 2)).map((row) => [row, result]))
         }
-        const rows = (await Array.fromAsync(table.pages())).flat()
+        const rows: Row[] = []
+        for await (const page of table.pages()) rows.push(...page)
         const counts = await table.counts()
         expect(counts.reduce((sum, count) => sum + count.rows, 0)).toBe(rows.length)
         for (const count of counts)

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, vi } from 'vitest'
 import { IpfsWatch } from '../src/monitor/ipfs-watch.ts'
 import type { PinInfoResponse } from '../src/rpc/methods.ts'
 import { PinTracker } from '../src/tracker/pin-tracker.ts'
-import { SqliteThread } from '../src/tracker/sqlite-thread.ts'
+import { SqliteThread, type Statement } from '../src/tracker/sqlite-thread.ts'
 import type { PinTrackerInit } from '../src/tracker/tracker-settings.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeIpfs } from './fakes/fake-ipfs.ts'
@@ -44,7 +44,7 @@ export function useTracker(): void {
 export function limitPages(pages: number): () => void {
   const spy = vi.spyOn(SqliteThread.prototype, 'run').mockImplementationOnce(async function (
     this: SqliteThread,
-    ...statements
+    ...statements: readonly Statement[]
   ) {
     await this.run([`PRAGMA max_page_count = ${pages}`])
     return await this.run(...statements)

@@ -112,7 +112,10 @@ describe('metricsText()', () => {
     }
   }
 
-  const tracker = { counts: (held: number) => ({ byStatus: { pinned: held }, arrivingBytes: 0 }), oldestCheckMs: null }
+  const tracker = {
+    counts: async (held: number) => ({ byStatus: { pinned: held }, arrivingBytes: 0 }),
+    oldestCheckMs: null,
+  }
   const watch = {
     health: async () => ({ identity: null, error: 'no answer' }) as const,
     storage: null,

@@ -162,7 +162,7 @@ describe('createCodec', () => {
   })
 
   it('encode() corrects a note for people instead of refusing it', () => {
-    const note = createCodec('note', pb.Work, field.single('error', field.note(30)))
+    const note = createCodec('note', pb.Pin, field.single('name', field.note(30)))
     expect(note.decode(note.encode('123456789\u{1f600}'))).toBe('123456789\ufffd')
   })
 

@@ -283,7 +283,7 @@ export class CopyTable {
 }
 
 /** The key of a CID in a `Row`. */
-export function rowKey({ bytes }: CID): string {
+function rowKey({ bytes }: CID): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
 }
 
