@@ -62,9 +62,7 @@ export function clusterPeers(
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parsePeerId(peerId), settings, options),
     rebalance: async ({ dryRun, signal }) => await rpc.call(leaderOf(consensus), REBALANCE, { dryRun }, { signal }),
-    async transferLeadership(to, options) {
-      return (await rpc.call(leaderOf(consensus), TRANSFER, { to }, options)).leader
-    },
+    transferLeadership: async (to, options) => await rpc.call(leaderOf(consensus), TRANSFER, to, options),
   }
 }
 

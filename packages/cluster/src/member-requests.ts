@@ -63,7 +63,7 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(VERIFY, (cids, { signal }) => tracker.verify(cids, signal)),
     rpc.handle(LEAVE, ({ peerId }) => allocator.leave(peerId)),
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
-    rpc.handle(TRANSFER, async ({ to }) => ({ leader: await consensus.transferLeadership(to) })),
+    rpc.handle(TRANSFER, (to) => consensus.transferLeadership(to)),
   ]
   return () => {
     for (const end of ends) end()

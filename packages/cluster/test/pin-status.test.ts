@@ -9,12 +9,13 @@ import {
   type PinInfoResponse,
   STATUS,
   UNFINISHED,
-  type UnfinishedRequest,
 } from '../src/rpc/methods.ts'
 import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from './fakes/samples.ts'
+
+type UnfinishedRequest = ReturnType<typeof UNFINISHED.request.decode>
 
 const [a, b, c] = [memberOf('a'), memberOf('b'), memberOf('c')]
 

@@ -1,6 +1,7 @@
+import { CorruptError } from '@pinset/interface'
 import { expect, it } from 'vitest'
 
-import { INFO, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
+import { INFO, LAST_SEEN, type PinInfoResponse, STATUS } from '../src/rpc/methods.ts'
 import { toResponse } from './fakes/samples.ts'
 
 it('a peer reports its state without the total size if content claims an impossible size', () => {
@@ -20,4 +21,26 @@ it('a peer reports its state without the total size if content claims an impossi
   }
   const statuses = STATUS.response.encode([{ ...info, progress: { ...progress, totalBytes: 2 ** 60 } }])
   expect(STATUS.response.decode(statuses)).toEqual([info])
+})
+
+const sent = (body: unknown): Uint8Array => Buffer.from(JSON.stringify({ body, more: 1 }))
+
+it('a peer reads the response of a newer version, which has other fields and words', () => {
+  const known = { timestampMs: 1, error: '', attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }
+  const newer = { ...known, status: 'archived', copy: { state: 'on-tape' }, shelf: 7 }
+  expect(STATUS.response.decode(sent([newer]))).toEqual([{ ...known, status: 'undefined' }])
+
+  const { body } = JSON.parse(Buffer.from(INFO.response.encode(toResponse({}))).toString()) as { body: object }
+  const pins = { byStatus: { pinned: 1, archived: 2 }, arrivingBytes: 0 }
+  const report = INFO.response.decode(sent({ ...body, pins, gateway: 'ftp://example.org' }))
+  expect(report.pins.byStatus).toEqual({ pinned: 1 })
+  expect(report.gateway).toBeUndefined()
+})
+
+it('a peer refuses JSON that has other types than its schema', () => {
+  for (const body of [undefined, null, 5, 'text', {}, [5], [''], [['AVUAAA==']], Array(129).fill('AVUAAA==')])
+    expect(() => STATUS.request.decode(sent(body))).toThrow(CorruptError)
+  expect(STATUS.request.decode(sent(['AVUAAA=='])).join()).toBe('bafkqaaa')
+  expect(() => LAST_SEEN.request.decode(sent({ peerId: ['alice'] }))).toThrow(CorruptError)
+  expect(() => STATUS.request.decode(Uint8Array.of(0xff))).toThrow(CorruptError)
 })

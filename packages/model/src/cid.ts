@@ -14,7 +14,7 @@ let sharedEnd = 0
 
 /** A CID from a copy of its bytes. @throws {Error} when they are no CID. */
 export function cidFromBytes(bytes: Uint8Array): CID {
-  return usualCid(bytes) ?? CID.decode(bytes.slice())
+  return usualCid(bytes) ?? CID.decode(new Uint8Array(bytes))
 }
 
 /** @throws {Error} when the text is no CID. */

@@ -1,4 +1,4 @@
-/** zod schemas for protobuf fields. The input of each is what protobufjs decodes, and the output is the domain value. */
+/** zod schemas for the fields of messages. The input of each is what protobufjs or `JSON.parse` returns, and the output is the domain value. */
 import { type PeerId, PIN_LIMITS } from '@pinset/interface'
 import { cidFromBytes } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -48,7 +48,7 @@ export function note(max: number): z.ZodType<string, string> {
 /** A text that matches the pattern. The pattern must limit the length, and allow only ASCII. */
 export function id<Id extends string = string>(pattern: RegExp): z.ZodType<Id, Id> {
   return checked(
-    (value) => pattern.test(value),
+    (value) => typeof value === 'string' && pattern.test(value),
     (value) => (value === '' ? 'missing' : `${JSON.stringify(value.slice(0, 64))} does not match ${pattern.source}`),
   )
 }
@@ -64,6 +64,13 @@ export const cid: z.ZodType<CID, Uint8Array> = mapped(bytes({ min: 1, max: PIN_L
   decode: (value, context) => tryDecodeCid(value) ?? refuse(context, 'not a CID'),
   // A program can create a CID object whose bytes no peer can decode.
   encode: (value: CID, context) => (tryDecodeCid(value.bytes) === null ? refuse(context, 'not a CID') : value.bytes),
+})
+
+/** A CID in JSON: its bytes in base64. The usual text of a CID takes much longer to write and to read. */
+export const jsonCid: z.ZodType<CID, string> = mapped(text({ max: 4 * Math.ceil(PIN_LIMITS.maxCidBytes / 3) }), {
+  decode: (value, context) => tryDecodeCid(Buffer.from(value, 'base64')) ?? refuse(context, 'not a CID'),
+  encode: ({ bytes: { buffer, byteOffset, length } }: CID) =>
+    Buffer.from(buffer, byteOffset, length).toString('base64'),
 })
 
 function tryDecodeCid(value: Uint8Array): CID | null {

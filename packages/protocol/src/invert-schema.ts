@@ -11,7 +11,7 @@ export function invertSchema(schema: z.core.$ZodType): z.ZodType {
   // The checks of a schema see its output, so here they run first.
   const withChecks = (inverse: z.ZodType): z.ZodType =>
     def.checks?.length ? z.pipe(z.any().check(...(def.checks as z.core.$ZodCheck<unknown>[])), inverse) : inverse
-  if (def.type === 'any' || def.type === 'boolean' || def.type === 'custom') return schema as z.ZodType
+  if (['any', 'boolean', 'custom', 'literal', 'null'].includes(def.type)) return schema as z.ZodType
   if (def.type === 'array') return withChecks(z.array(invertSchema(def.element)))
   if (def.type === 'nullable') return withChecks(z.nullable(invertSchema(def.innerType)))
   if (def.type === 'optional') return withChecks(z.optional(invertSchema(def.innerType)))

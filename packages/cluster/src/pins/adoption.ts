@@ -21,53 +21,34 @@ import {
   type RpcMethod,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-import { createCodec, field, pb } from '@pinset/protocol'
+import { field } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { failureText } from '../rpc/ask-members.ts'
-import { call, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
+import { call, cids, MAX_CIDS_PER_REQUEST, word } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
 /** Kubo needs two requests for each CID that it has not pinned. */
 const TIMEOUT_MS = 60_000
 const SIZE_TIMEOUT_MS = 30_000
 
-const cidList = field.list(field.cid, MAX_CIDS_PER_REQUEST)
-const cids = createCodec('cids', pb.CidList, field.single('cids', cidList))
-const holding = z.object({ isPinned: z.boolean(), isRecursive: z.boolean(), isUnnamed: z.boolean() })
-const size = z.object({ bytes: field.int().nullable() })
+const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => field.list(item, MAX_CIDS_PER_REQUEST)
+const mode = word(['recursive', 'direct'], 'direct')
+const holding = z.object({ mode, isAdoptable: z.boolean() })
 
-/** How the IPFS node of a member has pinned each CID. */
-const HOLDINGS = call(
-  'ipfs.holdings',
-  cids,
-  createCodec('ipfs.holdings', pb.HoldingsResponse, field.single('items', field.list(holding, MAX_CIDS_PER_REQUEST))),
-  TIMEOUT_MS,
-)
+/** How the IPFS node of a member has pinned each CID. Null: not at all. */
+const HOLDINGS = call('ipfs.holdings', cids, batch(holding.nullable()), TIMEOUT_MS)
 
 /** The size of each pin. Null: not known in time. */
 const ESTIMATE = call(
   'ipfs.estimate-sizes',
-  createCodec(
-    'ipfs.estimate-sizes',
-    pb.EstimateRequest,
-    field.single('items', field.list(z.object({ cid: field.cid, isRecursive: z.boolean() }), MAX_CIDS_PER_REQUEST)),
-  ),
-  createCodec(
-    'ipfs.estimate-sizes',
-    pb.EstimateResponse,
-    field.single('items', field.list(size, MAX_CIDS_PER_REQUEST)),
-  ),
+  batch(z.object({ cid: field.jsonCid, mode })),
+  batch(field.int().nullable()),
   TIMEOUT_MS,
 )
 
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
-const ADOPT = call(
-  'tracker.adopt',
-  createCodec('tracker.adopt', pb.AdoptRequest, z.object({ cids: cidList, minRevision: field.int() })),
-  cids,
-  TIMEOUT_MS,
-)
+const ADOPT = call('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, TIMEOUT_MS)
 
 export const NO_ADOPTION: AdoptionReport = { adopted: 0, surplus: 0, absent: 0, copies: 0, bytes: 0, unmeasured: 0 }
 
@@ -108,16 +89,15 @@ export class Adoption {
       members.map((member) => this.#ask(member, HOLDINGS, all, (part) => part, options)),
     )
     return requests.map((request, at) => {
-      const isRecursive = request.mode === 'recursive'
       const where = (test: (pin: z.output<typeof holding>) => boolean): PeerId[] =>
         members.flatMap(({ peerId }, member) => {
           const pin = holdings[member]?.[at]
-          return pin?.isPinned === true && test(pin) ? peerId : []
+          return pin && test(pin) ? peerId : []
         })
       return {
         request,
-        holders: where((pin) => pin.isRecursive || !isRecursive),
-        unnamed: where((pin) => pin.isUnnamed && pin.isRecursive === isRecursive),
+        holders: where((pin) => pin.mode === 'recursive' || request.mode === 'direct'),
+        unnamed: where((pin) => pin.isAdoptable && pin.mode === request.mode),
       }
     })
   }
@@ -177,10 +157,10 @@ export class Adoption {
     const sizes = new Map<PinRequest, number>()
     for (const member of this.#members) {
       const own = surveyed.filter(({ holders }) => holders[0] === member.peerId)
-      const all = own.map(({ request: { cid, mode } }) => ({ cid, isRecursive: mode === 'recursive' }))
+      const all = own.map(({ request }) => request)
       const responses = await this.#ask(member, ESTIMATE, all, (part) => part, options)
       for (const [at, { request }] of own.entries()) {
-        const bytes = responses[at]?.bytes ?? null
+        const bytes = responses[at] ?? null
         if (bytes !== null) sizes.set(request, bytes)
       }
     }
@@ -223,22 +203,16 @@ export function handleAdoption({
   readonly tracker: Pick<PinTracker, 'adopt'>
 }): readonly (() => void)[] {
   return [
-    rpc.handle(HOLDINGS, async (all, { signal }) =>
-      (await ipfs.findPins(all, { signal })).map((pin) => ({
-        isPinned: pin !== undefined,
-        isRecursive: pin?.mode === 'recursive',
-        isUnnamed: pin?.isAdoptable === true,
-      })),
-    ),
+    rpc.handle(HOLDINGS, async (all, { signal }) => (await ipfs.findPins(all, { signal })).map((pin) => pin ?? null)),
     rpc.handle(ESTIMATE, async (items, given) => {
       const options = { signal: AbortSignal.any([given.signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]) }
-      const sizes: { readonly bytes: number | null }[] = []
-      for (const { cid, isRecursive } of items) {
+      const sizes: (number | null)[] = []
+      for (const pin of items) {
         // The first block of UnixFS declares the size. To measure it, Kubo reads all blocks.
-        const [declared = Infinity] = isRecursive ? await ipfs.stat([cid], options).catch(() => []) : []
-        const pin = { cid, mode: isRecursive ? 'recursive' : 'direct' } as const
+        const [declared = Infinity] =
+          pin.mode === 'recursive' ? await ipfs.stat([pin.cid], options).catch(() => []) : []
         const [bytes = Infinity] = declared < Infinity ? [declared] : await ipfs.sizes([pin], options).catch(() => [])
-        sizes.push({ bytes: bytes <= Number.MAX_SAFE_INTEGER ? bytes : null })
+        sizes.push(bytes <= Number.MAX_SAFE_INTEGER ? bytes : null)
       }
       return sizes
     }),

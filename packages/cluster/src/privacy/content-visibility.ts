@@ -5,7 +5,7 @@ import { CID } from 'multiformats/cid'
 import * as raw from 'multiformats/codecs/raw'
 
 import { askMembers } from '../rpc/ask-members.ts'
-import { PUBLIC_PARENT } from './methods.ts'
+import { PUBLIC_PARENT } from '../rpc/methods.ts'
 import type { PublicContent } from './public-content.ts'
 
 interface VisibilityComponents {
@@ -16,10 +16,7 @@ interface VisibilityComponents {
 
 /** Responds to the other members. @returns a function that ends this. */
 export function handlePublicParents({ rpc, publicContent }: VisibilityComponents): () => void {
-  return rpc.handle(PUBLIC_PARENT, async ([cid], { signal }) => {
-    const parent = cid && (await publicContent.parentOf(cid, { signal }))
-    return parent === undefined ? [] : [parent]
-  })
+  return rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null)
 }
 
 export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self: PeerId): ClusterVisibility {
@@ -33,7 +30,7 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
       if (same !== undefined) return { visibility: 'public', reason: 'pin', publicPin: same }
       const reachable = consensus.status().members.flatMap((each) => (each.reachable ? each.peerId : []))
       const members = consensus.peers().membership.members.filter(({ peerId }) => [self, ...reachable].includes(peerId))
-      const responses = await askMembers(rpc, members, PUBLIC_PARENT, [cid], options)
+      const responses = await askMembers(rpc, members, PUBLIC_PARENT, cid, options)
       // A member may be behind, so the pinset of this peer decides.
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
       if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }

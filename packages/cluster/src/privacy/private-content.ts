@@ -20,8 +20,7 @@ import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { MAX_UNFINISHED, UNFINISHED } from '../rpc/methods.ts'
-import { MAX_PROVENANCES, PROVENANCE } from './methods.ts'
+import { MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, UNFINISHED } from '../rpc/methods.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = 'private' | 'public' | 'foreign'

@@ -1,24 +1,19 @@
-/** Calls between peers that do not belong to consensus: information about a peer, and the status of its pins. */
+/**
+ * Calls between members that do not belong to consensus. Each message is the JSON of its schema.
+ *
+ * A newer version may send further fields and words. It must also do without the fields that it has added.
+ */
 import {
-  type Codec,
+  type Copy,
   COPY_STATES,
   MAX_DAMAGED_LISTED,
-  type IpfsGarbage,
-  type IpfsIdentity,
-  type IpfsStorage,
-  type IpfsVerification,
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
-  PIN_ERROR_CODES,
   PIN_STATUSES,
-  type PeerId,
-  type PinCounts,
-  type PinInfo,
   type PinStatus,
-  type RebalancePlan,
   type RpcMethod,
 } from '@pinset/interface'
-import { createCodec, field, pb, type ValueOf } from '@pinset/protocol'
+import { createJsonCodec, field, type ValueOf } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
@@ -31,39 +26,21 @@ export const MAX_UNFINISHED = 1024
 /** If more pins than this change between two requests, the response says only that too many have changed. */
 export const MAX_CHANGED_PINS = 512
 
-export interface PeerResponse {
-  readonly name: string
-  readonly addresses: readonly string[]
-  readonly version: string
-  readonly ipfs: IpfsIdentity | null
-  readonly ipfsError: string
-  /** Members to whose IPFS nodes the node of this peer cannot connect. */
-  readonly ipfsDisconnected: readonly PeerId[]
-  readonly storage: IpfsStorage | null
-  readonly tags: Readonly<Record<string, string>>
-  readonly gateway?: string
-  readonly pins: PinCounts
-  /** Pins whose content was added on this peer, and that are not pinned yet. */
-  readonly addedPins: number
-  /** Bytes that this peer still has to fetch for pins of known size. */
-  readonly queuedBytes: number
-  /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
-  readonly revision: number
-  /** The free space on the disk of the log. Null: not known. */
-  readonly logFreeBytes: number | null
-  /** The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has `withLinks`. */
-  readonly linkedMembers: readonly PeerId[]
-  readonly ipfsNeighbours: readonly string[]
-  /** Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for `lackingPins`. */
-  readonly hasOtherPins: boolean
-  readonly lackingPins: readonly CID[]
-}
+/** Limit of CIDs in one call of `PROVENANCE`. */
+export const MAX_PROVENANCES = 1024
 
-export interface InfoRequest {
-  /** The links cost a call to the IPFS node, and may be a long list. */
-  readonly withLinks: boolean
-  /** The member first asks the caller for its report. A peer uses this when its own report has news. */
-  readonly askBack: boolean
+const MAX_ADDRESSES = 256
+const DAY_MS = 24 * 3_600_000
+
+/** @param timeoutMs - how long the caller waits for a method that is not quick. */
+export function call<Request, Response>(
+  name: string,
+  request: z.ZodType<Request>,
+  response: z.ZodType<Response>,
+  timeoutMs?: number,
+): RpcMethod<Request, Response> {
+  const codecs = { request: createJsonCodec(name, request), response: createJsonCodec(name, response) }
+  return { name, policy: 'member', ...codecs, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
 }
 
 /** Compares CIDs by their bytes. The pinset and the lists of unfinished CIDs have this order. */
@@ -71,252 +48,112 @@ export function byBytes(a: CID, b: CID): number {
   return Buffer.compare(a.bytes, b.bytes)
 }
 
-/** A `PinInfo` without the fields that the asking peer knows better. */
-export type PinInfoResponse = Omit<PinInfo, 'peerId' | 'peerName' | 'priorityPin'>
-
-const MAX_ADDRESSES = 256
-
-const { cid, peerId } = field
+const { jsonCid: cid, list, peerId } = field
 const count = field.int()
 const text = field.text({ max: 4096 })
 const note = field.note(4096)
-const addresses = field.list(text, MAX_ADDRESSES)
-const status = field.mapped(field.text({ min: 1, max: 4096 }), {
-  // A newer version may have other statuses.
-  decode: (word) => PIN_STATUSES.find((known) => known === word) ?? 'undefined',
-  encode: (word: PinStatus) => word,
+const addresses = list(text, MAX_ADDRESSES)
+export const cids = list(cid, MAX_CIDS_PER_REQUEST)
+
+/** `z.optional` for properties that are declared as `name?: Value`. */
+const optional = z.optional as unknown as typeof z.exactOptional
+
+/** One of these words. A newer version may send other words, which are read as `fallback`. */
+export function word<Word extends string>(words: readonly Word[], fallback: NoInfer<Word>): z.ZodType<Word> {
+  return field.mapped(text, {
+    decode: (given) => words.find((known) => known === given) ?? fallback,
+    encode: (value: Word) => value,
+  })
+}
+
+/** An optional field that is left out unless its value passes the test. */
+function onlyIf<Value>(
+  schema: z.ZodType<Value>,
+  test: (value: Value) => boolean,
+): z.ZodExactOptional<z.ZodType<Value>> {
+  const filter = (value: Value | undefined): Value | undefined =>
+    value !== undefined && test(value) ? value : undefined
+  return optional(field.mapped(schema.optional(), { decode: filter, encode: filter }) as z.ZodType<Value>)
+}
+
+/** Content states its own total size, and may state any number. */
+const claimedBytes = onlyIf(count, (bytes) => bytes <= Number.MAX_SAFE_INTEGER)
+const status = word(PIN_STATUSES, 'undefined')
+const byStatus = z.object(Object.fromEntries(PIN_STATUSES.map((each) => [each, optional(count)])))
+
+const infoRequest = z.object({
+  /** The links cost a call to the IPFS node, and may be a long list. */
+  withLinks: z.boolean(),
+  /** The member first asks the caller for its report. A peer uses this when its own report has news. */
+  askBack: z.boolean(),
 })
+export type InfoRequest = ValueOf<typeof infoRequest>
 
-/** Content states its own total size, and may state any number. Null: not known. */
-function claimedBytes(bytes: number | undefined): number | null {
-  return bytes !== undefined && bytes <= Number.MAX_SAFE_INTEGER ? bytes : null
-}
-
-const empty: Codec<null> = {
-  encode: () => new Uint8Array(0),
-  decode: () => null,
-}
-
-const infoMessage = createCodec(
-  'peer.info',
-  pb.InfoResponse,
-  z.object({
-    name: text,
-    addresses,
-    version: text,
-    ipfsId: text,
-    ipfsAddresses: addresses,
-    ipfsIsKubo: z.boolean(),
-    ipfsError: note,
-    pins: field.list(z.object({ status, count }), PIN_STATUSES.length),
-    damaged: count,
-    missing: count,
+const peerResponse = z.object({
+  name: text,
+  addresses,
+  version: text,
+  /** Null when the IPFS node does not respond. */
+  ipfs: z.object({ id: text, addresses, isKubo: optional(z.literal(true)) }).nullable(),
+  ipfsError: note,
+  /** Members to whose IPFS nodes the node of this peer cannot connect. */
+  ipfsDisconnected: list(peerId, MAX_ADDRESSES),
+  storage: z.object({ usedBytes: count, freeBytes: count, limit: optional(note) }).nullable(),
+  // A newer version may allow more than `config.json` does now.
+  tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
+  /** The URL of the public gateway. The page makes a link of it. */
+  gateway: onlyIf(text, (url) => /^https?:\/\//u.test(url)),
+  pins: z.object({
+    byStatus: byStatus as z.ZodType<{ readonly [Status in PinStatus]?: number }>,
+    damaged: optional(count),
+    missing: optional(count),
     arrivingBytes: count,
-    arrivingTotalBytes: count.nullable(),
-    usedBytes: count.nullable(),
-    freeBytes: count.nullable(),
-    storageLimit: note,
-    // A newer version may allow more than `config.json` does now.
-    tags: field.textMap({ maxEntries: 64, maxKeyBytes: 256, maxValueBytes: 256 }),
-    gateway: text,
-    revision: count,
-    addedPins: count,
-    queuedBytes: count,
-    ipfsDisconnected: field.list(peerId, MAX_ADDRESSES),
-    logFreeBytes: count.nullable(),
-    linkedMembers: field.list(peerId, MAX_ADDRESSES),
-    ipfsNeighbours: field.list(text, MAX_NEIGHBOURS_LISTED),
-    hasOtherPins: z.boolean(),
-    lackingPins: field.list(cid, MAX_CIDS_PER_REQUEST),
+    arrivingTotalBytes: claimedBytes,
   }),
-)
-
-const peerResponse: Codec<PeerResponse> = {
-  encode: ({ ipfs, pins, storage, ...reply }) =>
-    infoMessage.encode({
-      ...reply,
-      gateway: reply.gateway ?? '',
-      ipfsId: ipfs?.id ?? '',
-      ipfsAddresses: ipfs?.addresses ?? [],
-      ipfsIsKubo: ipfs?.isKubo ?? false,
-      pins: PIN_STATUSES.map((status) => ({ status, count: pins.byStatus[status] ?? 0 })).filter(
-        (each) => each.count > 0,
-      ),
-      damaged: pins.damaged ?? 0,
-      missing: pins.missing ?? 0,
-      arrivingBytes: pins.arrivingBytes,
-      arrivingTotalBytes: claimedBytes(pins.arrivingTotalBytes),
-      usedBytes: storage?.usedBytes ?? null,
-      freeBytes: storage?.freeBytes ?? null,
-      storageLimit: storage?.limit ?? '',
-    }),
-  decode: (bytes) => {
-    const {
-      ipfsId,
-      ipfsAddresses,
-      ipfsIsKubo,
-      pins,
-      damaged,
-      missing,
-      arrivingBytes,
-      arrivingTotalBytes,
-      usedBytes,
-      freeBytes,
-      storageLimit: limit,
-      gateway,
-      ...reply
-    } = infoMessage.decode(bytes)
-    return {
-      ...reply,
-      // The page makes a link of it.
-      ...(/^https?:\/\//u.test(gateway) && { gateway }),
-      ipfs: ipfsId === '' ? null : { id: ipfsId, addresses: ipfsAddresses, ...(ipfsIsKubo && { isKubo: true }) },
-      storage:
-        usedBytes === null || freeBytes === null ? null : { usedBytes, freeBytes, ...(limit !== '' && { limit }) },
-      pins: {
-        byStatus: Object.fromEntries(pins.map(({ status, count }) => [status, count])),
-        ...(damaged === 0 ? {} : { damaged }),
-        ...(missing === 0 ? {} : { missing }),
-        arrivingBytes,
-        ...(arrivingTotalBytes === null ? {} : { arrivingTotalBytes }),
-      },
-    }
-  },
-}
-
-const cids = createCodec('cids', pb.CidList, field.single('cids', field.list(cid, MAX_CIDS_PER_REQUEST)))
-
-const pinInfo = z.object({
-  status,
-  timestampMs: count,
-  error: note,
-  errorCode: text,
-  attemptCount: count,
-  blocks: count.nullable(),
-  bytes: count.nullable(),
-  ipfsPeerId: text,
-  ipfsAddresses: addresses,
-  totalBytes: count.nullable(),
-  copyState: text,
-  copyBytes: count.nullable(),
-  checkedMs: count.nullable(),
+  /** Pins whose content was added on this peer, and that are not pinned yet. */
+  addedPins: count,
+  /** Bytes that this peer still has to fetch for pins of known size. */
+  queuedBytes: count,
+  /** `pins` contains all changes of the pinset up to this revision. 0: not known. */
+  revision: count,
+  /** The free space on the disk of the log. Null: not known. */
+  logFreeBytes: count.nullable(),
+  /** The members that this peer hears, and the nodes to which its IPFS node is connected. Empty unless the request has `withLinks`. */
+  linkedMembers: list(peerId, MAX_ADDRESSES),
+  ipfsNeighbours: list(text, MAX_NEIGHBOURS_LISTED),
+  /** Only of a member that may be away: it has a complete copy of each of its pins at `revision`, except for `lackingPins`. */
+  hasOtherPins: z.boolean(),
+  lackingPins: cids,
 })
-type InfoRow = ValueOf<typeof pinInfo>
-
-function infoToRow({ progress, copy, ...info }: PinInfoResponse): InfoRow {
-  const copyFields = {
-    copyState: copy?.state ?? '',
-    copyBytes: claimedBytes(copy?.bytes),
-    checkedMs: copy?.checkedMs ?? null,
-  }
-  return {
-    blocks: null,
-    bytes: null,
-    errorCode: '',
-    ...info,
-    ...progress,
-    totalBytes: claimedBytes(progress?.totalBytes),
-    ...copyFields,
-  }
-}
-
-function rowToInfo({
-  blocks,
-  bytes,
-  totalBytes,
-  copyState,
-  copyBytes,
-  checkedMs,
-  errorCode: code,
-  ...info
-}: InfoRow): PinInfoResponse {
-  // A newer version may have other states and codes.
-  const state = COPY_STATES.find((known) => known === copyState)
-  const errorCode = PIN_ERROR_CODES.find((known) => known === code)
-  return {
-    ...info,
-    ...(errorCode && { errorCode }),
-    ...(blocks !== null && { progress: { blocks, bytes: bytes ?? 0, ...(totalBytes !== null && { totalBytes }) } }),
-    ...(state && {
-      copy: { state, ...(copyBytes !== null && { bytes: copyBytes }), ...(checkedMs !== null && { checkedMs }) },
-    }),
-  }
-}
-
-const info = field.mapped(pinInfo, { decode: rowToInfo, encode: infoToRow })
-
-export interface ChangesResponse extends Changes {
-  /** The pinset had this revision, or a newer one, when the member had these statuses. */
-  readonly revision: number
-  /** The present status of each pin in `cids`. */
-  readonly infos: readonly PinInfoResponse[]
-}
-
-const changesRequest = createCodec('tracker.changes', pb.ChangesRequest, z.object({ after: count }))
-const changesResponse: Codec<ChangesResponse> = createCodec(
-  'tracker.changes',
-  pb.ChangesResponse,
-  z.object({
-    last: count,
-    isComplete: z.boolean(),
-    revision: count,
-    cids: field.list(cid, MAX_CHANGED_PINS),
-    infos: field.list(info, MAX_CHANGED_PINS),
-  }),
-)
-
-const unfinishedRequest = createCodec(
-  'tracker.unfinished',
-  pb.UnfinishedRequest,
-  z.object({ statuses: field.list(status, PIN_STATUSES.length), after: cid.nullable() }),
-)
-/** Selects the CIDs that a member should list. */
-export type UnfinishedRequest = ValueOf<typeof unfinishedRequest>
-
-const garbage: Codec<IpfsGarbage> = createCodec(
-  'ipfs.collectGarbage',
-  pb.CollectGarbageResponse,
-  z.object({ blocks: count, cids: field.list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() }),
-)
-
-/** @param timeoutMs - how long the caller waits for a method that is not quick. */
-export function call<Request, Response>(
-  name: string,
-  request: Codec<Request>,
-  response: Codec<Response>,
-  timeoutMs?: number,
-): RpcMethod<Request, Response> {
-  return { name, policy: 'member', request, response, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
-}
-
-const DAY_MS = 24 * 3_600_000
-
-const infoRequest: Codec<InfoRequest> = createCodec(
-  'peer.info',
-  pb.InfoRequest,
-  z.object({ withLinks: z.boolean(), askBack: z.boolean() }),
-)
+export type PeerResponse = ValueOf<typeof peerResponse>
 
 /** The report of a member. Only `MemberReports` calls this. */
 export const INFO = call('peer.info', infoRequest, peerResponse)
 
-const infos = createCodec(
-  'tracker.status',
-  pb.StatusResponse,
-  field.single('infos', field.list(info, MAX_CIDS_PER_REQUEST)),
-)
+const copy = z.object({ state: text as z.ZodType<Copy['state']>, bytes: claimedBytes, checkedMs: optional(count) })
+const pinInfo = z.object({
+  status,
+  timestampMs: count,
+  error: note,
+  errorCode: optional(text),
+  attemptCount: count,
+  progress: optional(z.object({ blocks: count, bytes: count, totalBytes: claimedBytes })),
+  // A newer version may have other states.
+  copy: onlyIf(copy, ({ state }) => COPY_STATES.includes(state)),
+  ipfsPeerId: text,
+  ipfsAddresses: addresses,
+})
+/** A `PinInfo` without the fields that the asking peer knows better. */
+export type PinInfoResponse = ValueOf<typeof pinInfo>
+const infos = list(pinInfo, MAX_CIDS_PER_REQUEST)
 
 /** One response for each CID of the request, in the same order. */
 export const STATUS = call('tracker.status', cids, infos)
 
-/** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed lately. See `PinTracker.check`. */
+/** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See `PinTracker.check`. */
 export const CHECK = call(
   'tracker.check',
-  createCodec(
-    'tracker.check',
-    pb.CheckRequest,
-    field.single('items', field.list(z.object({ cid, maxAgeMs: count }), MAX_CIDS_PER_REQUEST)),
-  ),
+  list(z.object({ cid, maxAgeMs: count }), MAX_CIDS_PER_REQUEST),
   infos,
   15_000,
 )
@@ -327,83 +164,70 @@ export const NEVER_FOUND = call('tracker.never-found', cids, cids)
 /** Those of the CIDs whose whole content the member has verified. See `PinTracker.complete`. */
 export const COMPLETE = call('tracker.complete', cids, cids)
 
-/** Pins of a member whose status has changed. See `ChangedPins.since`. */
-export const CHANGES = call('tracker.changes', changesRequest, changesResponse)
+const changesResponse = z.object({
+  /** Ask for the changes after this number next time. */
+  last: count,
+  /** False if some changes after the given number are not known any more. Then `cids` is empty. */
+  isComplete: z.boolean(),
+  cids: list(cid, MAX_CHANGED_PINS),
+  /** The pinset had this revision, or a newer one, when the member had these statuses. */
+  revision: count,
+  /** The present status of each pin in `cids`. */
+  infos: list(pinInfo, MAX_CHANGED_PINS),
+})
+export type ChangesResponse = ValueOf<typeof changesResponse>
+export type Changes = Omit<ChangesResponse, 'revision' | 'infos'>
 
-export const RECOVER = call(
-  'tracker.recover',
-  createCodec('tracker.recover', pb.RecoverRequest, field.single('cid', cid)),
-  empty,
-)
+/** Pins of a member whose status has changed. See `ChangedPins.since`. */
+export const CHANGES = call('tracker.changes', z.object({ after: count }), changesResponse)
+
+export const RECOVER = call('tracker.recover', cid, z.null())
 
 /** CIDs that the member still has to pin or unpin, in order. A list with fewer than `MAX_UNFINISHED` CIDs is the last one. */
 export const UNFINISHED = call(
   'tracker.unfinished',
-  unfinishedRequest,
-  createCodec('unfinished', pb.CidList, field.single('cids', field.list(cid, MAX_UNFINISHED))),
+  z.object({ statuses: list(status, PIN_STATUSES.length), after: cid.nullable() }),
+  list(cid, MAX_UNFINISHED),
 )
 
 /** The last index of the member's log when it last heard from this peer. */
-export const LAST_SEEN = call(
-  'peer.last-seen',
-  createCodec('peer.last-seen', pb.LastSeenRequest, z.object({ peerId })),
-  createCodec('peer.last-seen', pb.LastSeenResponse, field.single('index', count)),
-)
+export const LAST_SEEN = call('peer.last-seen', z.object({ peerId }), count)
 
-const leaveRequest = createCodec('allocation.leave', pb.LeaveRequest, z.object({ peerId }))
-const pinsLeft = createCodec(
-  'allocation.leave',
-  pb.LeaveResponse,
-  z.object({ pins: count, revision: count, problem: note }),
-)
+const pinsLeft = z.object({
+  /** Pins that the peer still holds, at this revision of the pinset. */
+  pins: count,
+  revision: count,
+  /** Why some pins stay, or empty. */
+  problem: note,
+})
 export type PinsLeft = ValueOf<typeof pinsLeft>
 
 /** Asks the leader to move the pins of a peer to others, because this peer will be removed. */
-export const LEAVE = call('allocation.leave', leaveRequest, pinsLeft)
+export const LEAVE = call('allocation.leave', z.object({ peerId }), pinsLeft)
 
-const changes = field.list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 2 ** 40 }) }), 4096)
-const rebalancePlan: Codec<RebalancePlan> = createCodec(
-  'allocation.rebalance',
-  pb.RebalanceResponse,
-  z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes }),
-)
+const changes = list(z.object({ peerId, pins: field.int({ min: -(2 ** 40), max: 2 ** 40 }) }), 4096)
+const plan = z.object({ pins: count, copies: count, bytes: count, unknownSizes: count, changes })
 
 /** Asks the leader to plan new allocations of all pins, and to carry them out unless `dryRun` is true. */
-export const REBALANCE = call(
-  'allocation.rebalance',
-  createCodec('allocation.rebalance', pb.RebalanceRequest, z.object({ dryRun: z.boolean() })),
-  rebalancePlan,
-  DAY_MS,
-)
+export const REBALANCE = call('allocation.rebalance', z.object({ dryRun: z.boolean() }), plan, DAY_MS)
 
 /** Asks the leader to let this voter lead, or the one with the newest log. Returns the new leader, if it is known. */
-export const TRANSFER = call(
-  'cluster.transfer',
-  createCodec('cluster.transfer', pb.TransferRequest, z.object({ to: peerId.nullable() })),
-  createCodec('cluster.transfer', pb.TransferResponse, z.object({ leader: peerId.nullable() })),
-  30_000,
-)
+export const TRANSFER = call('cluster.transfer', peerId.nullable(), peerId.nullable(), 30_000)
+
+const garbage = z.object({ blocks: count, cids: list(cid, MAX_GARBAGE_LISTED), freedBytes: count.nullable() })
 
 /** Deletes unpinned content. */
-export const COLLECT_GARBAGE = call('ipfs.collectGarbage', empty, garbage, DAY_MS)
+export const COLLECT_GARBAGE = call('ipfs.collectGarbage', z.null(), garbage, DAY_MS)
 
-const verification: Codec<IpfsVerification & { readonly missing: number }> = createCodec(
-  'ipfs.verify',
-  pb.VerifyResponse,
-  z.object({ blocks: count, repaired: count, lost: field.list(cid, MAX_DAMAGED_LISTED), missing: count }),
-)
+const verification = z.object({ blocks: count, repaired: count, lost: list(cid, MAX_DAMAGED_LISTED), missing: count })
 
 /** Checks the content of these pins, or of all pins. */
 export const VERIFY = call('ipfs.verify', cids, verification, DAY_MS)
 
-export function responseToPinInfo(reply: PinInfoResponse, peerId: PeerId, peerName: string): PinInfo {
-  return { ...reply, peerId, peerName, priorityPin: false }
-}
+/** Sends a CID, and returns a recursive public pin that contains it, if the member knows one. */
+export const PUBLIC_PARENT = call('ipfs.public-parent', cid, cid.nullable())
 
-export interface Changes {
-  /** Ask for the changes after this number next time. */
-  readonly last: number
-  /** False if some changes after the given number are not known any more. Then `cids` is empty. */
-  readonly isComplete: boolean
-  readonly cids: readonly CID[]
-}
+const provenance = word(['unknown', 'private', 'foreign'], 'private')
+
+/** See `IpfsAccess.provenance`. */
+export const PROVENANCE = call('ipfs.provenance', list(cid, MAX_PROVENANCES), list(provenance, MAX_PROVENANCES))

@@ -29,7 +29,6 @@ import type { AwayCopies } from '../members/away-copies.ts'
 import type { MemberReports } from '../members/member-reports.ts'
 import { askMember } from '../rpc/ask-members.ts'
 import {
-  responseToPinInfo,
   byBytes,
   MAX_CIDS_PER_REQUEST,
   type PeerResponse,
@@ -299,4 +298,8 @@ function unanswered(why: string | undefined, nowMs: number): PinInfoResponse {
     ipfsPeerId: '',
     ipfsAddresses: [],
   }
+}
+
+function responseToPinInfo(reply: PinInfoResponse, peerId: PeerId, peerName: string): PinInfo {
+  return { ...reply, peerId, peerName, priorityPin: false }
 }

@@ -3,7 +3,7 @@
  * queue of its own. So pins that nobody has delay no other pin.
  */
 import type { Consensus, IpfsConnector, PeerId, Pin, Rpc } from '@pinset/interface'
-import { createCodec, field, pb } from '@pinset/protocol'
+import { field } from '@pinset/protocol'
 import type { CID } from 'multiformats/cid'
 import * as z from 'zod'
 
@@ -25,19 +25,13 @@ export interface SourcesComponents {
   readonly quotas: Pick<QuotaGuard, 'areLimited'>
 }
 
+const positions = field.list(field.int(), BATCH_ROWS)
+
 /** The positions of the CIDs whose first blocks the IPFS node of a member has. `small` has those that a batch can fetch. */
 export const HAS_ROOTS = call(
   'tracker.has-roots',
-  createCodec('tracker.has-roots', pb.CidList, field.single('cids', field.list(field.cid, BATCH_ROWS))),
-  createCodec(
-    'tracker.has-roots',
-    pb.HasRootsResponse,
-    z.object({
-      ipfsId: field.text({ max: 4096 }),
-      small: field.list(field.int(), BATCH_ROWS),
-      large: field.list(field.int(), BATCH_ROWS),
-    }),
-  ),
+  field.list(field.jsonCid, BATCH_ROWS),
+  z.object({ ipfsId: field.text({ max: 4096 }), small: positions, large: positions }),
 )
 
 interface Source {
@@ -71,9 +65,9 @@ export class Sources {
       const { identity, error } = await watch.health()
       if (identity === null) throw new Error(error)
       const sizes = await ipfs.stat(cids, { signal })
-      const positions = (isSmall: boolean): number[] =>
+      const find = (isSmall: boolean): number[] =>
         sizes.flatMap((bytes, at) => (bytes !== undefined && bytes <= SMALL_BYTES === isSmall ? at : []))
-      return { ipfsId: identity.id, small: positions(true), large: positions(false) }
+      return { ipfsId: identity.id, small: find(true), large: find(false) }
     })
   }
 
