@@ -11,20 +11,18 @@ import {
 } from 'jsonc-parser'
 
 import { describeErrno, tryReadFile, writeFileAtomic } from './atomic-file.ts'
-import { FORMAT_VERSION, migrate } from './migrations.ts'
 import { nearest } from './nearest.ts'
 import { ALL_SETTINGS, CONFIG, type NamedSetting } from './settings.ts'
 
 export interface ConfigFile {
   readonly path: string
-  /** In the present format. */
   readonly text: string
   /** The whole content, also what is not a setting, such as `peerId`. */
   readonly fields: Readonly<Record<string, unknown>>
-  /** Set if the file on disk has an older format. */
-  readonly migration: { readonly from: number; readonly oldText: string; readonly changes: readonly string[] } | null
 }
 
+/** A release that raises this number must convert the files of the release before it, and keep the old file as `config.json.vN`. */
+const FORMAT_VERSION = 2
 const PARSE_OPTIONS = { allowTrailingComma: true }
 
 /** @returns undefined if there is no such file. @throws {InvalidRequestError} with the file, the line and what to do. */
@@ -33,25 +31,14 @@ export async function readConfigFile(path: string): Promise<ConfigFile | undefin
   return text === undefined ? undefined : parseConfigFile(path, text)
 }
 
-/** Replaces the file. If it had an older format, keeps the old file as `config.json.v1`, for example. */
-export async function writeConfigFile({ path, text, migration }: ConfigFile): Promise<void> {
+/** Replaces the file. */
+export async function writeConfigFile({ path, text }: ConfigFile): Promise<void> {
   try {
-    if (migration !== null) await writeFileAtomic(oldFileOf(path, migration.from), migration.oldText)
     await writeFileAtomic(path, text)
   } catch (cause) {
     const reason = `cannot write ${path}: ${describeErrno(cause)}`
     throw new InvalidRequestError(`${reason}; run the command as the user who owns the file`, { cause })
   }
-}
-
-/** A sentence about the changed format, for a person. */
-export function migrationText({ path, migration }: ConfigFile): string | null {
-  if (migration === null) return null
-  return `${path} was converted to a new format: ${migration.changes.join(', ')}. The old file is ${oldFileOf(path, migration.from)}`
-}
-
-function oldFileOf(path: string, version: number): string {
-  return `${path}.v${version}`
 }
 
 /** A new file with these fields. @throws {InvalidRequestError} when a setting is wrong. */
@@ -60,7 +47,7 @@ export function newConfigFile(path: string, given: Readonly<Record<string, unkno
   const text = `${JSON.stringify(fields, null, 2)}\n`
   const problem = contentProblem(text)
   if (problem !== null) throw new InvalidRequestError(`${path}: ${problem.text}`)
-  return { path, text, fields, migration: null }
+  return { path, text, fields }
 }
 
 /**
@@ -70,7 +57,7 @@ export function newConfigFile(path: string, given: Readonly<Record<string, unkno
  */
 export function withSetting(file: ConfigFile, { path }: Pick<NamedSetting, 'path'>, value: unknown): ConfigFile {
   const edits = modify(file.text, [...path], value, { formattingOptions: { insertSpaces: true, tabSize: 2 } })
-  return { ...parseConfigFile(file.path, applyEdits(file.text, edits)), migration: file.migration }
+  return parseConfigFile(file.path, applyEdits(file.text, edits))
 }
 
 /** The value in `config.json`, or undefined. */
@@ -87,21 +74,17 @@ function parseConfigFile(path: string, text: string): ConfigFile {
     throw new InvalidRequestError(`${path} must contain { and }, with the settings between them`)
   const fields = getNodeValue(root) as Record<string, unknown>
   const { version } = fields
-  if (!Number.isInteger(version) || Number(version) < 1)
+  if (!Number.isInteger(version) || Number(version) < FORMAT_VERSION)
     throw new InvalidRequestError(`${path} needs the line "version": ${FORMAT_VERSION}`)
   if (Number(version) > FORMAT_VERSION) throw newerFormat(path, Number(version))
-  if (version !== FORMAT_VERSION) {
-    const { fields: migrated, changes } = migrate(fields, Number(version))
-    return { ...newConfigFile(path, migrated), migration: { from: Number(version), oldText: text, changes } }
-  }
   const problem = contentProblem(text)
   if (problem !== null) throw new InvalidRequestError(`${path}, line ${lineAt(text, problem.offset)}: ${problem.text}`)
-  return { path, text, fields, migration: null }
+  return { path, text, fields }
 }
 
 function newerFormat(path: string, version: number): InvalidRequestError {
   return new InvalidRequestError(
-    `${path} has the format ${version} of a newer version of Pinset; this one knows the formats 1 to ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${oldFileOf(path, FORMAT_VERSION)} if it is there`,
+    `${path} has the format ${version} of a newer version of Pinset; this one knows the format ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${path}.v${FORMAT_VERSION} if it is there`,
   )
 }
 

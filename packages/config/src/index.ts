@@ -2,7 +2,6 @@
 export { apiAddress } from './api-address.ts'
 export {
   type ConfigFile,
-  migrationText,
   newConfigFile,
   readConfigFile,
   unknownSetting,

@@ -1,7 +1,7 @@
 /**
  * All settings of a peer. `config.json`, the environment variables, `pinset config` and docs/guide/configuration.md come from this table.
  *
- * To rename a setting, or to change the form of its values, add a migration in `migrations.ts`.
+ * To rename a setting, or to change the form of its values, see `FORMAT_VERSION` in `config-file.ts`.
  */
 import { parseBytes, parseDuration } from '@pinset/model'
 import { hostname } from 'node:os'

@@ -1,5 +1,5 @@
 import { messageOf } from '@pinset/interface'
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -8,7 +8,6 @@ import {
   ALL_SETTINGS,
   type Config,
   effectiveConfig,
-  migrationText,
   newConfigFile,
   readConfigFile,
   settingValues,
@@ -108,44 +107,6 @@ describe('config-file.ts', () => {
     const values = settingValues(withSetting(changed, named('name'), undefined), {})
     expect(values.find(({ setting }) => setting.name === 'name')?.from).toBe('default')
     expect(values.find(({ setting }) => setting.name === 'tags')?.from).toBe('file')
-  })
-})
-
-describe('migrations.ts', () => {
-  it('a file of format 1 gets durations, keeps its meaning, and stays beside the new file', async () => {
-    const old = JSON.stringify({
-      version: 1,
-      name: 'nas',
-      cluster: {
-        listen: ['/ip4/0.0.0.0/tcp/9096'],
-        announce: [],
-        electionTimeoutMs: 1500,
-        heartbeatMs: 100,
-        repinAfterMs: 3_600_000,
-      },
-      api: { listen: '127.0.0.1:9094', ipfsProxy: '127.0.0.1:9095' },
-      ipfs: { listen: ['/ip4/0.0.0.0/tcp/4001'], gcIntervalMinutes: 90 },
-      tracker: { concurrency: 8 },
-      peerId: 'x',
-      join: { clusterId: 'a'.repeat(64), addresses: [] },
-    })
-    await writeFile(path, old)
-    const file = await readConfigFile(path)
-    if (file === undefined) throw new Error('no file')
-    expect(migrationText(file)).toBe(
-      `${path} was converted to a new format: cluster.electionTimeoutMs is now cluster.electionTimeout: "1500ms", cluster.heartbeatMs is now cluster.heartbeat: "100ms", cluster.repinAfterMs is now cluster.repinAfter: "1h", tracker.concurrency is now ipfs.concurrentPins: 8. The old file is ${path}.v1`,
-    )
-    expect(await readdir(directory)).toEqual(['config.json'])
-
-    await writeConfigFile(file)
-    expect(await readFile(`${path}.v1`, 'utf8')).toBe(old)
-    const migrated = await readConfigFile(path)
-    expect(migrated).toMatchObject({ migration: null, fields: { version: 2, peerId: 'x' } })
-    expect(effectiveConfig(migrated ?? file, {})).toMatchObject({
-      cluster: { electionTimeout: '1500ms' },
-      api: { ipfsProxy: '127.0.0.1:9095', pinningService: 'off' },
-      ipfs: { routing: [], concurrentPins: 8 },
-    })
   })
 
   it('a file of a newer version is refused with the advice to upgrade', async () => {

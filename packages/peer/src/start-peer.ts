@@ -1,5 +1,5 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
-import { type Environment, migrationText, settingVariables, unknownVariables, writeConfigFile } from '@pinset/config'
+import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
 import { InvalidRequestError, type Cluster, type LeaderTask, type Logger, type PeerId } from '@pinset/interface'
 import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
@@ -98,11 +98,6 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     owned.push(() => lock.release())
     const identity = await readIdentity(directory)
     checkIdentity(identity.peerId, file, directory)
-    const migrated = migrationText(file)
-    if (migrated !== null) {
-      await writeConfigFile(file)
-      logger.info(migrated)
-    }
     const init = { directory, config, identity, logger, bootstrap, environment: settingVariables(env) }
     let parts = await startParts(init, options.signal)
     const leaderTasks: LeaderTask[] = []

@@ -4,7 +4,6 @@ import {
   type ConfigFile,
   effectiveConfig,
   type Environment,
-  migrationText,
   type NamedSetting,
   readConfigFile,
   settingValues,
@@ -137,8 +136,6 @@ async function change(
   const changed = withSetting(file, setting, value)
   const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
-  const migrated = migrationText(file)
-  if (migrated !== null) context.note(migrated)
   if (now !== undefined)
     await context.print(now, toJson, () => `${name} is ${visible(valueToText(now.value)) || 'not set'}`)
   if (now?.from === 'environment') context.note(`The environment variable ${variable} wins over config.json.`)
