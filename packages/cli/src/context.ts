@@ -6,6 +6,7 @@ import { CommandError, DISK_FULL, OutputClosedError } from './command-error.ts'
 import { fetchOverHttp } from './connection/http.ts'
 import { dataDirectoryOf, targetOf } from './connection/target.ts'
 import type { Io } from './io.ts'
+import { PinNames } from './options/pin-names.ts'
 import { quorumText, visible, visibleJson } from './output/format.ts'
 import { ProgressLine } from './output/progress-line.ts'
 import { type Column, tableLines, wrapped } from './output/table.ts'
@@ -37,6 +38,8 @@ export class Context {
   #options: GlobalOptions = {}
   #onClosedOutput: OnClosedOutput = 'continue'
   #signal: AbortSignal | null = null
+  #client: PinsetClient | undefined
+  #names: PinNames | undefined
   /** Why nothing more can be written to standard output. */
   #outputError: Error | null = null
 
@@ -78,16 +81,26 @@ export class Context {
     return this.#options.timeout === undefined ? 'some minutes' : `${this.#options.timeout / 1000} s`
   }
 
-  /** @param options - may name another peer than the global options. */
-  async client(options: Pick<GlobalOptions, 'data' | 'api'> = this.#options): Promise<PinsetClient> {
-    const client = createClient({ ...(await targetOf(options, this.io.env)), fetch: fetchOverHttp })
+  /** The client for the peer of this command. @throws {CommandError} when no such peer runs. */
+  get client(): PinsetClient {
+    return (this.#client ??= this.connect())
+  }
+
+  /** Finds pins on this peer. */
+  get names(): PinNames {
+    return (this.#names ??= new PinNames(this, this.client))
+  }
+
+  /** Looks for the peer again, which may have restarted. @param options - may name another peer than the global options. */
+  connect(options: Pick<GlobalOptions, 'data' | 'api'> = this.#options): PinsetClient {
+    const client = createClient({ ...targetOf(options, this.io.env), fetch: fetchOverHttp })
     if (this.progress.isShown) setTimeout(() => void this.#explainWaiting(client), EXPLAIN_AFTER_MS).unref()
     return client
   }
 
   /** The URL of the API for other machines. Undefined: the same as for this command. */
-  async publicUrl(): Promise<string | undefined> {
-    return (await targetOf(this.#options, this.io.env)).publicUrl
+  get publicUrl(): string | undefined {
+    return targetOf(this.#options, this.io.env).publicUrl
   }
 
   /** Names the peers that are missing, because changes wait for them. */

@@ -4,7 +4,7 @@
  * It polls one peer: at least every 100 ms at first, and less often in a long wait. If an attempt on a peer fails, it shows the error and waits on,
  * because that peer tries again.
  */
-import type { AddedRoot, PinsetClient } from '@pinset/client'
+import type { AddedRoot } from '@pinset/client'
 import { type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
 import { countCopies, countProgress, isAllocatedTo, isSpare, nameOf, SAFE_COPIES, sharedNodeText } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -45,10 +45,10 @@ const MOST_MISSING = 5
 /** @returns the final status, and a sentence about it. */
 export async function waitForStatus(
   context: Context,
-  client: PinsetClient,
   { cid, name }: Pick<Pin, 'cid' | 'name'>,
   options: WaitOptions,
 ): Promise<{ readonly info: GlobalPinInfo; readonly summary: string }> {
+  const { client } = context
   const timeout = options.timeoutMs === undefined ? null : AbortSignal.timeout(options.timeoutMs)
   const signal = timeout === null ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
@@ -128,7 +128,6 @@ function pauseAfter(waitedMs: number): number {
  */
 export async function waitForSecondCopy(
   context: Context,
-  client: PinsetClient,
   root: AddedRoot & { readonly name: string },
   timeoutMs: number | undefined,
 ): Promise<void> {
@@ -155,7 +154,7 @@ export async function waitForSecondCopy(
       },
     )
   }
-  const { info } = await waitForStatus(context, client, root, {
+  const { info } = await waitForStatus(context, root, {
     target: 'pinned',
     limit: SAFE_COPIES,
     timeoutMs,
@@ -181,8 +180,8 @@ export function warnOfOneDisk(context: Context, info: GlobalPinInfo, name: strin
  *
  * @param idleMs - ends the wait with an error when nothing has arrived for this time.
  */
-export async function waitForAll(context: Context, client: PinsetClient, idleMs = MOST_IDLE_MS): Promise<void> {
-  const { signal } = context
+export async function waitForAll(context: Context, idleMs = MOST_IDLE_MS): Promise<void> {
+  const { client, signal } = context
   const report = lineReporter(context)
   const { members } = await client.cluster({ signal })
   const mayMiss = new Set(members.filter(isSpare).map(({ peerId }) => peerId))
@@ -203,14 +202,14 @@ export async function waitForAll(context: Context, client: PinsetClient, idleMs 
         .join('; ')
       report(progress)
       if (isDone) return
-      if (isFirst) for (const pin of await missingPins(context, client)) context.note(`missing: ${pin}`)
+      if (isFirst) for (const pin of await missingPins(context)) context.note(`missing: ${pin}`)
       const now = arrivedOn(peers)
       if (now.pins !== arrived.pins || now.bytes > arrived.bytes) {
         arrived = now
         arrivedAtMs = performance.now()
       } else if (performance.now() - arrivedAtMs >= idleMs) {
         const message = `nothing has arrived for ${idleMs / 1000} s; the peers go on: ${progress}`
-        throw new CommandError(message, { details: await missingPins(context, client), exitCode: EXIT.timedOut })
+        throw new CommandError(message, { details: await missingPins(context), exitCode: EXIT.timedOut })
       }
       await sleep(pauseMs, undefined, { signal })
     }
@@ -233,10 +232,11 @@ function arrivedOn(peers: readonly PeerInfo[]): { readonly pins: number; readonl
 }
 
 /** Failed pins come first. */
-async function missingPins(context: Context, client: PinsetClient): Promise<readonly string[]> {
+async function missingPins(context: Context): Promise<readonly string[]> {
+  const { client, signal } = context
   const missing = new Map<string, string>()
   for (const filter of [['pin_error'], ['pin_queued', 'pinning']] as const) {
-    for await (const info of client.statusAll({ filter, limit: MOST_MISSING + 1, signal: context.signal })) {
+    for await (const info of client.statusAll({ filter, limit: MOST_MISSING + 1, signal })) {
       const { complete, wanted } = countCopies(info)
       const texts = [
         `${info.name || info.cid.toString()}: pinned on ${complete} of ${wanted} peers`,

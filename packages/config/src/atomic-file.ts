@@ -1,5 +1,6 @@
 /** Reads and writes small files as a whole, and explains the errors of the system. */
 import { InvalidRequestError } from '@pinset/interface'
+import { readFileSync } from 'node:fs'
 import { open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 
@@ -36,10 +37,22 @@ export async function tryReadFile(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8')
   } catch (error) {
-    if (isErrno(error, 'ENOENT')) return undefined
-    const advice = isErrno(error, 'EACCES', 'EPERM') ? '; run the command as the user who owns it' : ''
-    throw new InvalidRequestError(`cannot read ${path}: ${describeErrno(error)}${advice}`, { cause: error })
+    return undefinedIfMissing(path, error)
   }
+}
+
+export function tryReadFileSync(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    return undefinedIfMissing(path, error)
+  }
+}
+
+function undefinedIfMissing(path: string, error: unknown): undefined {
+  if (isErrno(error, 'ENOENT')) return undefined
+  const advice = isErrno(error, 'EACCES', 'EPERM') ? '; run the command as the user who owns it' : ''
+  throw new InvalidRequestError(`cannot read ${path}: ${describeErrno(error)}${advice}`, { cause: error })
 }
 
 export function isErrno(error: unknown, ...codes: readonly string[]): boolean {

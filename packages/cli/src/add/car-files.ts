@@ -1,5 +1,5 @@
 /** `pinset add --format car`. All files go into one request, because a DAG may be spread over several of them. */
-import type { AddedRoot, ClientAddOptions, PinsetClient } from '@pinset/client'
+import type { AddedRoot, ClientAddOptions } from '@pinset/client'
 import { countText } from '@pinset/model'
 import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -16,11 +16,10 @@ const READ_BYTES = 1 << 20
 /** @param optionsOf - the options for the pin of a root in this file. */
 export async function uploadCarFiles(
   context: Context,
-  client: PinsetClient,
   paths: readonly string[],
   optionsOf: (path: string) => ClientAddOptions,
 ): Promise<Uploaded> {
-  const { signal } = context
+  const { client, signal } = context
   const totalBytes = paths.reduce((sum, path) => sum + sizeOf(path), 0)
   const report = transferReporter(context, 'adding')
   let bytes = 0

@@ -1,5 +1,5 @@
 /** Uploads files and folders as blocks, and tries again if the connection or some blocks get lost. */
-import { type AddedRoot, ApiUnreachableError, type ClientAddOptions, type PinsetClient } from '@pinset/client'
+import { type AddedRoot, ApiUnreachableError, type ClientAddOptions } from '@pinset/client'
 import { type AddedEntry, IncompleteDagError, type UnixfsOptions } from '@pinset/interface'
 import { type Built, createBuilder, resolveOptions } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
@@ -79,7 +79,6 @@ export class Uploader {
   /** The paths of each pin. */
   readonly uploads: readonly (readonly Found[])[]
   readonly #context: Context
-  readonly #client: PinsetClient
   readonly #init: UploaderInit
   readonly #source: Source
   readonly #notes = new Set<string>()
@@ -90,11 +89,10 @@ export class Uploader {
   #hasResponded = false
 
   /** @throws {CommandError} when a path is wrong, {InvalidRequestError} when the options exclude each other. */
-  constructor(context: Context, client: PinsetClient, paths: readonly string[], init: UploaderInit) {
+  constructor(context: Context, paths: readonly string[], init: UploaderInit) {
     resolveOptions(init.unixfs)
     this.uploads = init.isWrapped ? [findPaths(paths)] : paths.map((path) => findPaths([path]))
     this.#context = context
-    this.#client = client
     this.#init = init
     this.#source = new Source({ exclude: init.exclude, ownDirectories: ownDirectories(context) })
     this.#report = transferReporter(context, 'adding')
@@ -189,12 +187,12 @@ export class Uploader {
     const counts: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
     const has = async (cids: readonly CID[], blocks: boolean, signal: AbortSignal): Promise<readonly boolean[]> => {
       if (upload.sendsAll || cids.length === 0) return []
-      const result = await this.#client.has(cids, { blocks, signal })
+      const result = await this.#context.client.has(cids, { blocks, signal })
       this.#hasResponded = true
       return result
     }
     const sender = new BlockSender({
-      client: this.#client,
+      client: this.#context.client,
       options: optionsOf(counts),
       hasBlocks: (cids, signal) => has(cids, true, signal),
       signal: this.#context.signal,

@@ -1,5 +1,5 @@
 /** `pinset add`. */
-import type { AddedRoot, ClientAddOptions, ListedRequest, PinsetClient } from '@pinset/client'
+import type { AddedRoot, ClientAddOptions, ListedRequest } from '@pinset/client'
 import { ADDED, CHUNKER } from '@pinset/endpoints'
 import {
   type AddedEntry,
@@ -30,7 +30,6 @@ import {
   withPinFlags,
 } from '../options/arguments.ts'
 import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { addedText, commandText, dateText, requestText, versionText, visibleJson } from '../output/format.ts'
 import { wrapped } from '../output/table.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
@@ -139,20 +138,19 @@ interface Added {
 }
 
 async function add(context: Context, paths: readonly string[], flags: AddFlags): Promise<void> {
-  const client = await context.client()
-  const names = new PinNames(context, client)
+  const { names } = context
   const added: Added[] = []
   const total: Counts = { files: 0, bytes: 0, unreadable: 0, changed: 0 }
   const onInterrupt = (): void => context.note('stopped before everything was added; to finish, run the command again')
   context.io.interrupt.addEventListener('abort', onInterrupt, { once: true })
   const before: ListedRequest[] = []
-  for await (const uploaded of uploads(context, client, names, paths, flags, before)) {
+  for await (const uploaded of uploads(context, paths, flags, before)) {
     for (const key of ['files', 'bytes', 'unreadable', 'changed'] as const) total[key] += uploaded[key]
     for (const root of uploaded.roots) {
       await printAdded(context, [root], flags)
       const name = uploaded.nameOf(root)
       added.push({ root, name })
-      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, names, root, flags, before)
+      if (flags.pin && isForPerson(context, flags)) await noteVersion(context, root, flags, before)
     }
   }
   context.io.interrupt.removeEventListener('abort', onInterrupt)
@@ -163,8 +161,8 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
   const [request] = flags.pin && flags.allocations ? await names.requests({ cid: first.root.cid }) : []
   if (request !== undefined) noteVainAllocations(context, flags, request)
   if (flags.pin && flags.wait === undefined)
-    for (const { root, name } of added) await waitForSecondCopy(context, client, { ...root, name }, flags.waitTimeout)
-  if (flags.pin && flags.wait === true) await waitForRoots(context, client, added, flags)
+    for (const { root, name } of added) await waitForSecondCopy(context, { ...root, name }, flags.waitTimeout)
+  if (flags.pin && flags.wait === true) await waitForRoots(context, added, flags)
   else if (isForPerson(context, flags)) {
     const verb = added.every(({ root }) => root.isUnchanged === true) ? 'checked' : 'added'
     const text = `${verb} ${total.files === 1 ? '1 file' : `${total.files} files`}, ${bytesText(total.bytes)}`
@@ -176,27 +174,25 @@ async function add(context: Context, paths: readonly string[], flags: AddFlags):
     const owner = await names.owner()
     await noteDomains(
       context,
-      client,
       added.map(({ name }) => ({ owner, name })),
     )
   }
   const pinned = added.map(({ root: { cid }, name }) => ({ cid, label: name || cid.toString() }))
-  if (flags.pin) await checkPrivate(context, client, flags, pinned)
+  if (flags.pin) await checkPrivate(context, flags, pinned)
   failIfIncomplete(total)
 }
 
 /** Each path is a separate upload, because each pin has its own name. Other commands do not load the code for this. */
 async function* uploads(
   context: Context,
-  client: PinsetClient,
-  names: PinNames,
   paths: readonly string[],
   flags: AddFlags,
   /** Gets the newest version of each name, as it was before the upload. */
   before: ListedRequest[],
 ): AsyncGenerator<Uploaded & { readonly nameOf: (root: AddedRoot) => string }> {
+  const { names } = context
   const pinOptions = {
-    ...(await pinOptionsOf(flags, client, { signal: context.signal })),
+    ...(await pinOptionsOf(context, flags)),
     owner: context.options.owner,
     keep: flags.keep,
     ifNewest: ifNewestOf(flags),
@@ -226,14 +222,14 @@ async function* uploads(
       wrapWithDirectory: flags.wrapWithDirectory,
     })
     const uploaded = await explainingConflict(names, pins[0]?.name ?? '', flags, () =>
-      uploadCarFiles(context, client, paths, carOptions),
+      uploadCarFiles(context, paths, carOptions),
     )
     return yield { ...uploaded, nameOf: ({ path }) => nameOf([path], flags) }
   }
   const { Uploader } = await import('../add/uploader.ts')
   // A folder may have thousands of files. A person sees only the folder, a script also sees the files.
   const isHidden = flags.quieter === true || (context.io.stdout.isTTY === true && isForPerson(context, flags))
-  const uploader = new Uploader(context, client, paths, {
+  const uploader = new Uploader(context, paths, {
     unixfs: unixfsOptions(flags),
     exclude: flags.exclude ?? [],
     isWrapped,
@@ -254,12 +250,11 @@ async function* uploads(
 /** Says which version the upload has made, and whether it is public. A new version inherits that, which is easy to forget. */
 async function noteVersion(
   context: Context,
-  names: PinNames,
   root: AddedRoot,
   flags: AddFlags,
   before: readonly ListedRequest[],
 ): Promise<void> {
-  const all = await names.requests({ cid: root.cid })
+  const all = await context.names.requests({ cid: root.cid })
   const request = all.find(({ id }) => id === root.requestId)
   if (request === undefined) return
   const isPublic = (each: ListedRequest): boolean => visibilityOf(each) === 'public'
@@ -301,18 +296,14 @@ function isWhole(counts: Counts | undefined): boolean {
   return counts === undefined || counts.unreadable + counts.changed === 0
 }
 
-async function waitForRoots(
-  context: Context,
-  client: PinsetClient,
-  added: readonly Added[],
-  flags: AddFlags,
-): Promise<void> {
+async function waitForRoots(context: Context, added: readonly Added[], flags: AddFlags): Promise<void> {
+  const { client, signal } = context
   const ends = []
   for (const { root, name } of added) {
-    const { pin, revision } = await client.get(root.cid, { signal: context.signal })
+    const { pin, revision } = await client.get(root.cid, { signal })
     const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
-    const end = await waitForStatus(context, client, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
+    const end = await waitForStatus(context, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
     warnOfOneDisk(context, end.info, name)
     ends.push(end)
   }

@@ -37,7 +37,7 @@ export function clusterCommand(context: Context): Command {
     .description('Show the peers, their links, which one leads, and how many may fail. --json adds details.')
     .summary('Show the peers, and how many may fail')
     .action(async () => {
-      const client = await context.client()
+      const { client } = context
       const found = await client.cluster({ signal: context.signal })
       if (context.json || context.io.stdout.isTTY !== true) {
         await context.print(found, CLUSTER_STATUS.write, clusterText)
@@ -79,9 +79,8 @@ export function clusterCommand(context: Context): Command {
 }
 
 async function transferLeadership(context: Context, what: string | undefined): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
-  const to = what === undefined ? null : await findPeer(client, what, { signal })
+  const { client, signal } = context
+  const to = what === undefined ? null : await findPeer(context, what)
   const leader = await client.transferLeadership(to, { signal })
   const { members } = await client.cluster({ signal })
   const name = members.find(({ peerId }) => peerId === leader)?.name || leader
@@ -94,8 +93,8 @@ async function transferLeadership(context: Context, what: string | undefined): P
 }
 
 async function setReplication(context: Context, factors: ReplicationFactors): Promise<void> {
-  const client = await context.client()
-  await client.setReplication(factors, { signal: context.signal })
+  const { client, signal } = context
+  await client.setReplication(factors, { signal })
   await context.print(
     factors,
     (replication) => ({ replication }),
@@ -105,8 +104,7 @@ async function setReplication(context: Context, factors: ReplicationFactors): Pr
 
 /** Waits a moment, because members that run have the new secret within a second. */
 async function newSecret(context: Context): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
+  const { client, signal } = context
   await client.newSecret({ signal })
   const deadlineMs = performance.now() + SECRET_WAIT_MS
   let status = await client.cluster({ signal })

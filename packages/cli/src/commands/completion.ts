@@ -171,7 +171,7 @@ async function valuesOf(
   const found = new Map<string, string>()
   try {
     const signal = AbortSignal.timeout(MAX_WAIT_MS)
-    const client = await context.client(Object.keys(target).length === 0 ? undefined : target)
+    const client = context.connect(Object.keys(target).length === 0 ? undefined : target)
     if (isPeer) {
       const { members } = await client.cluster({ signal })
       return members.map((member) => ({ value: nameOf(member), description: member.peerId }))

@@ -66,7 +66,7 @@ async function config(context: Context, name: string | undefined, text: string |
       `there is no peer in ${directory}; create one with \`pinset init\`, or name its directory with --data DIR`,
     )
   // A service has other environment variables than this terminal.
-  const running = await findRunningPeer(directory)
+  const running = findRunningPeer(directory)
   const env = running?.environment ?? io.env
   const setting = ALL_SETTINGS.find((each) => each.name === name)
   if (text !== undefined) {

@@ -43,15 +43,15 @@ export function duCommand(context: Context): Command {
 }
 
 async function du(context: Context, by: UsageGroup): Promise<void> {
-  const client = await context.client()
-  const lines = client.usage(by, { signal: context.signal })
+  const { client, signal } = context
+  const lines = client.usage(by, { signal })
   if (context.json) return await context.printAll(lines, USAGE_LINE.write, sumText)
   const usages: Usage[] = []
   for await (const usage of lines) usages.push(usage)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
   // The disks hold the pins of all owners, so the peer does not report them to everybody.
-  const seesDisks = seesAllOwners((await client.me({ signal: context.signal })).scope)
+  const seesDisks = seesAllOwners((await client.me({ signal })).scope)
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
   await context.printTable(
     columns,

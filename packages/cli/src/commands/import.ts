@@ -61,9 +61,9 @@ async function importPins(context: Context, path = '-', flags: ImportFlags): Pro
   if (path === '-' && 'isTTY' in stdin && stdin.isTTY === true)
     throw new CommandError('name the file with the list, or send the list to standard input')
   await using list = await ListFile.open(path, context, { again: replace && !dryRun })
-  const client = await context.client()
+  const { client } = context
   const options = {
-    ...(await pinOptionsOf(flags, client, { signal })),
+    ...(await pinOptionsOf(context, flags)),
     ...(mode === undefined ? {} : { mode }),
     ...(origin === undefined ? {} : { origins: origin }),
   }

@@ -39,8 +39,7 @@ export function inviteCommand(context: Context): Command {
 }
 
 async function invite(context: Context, name: string, { for: validMs, mayBeAway = false }: InviteFlags): Promise<void> {
-  const { io, signal } = context
-  const client = await context.client()
+  const { client, io, signal } = context
   // In `pinset invite > invitation`, make the file readable only by this user.
   const { fd } = io.stdout
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
@@ -81,8 +80,8 @@ export function invitationsCommand(context: Context): Command {
 }
 
 async function listInvitations(context: Context): Promise<void> {
-  const client = await context.client()
-  const invitations = client.invitations({ signal: context.signal })
+  const { client, signal } = context
+  const invitations = client.invitations({ signal })
   if (context.json) {
     await context.printAll(invitations, INVITATION.write, ({ id }) => id)
     return
@@ -95,8 +94,8 @@ async function listInvitations(context: Context): Promise<void> {
 }
 
 async function removeInvitation(context: Context, invited: string): Promise<void> {
-  const client = await context.client()
-  await client.rmInvitation(invited, { signal: context.signal })
+  const { client, signal } = context
+  await client.rmInvitation(invited, { signal })
   await context.print(
     invited,
     (removed) => ({ removed }),

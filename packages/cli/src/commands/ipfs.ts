@@ -17,7 +17,7 @@ export function ipfsCommand(context: Context): Command {
     .summary('Free disk space now')
     .option('--local', 'only on the peer that you ask')
     .action(async ({ local }: { readonly local?: boolean }) => {
-      const client = await context.client()
+      const { client } = context
       const peers = await client.collectGarbage({ signal: context.signal, ...(local === undefined ? {} : { local }) })
       await context.print(peers, GARBAGE.write, garbageText)
       if (peers.some(({ error }) => error !== ''))

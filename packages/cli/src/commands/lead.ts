@@ -80,7 +80,7 @@ async function* leaders(context: Context, signal: AbortSignal): AsyncGenerator<L
   let peerId = ''
   let problem = ''
   const connect = async (): Promise<PinsetClient> => {
-    const client = await context.client()
+    const client = context.connect()
     // A peer whose process was paused may not know yet that another peer leads. This read fails unless a majority confirms the leader.
     await client.countPins({ consistency: 'linearizable', signal })
     ;({ peerId } = await client.cluster({ signal }))

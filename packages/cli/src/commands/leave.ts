@@ -28,8 +28,8 @@ async function leave(context: Context, force: boolean): Promise<void> {
     throw new CommandError(
       'run `pinset leave` on the machine of the peer, because it also stops the peer. On other machines: `pinset peers rm PEER`',
     )
-  const client = await context.client({ data: directory })
-  const run = await findRunningPeer(directory)
+  const client = context.connect({ data: directory })
+  const run = findRunningPeer(directory)
   const { peerId, members, relation } = await client.cluster({ signal })
   if (relation === 'joining')
     throw new CommandError('this peer is in no cluster yet; to stop it, press Ctrl-C where it runs')

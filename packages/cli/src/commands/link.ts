@@ -1,7 +1,7 @@
 /** `pinset link`: lets somebody without a token see a file or folder. */
-import { createClient, type PinsetClient } from '@pinset/client'
+import { createClient } from '@pinset/client'
 import { timeToText } from '@pinset/endpoints'
-import type { AbortOptions, IpfsLink } from '@pinset/interface'
+import type { IpfsLink } from '@pinset/interface'
 import { seesAllOwners } from '@pinset/model'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
@@ -9,7 +9,6 @@ import type { CID } from 'multiformats/cid'
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, expireInOption, ownerOption } from '../options/arguments.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { dateText } from '../output/format.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
@@ -28,16 +27,16 @@ export function linkCommand(context: Context): Command {
 }
 
 async function link(context: Context, what: string, expireAtMs: number): Promise<void> {
-  const client = await context.client()
-  const { cid: root, path, name } = await new PinNames(context, client).findRead(what)
-  const { cid, kind } = await entryAt(client, root, path, context)
-  const base = (await context.publicUrl()) ?? client.url
+  const { client, signal } = context
+  const { cid: root, path, name } = await context.names.findRead(what)
+  const { cid, kind } = await entryAt(context, root, path)
+  const base = context.publicUrl ?? client.url
   const isFolder = kind === 'directory'
   const fileName = isFolder || name === cid.toString() ? '' : `?filename=${encodeURIComponent(name)}`
   // The peer checks the link of such a user against the user's pins. So the link must name the pin.
-  const needsPin = !cid.equals(root) && !seesAllOwners((await client.me({ signal: context.signal })).scope)
+  const needsPin = !cid.equals(root) && !seesAllOwners((await client.me({ signal })).scope)
   // A link is signed with the token, also if the URL of the API has a password.
-  const signer = createClient({ url: client.url, token: await client.token({ signal: context.signal }) })
+  const signer = createClient({ url: client.url, token: await client.token({ signal }) })
   const signed = needsPin ? signer.link(root, { expireAtMs, path }) : signer.link(cid, { expireAtMs })
   const url = `${signed.replace(client.url, base)}${isFolder ? '/' : fileName}`
   await context.print(
@@ -55,12 +54,7 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
 }
 
 /** The link gets the CID of what the user has named. With the CID of the pin, it would show the rest of the pin too. */
-async function entryAt(
-  client: PinsetClient,
-  root: CID,
-  path: string,
-  { signal }: AbortOptions,
-): Promise<Pick<IpfsLink, 'cid' | 'kind'>> {
+async function entryAt({ client, signal }: Context, root: CID, path: string): Promise<Pick<IpfsLink, 'cid' | 'kind'>> {
   const names = path.split('/')
   const name = names.pop() ?? ''
   for await (const entry of client.list(root, { path: names.join('/'), signal })) {

@@ -1,5 +1,5 @@
 /** `pinset ls` lists names. `pinset pin ls` lists CIDs, like `ipfs-cluster-ctl`. */
-import type { ListedRequest, PinsetClient } from '@pinset/client'
+import type { ListedRequest } from '@pinset/client'
 import { LISTED_REQUEST, PIN } from '@pinset/endpoints'
 import type { PeerId, Pin } from '@pinset/interface'
 import { countText, ownerToName, sizeText, visibilityOf } from '@pinset/model'
@@ -9,7 +9,6 @@ import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { ownerOption, pinTypes } from '../options/arguments.ts'
 import { peerNames, someOf } from '../options/names.ts'
-import { PinNames } from '../options/pin-names.ts'
 import {
   byName,
   dateText,
@@ -59,9 +58,9 @@ export function listCommand(context: Context): Command {
 
 /** Other programs get the owner, the name, the CID, the versions, the bytes and the date, with tabs between them. */
 export async function listNames(context: Context): Promise<void> {
-  const client = await context.client()
-  const names = newestVersions(client.requests({ owner: context.options.owner, signal: context.signal }))
-  if (isTable(context)) return await printTable(context, client, names)
+  const { client, signal } = context
+  const names = newestVersions(client.requests({ owner: context.options.owner, signal }))
+  if (isTable(context)) return await printTable(context, names)
   await context.printAll(
     names,
     ({ versions, ...request }) => ({ ...(LISTED_REQUEST.write(request) as object), versions }),
@@ -87,9 +86,9 @@ async function* newestVersions(requests: AsyncIterable<ListedRequest>): AsyncGen
 async function listPins(context: Context): Promise<void> {
   if (context.options.owner !== undefined)
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
-  const client = await context.client()
-  const pins = client.pins({ signal: context.signal })
-  if (isTable(context)) await printTable(context, client, pins)
+  const { client, signal } = context
+  const pins = client.pins({ signal })
+  if (isTable(context)) await printTable(context, pins)
   else await context.printAll(pins, PIN.write, pinText)
 }
 
@@ -97,12 +96,12 @@ function isTable({ json, io }: Context): boolean {
   return !json && io.stdout.isTTY === true
 }
 
-async function printTable(context: Context, client: PinsetClient, all: AsyncIterable<Row>): Promise<void> {
+async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {
   const rows: Row[] = []
   for await (const row of all) rows.push(row)
   const [first] = rows
   if (first === undefined) return context.note(NOTHING_PINNED)
-  const peers = await peerNames(client, { signal: context.signal })
+  const peers = await peerNames(context)
   const nowMs = Date.now()
   const ownerOf = (row: Row): string => ('id' in row ? ownerToName(row.owner) : '')
   const addedMs = (row: Row): number => ('id' in row ? row.createdMs : row.timestampMs)
@@ -150,16 +149,14 @@ function peersText(peerIds: readonly PeerId[], peers: ReadonlyMap<PeerId, string
 
 /** Shows what the cluster does with the CID, which depends on all its requests. */
 async function showPin(context: Context, what: string): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
-  const names = new PinNames(context, client)
+  const { client, names, signal } = context
   const { cid, request } = await names.findWhole(what)
   const merged = (await client.get(cid, { signal })).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
   if (!isTable(context)) return await context.print(pin, PIN.write, pinText)
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
     client.visibility(cid, { signal }),
-    peerNames(client, { signal }),
+    peerNames(context),
     names.requests({ cid }),
     names.owner(),
   ])

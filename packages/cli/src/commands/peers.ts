@@ -40,8 +40,7 @@ export function idCommand(context: Context): Command {
 }
 
 async function showId(context: Context, address: string | undefined): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
+  const { client, signal } = context
   if (address === undefined) {
     await context.print(await client.id({ signal }), PEER.write, peerText)
     return
@@ -59,7 +58,7 @@ function identityText({ peerId, name, clusterId }: PeerIdentity, ownClusterId: s
 
 export function peersCommand(context: Context): Command {
   const list = new Command('ls').description('List the peers of the cluster').action(async () => {
-    const client = await context.client()
+    const { client } = context
     if (!context.json) await checkMember(client, { signal: context.signal })
     const peers = client.peers({ signal: context.signal })
     if (context.json || context.io.stdout.isTTY !== true) await context.printAll(peers, PEER.write, peerText)
@@ -107,9 +106,8 @@ export function peersCommand(context: Context): Command {
 }
 
 async function changeMember(context: Context, what: string, settings: MemberSettingsChange): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
-  const peer = await findPeer(client, what, { signal })
+  const { client, signal } = context
+  const peer = await findPeer(context, what)
   await client.changeMember(peer, settings, { signal })
   const status = await client.cluster({ signal })
   const member = status.members.find(({ peerId }) => peerId === peer)
@@ -127,9 +125,8 @@ function voteClause(member: MemberStatus | undefined): string {
 }
 
 async function removePeer(context: Context, what: string, force: boolean): Promise<void> {
-  const client = await context.client()
-  const peer = await findPeer(client, what, { signal: context.signal })
-  await removeWithReport(context, client, { peer, what, force })
+  const peer = await findPeer(context, what)
+  await removeWithReport(context, context.client, { peer, what, force })
   await context.print(
     peer,
     (id) => ({ removed: id }),
@@ -167,8 +164,8 @@ export async function removeWithReport(
 async function printPeerTable(context: Context, peers: AsyncIterable<PeerInfo>): Promise<void> {
   const found: PeerInfo[] = []
   for await (const peer of peers) found.push(peer)
-  const client = await context.client()
-  const { members } = await client.cluster({ signal: context.signal })
+  const { client, signal } = context
+  const { members } = await client.cluster({ signal })
   const votes = new Map(members.map((member) => [member.peerId, voteText(member)]))
   const rows = found
     .sort(byName)
@@ -184,10 +181,10 @@ async function printPeerTable(context: Context, peers: AsyncIterable<PeerInfo>):
 }
 
 async function addPeer(context: Context, address: string): Promise<void> {
-  const client = await context.client()
-  const added = await client.addPeer(address, { signal: context.signal })
+  const { client, signal } = context
+  const added = await client.addPeer(address, { signal })
   // If this call fails, the peer was added anyway.
-  const status = context.json ? null : await client.cluster({ signal: context.signal }).catch(() => null)
+  const status = context.json ? null : await client.cluster({ signal }).catch(() => null)
   const member = status?.members.find(({ peerId }) => peerId === added.id)
   const vote = `it ${voteClause(member)}`
   await context.print(added, PEER.write, (info: PeerInfo) => `${peerText(info)}\nadded; ${vote}`)

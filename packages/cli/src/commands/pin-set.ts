@@ -1,5 +1,5 @@
 /** `pinset pin set`. */
-import type { ListedRequest, PinsetClient, RequestChange } from '@pinset/client'
+import type { ListedRequest, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
 import type { Pin } from '@pinset/interface'
 import { countText, visibilityOf } from '@pinset/model'
@@ -37,24 +37,22 @@ export function setPinCommand(context: Context): Command {
 }
 
 async function setPin(context: Context, what: string, flags: SetFlags): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
+  const { client, names, signal } = context
   const change: RequestChange = {
-    ...(await pinOptionsOf(flags, client, { signal })),
+    ...(await pinOptionsOf(context, flags)),
     ...(flags.expiry ? {} : { expireAtMs: null }),
     ...(flags.mode === undefined ? {} : { mode: flags.mode }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
   if (Object.keys(change).length === 0)
     throw new CommandError('add an option to change, such as --public, --private, --replication or --keep')
-  const names = new PinNames(context, client)
   const found = await names.findWhole(what, { isChange: true })
   const before = await requestsOf(names, found, flags)
   const changed: ListedRequest[] = []
   // The newest version comes last, because its retention may remove the others.
   for (const { id } of before.toReversed()) changed.push((await client.changeRequest(id, change, { signal })).request)
   const labelled = changed.map((request) => ({ request, cid: request.cid, label: versionText(request) }))
-  const reasons = await findStillPublic(context, client, flags.private === true ? labelled : [])
+  const reasons = await findStillPublic(context, flags.private === true ? labelled : [])
   for (const each of labelled) {
     const { request } = each
     await context.print(request, LISTED_REQUEST.write, () => visible(changeText(request, change, reasons.has(each))))
@@ -64,7 +62,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     // The error below names the pin that keeps the content public.
     noteStronger(context, { ...flags, private: false }, request, others)
   }
-  await noteDomains(context, client, changed)
+  await noteDomains(context, changed)
   const stillPublic = found.versions.filter((each) => !before.includes(each) && visibilityOf(each) === 'public')
   if (flags.private === true && stillPublic[0] !== undefined) {
     const all = commandText('pin set --private --all', context.options.owner, stillPublic[0].name)
@@ -73,12 +71,13 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
     )
   }
   failIfStillPublic(reasons)
-  if (flags.private === true && !context.json) await noteKubo(context, client)
+  if (flags.private === true && !context.json) await noteKubo(context)
 }
 
 /** A Kubo does not know private content. */
-async function noteKubo(context: Context, client: PinsetClient): Promise<void> {
-  for await (const { ipfs } of client.peers({ signal: context.signal }))
+async function noteKubo(context: Context): Promise<void> {
+  const { client, signal } = context
+  for await (const { ipfs } of client.peers({ signal }))
     if (ipfs?.isKubo === true)
       return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
 }

@@ -18,7 +18,6 @@ import {
   withVisibilityFlags,
 } from '../options/arguments.ts'
 import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { commandText, quoted, versionText } from '../output/format.ts'
 import {
   noteEndOfRetention,
@@ -84,10 +83,9 @@ export function pinCommand(context: Context): Command {
 }
 
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
-  const client = await context.client()
-  const names = new PinNames(context, client)
+  const { client, names } = context
   const options = {
-    ...(await pinOptionsOf(flags, client, { signal: context.signal })),
+    ...(await pinOptionsOf(context, flags)),
     ...(flags.mode === undefined ? {} : { mode: flags.mode }),
     ...(flags.origin === undefined ? {} : { origins: flags.origin }),
     newVersion: flags.newVersion,
@@ -113,13 +111,12 @@ async function addPin(context: Context, what: string, flags: AddPinFlags): Promi
       noteEndOfRetention(context, request, versions)
     }
   }
-  await checkPrivate(context, client, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
-  await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned' })
+  await checkPrivate(context, flags, [{ cid: pin.cid, label: flags.name || pin.cid.toString() }])
+  await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
 }
 
 async function updatePin(context: Context, oldText: string, what: string, flags: UpdateFlags): Promise<void> {
-  const client = await context.client()
-  const names = new PinNames(context, client)
+  const { client, names } = context
   const { owner } = context.options
   const { cid: pinUpdate, request } = await names.findWhole(oldText, { isChange: true })
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
@@ -138,8 +135,8 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
     client.pin(found, options, writeOptions(context, flags)),
   )
   notePrivate(context, flags, pin)
-  await checkPrivate(context, client, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
-  await waitAndPrint(context, client, flags, { pin, revision, target: 'pinned' })
+  await checkPrivate(context, flags, [{ cid: pin.cid, label: name || pin.cid.toString() }])
+  await waitAndPrint(context, flags, { pin, revision, target: 'pinned' })
   if (context.json || old === undefined || pin.cid.equals(pinUpdate)) return
   const next = versionText({ name, version, cid: pin.cid })
   const remove = commandText(`rm --successor ${quoted(next)}`, owner, versionText(old))

@@ -8,7 +8,6 @@ import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { collected, example, ownerOption } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { domainsText } from '../views/pin-notes.ts'
@@ -60,7 +59,7 @@ export function unpublishCommand(context: Context): Command {
 }
 
 async function listDomains(context: Context): Promise<void> {
-  const all = (await context.client()).domains({ owner: context.options.owner, signal: context.signal })
+  const all = context.client.domains({ owner: context.options.owner, signal: context.signal })
   if (context.json) return await context.printAll(all, DOMAIN.write, String)
   const rows = []
   for await (const { domain, name, served, owner, problem } of all)
@@ -71,9 +70,8 @@ async function listDomains(context: Context): Promise<void> {
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {
   const { domain: hosts = [], replace, force } = flags
-  const client = await context.client()
-  const { signal, options } = context
-  const { request, hasNumber } = await new PinNames(context, client).findVersions(text, { isChange: true })
+  const { client, options, signal } = context
+  const { request, hasNumber } = await context.names.findVersions(text, { isChange: true })
   const { name, owner, cid } = request
   if (hasNumber)
     throw new CommandError(
@@ -136,8 +134,7 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
 }
 
 async function unpublish(context: Context, host: string): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
+  const { client, names, signal } = context
   const { domain } = await client.unpublish(host, { signal })
   await context.print(domain, DOMAIN.write, () => `${domain.domain} is not published any more`)
   if (context.json) return
@@ -145,7 +142,6 @@ async function unpublish(context: Context, host: string): Promise<void> {
   const others = []
   for await (const other of client.domains({ name, owner, signal })) others.push(other.domain)
   if (others.length > 0) return context.note(`${name} is still published under ${someOf(others).join(', ')}`)
-  const names = new PinNames(context, client)
   if (!(await names.requests({ name, owner })).some((version) => visibilityOf(version) === 'public')) return
   const hide = commandText('pin set --private --all', owner === (await names.owner()) ? undefined : owner, name)
   context.note(`${name} and its next versions stay public for everybody who knows a CID; to change that: ${hide}`)

@@ -8,7 +8,6 @@ import { stoppedStore } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import type * as download from '../files/download.ts'
 import { duration, example, ownerOption } from '../options/arguments.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { listNames } from './list.ts'
@@ -73,9 +72,8 @@ export function lsCommand(context: Context): Command {
         return await printLinks(context, storedLinks(context, source, what))
       }
       if (what === undefined) return await listNames(context)
-      const { signal } = context
-      const client = await context.client()
-      const { cid, path } = await new PinNames(context, client).findRead(what)
+      const { client, signal } = context
+      const { cid, path } = await context.names.findRead(what)
       await printLinks(context, client.list(cid, { path, signal }))
     })
   return example(command, 'pinset ls', 'pinset ls photos', 'pinset ls --json photos/2024')

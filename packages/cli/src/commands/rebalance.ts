@@ -19,9 +19,9 @@ export function rebalanceCommand(context: Context): Command {
 }
 
 async function rebalance(context: Context, dryRun: boolean): Promise<void> {
-  const client = await context.client()
-  const plan = await client.rebalance({ dryRun, signal: context.signal })
-  const names = await peerNames(client, { signal: context.signal })
+  const { client, signal } = context
+  const plan = await client.rebalance({ dryRun, signal })
+  const names = await peerNames(context)
   await context.print(
     plan,
     (json) => json,

@@ -53,7 +53,7 @@ export function removeCommand(context: Context): Command {
     .addOption(new Option('--successor <pin>', 'remove the pins as soon as this pin is verified').conflicts('keep'))
     .addOption(ownerOption())
     .action(async (wanted: readonly string[], flags: RemoveFlags) => {
-      await new Remover(context, await context.client(), flags).run(wanted)
+      await new Remover(context, flags).run(wanted)
     })
   return withWaitFlags(command)
 }
@@ -64,10 +64,10 @@ class Remover {
   readonly #names: PinNames
   readonly #flags: RemoveFlags
 
-  constructor(context: Context, client: PinsetClient, flags: RemoveFlags) {
+  constructor(context: Context, flags: RemoveFlags) {
     this.#context = context
-    this.#client = client
-    this.#names = new PinNames(context, client)
+    this.#client = context.client
+    this.#names = context.names
     this.#flags = flags
   }
 
@@ -90,7 +90,6 @@ class Remover {
     for (const each of removed) if (!staying.has(each)) await this.#report(each)
     await noteDomains(
       this.#context,
-      this.#client,
       removed.flatMap(({ requests }) => requests),
     )
   }
@@ -223,7 +222,7 @@ class Remover {
       for (const request of requests.length > 0 ? requests : [pin]) context.note(await this.#undoText(request, rest))
     else {
       const wait = flags.wait === true && rest.length === 0
-      await waitAndPrint(context, this.#client, { ...flags, wait }, { pin, revision, target: 'unpinned' })
+      await waitAndPrint(context, { ...flags, wait }, { pin, revision, target: 'unpinned' })
     }
     if (rest.length === 0) return
     const owner = await this.#names.owner()

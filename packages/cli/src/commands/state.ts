@@ -31,10 +31,10 @@ export function stateCommand(context: Context): Command {
 async function exportPins(context: Context, path: string | undefined): Promise<void> {
   const { signal } = context
   if (path !== undefined && (await isFolder(path))) throw new CommandError(`${path} is a folder; name a file`)
-  const directory = await stoppedPeer(context.options, context.io.env)
+  const directory = stoppedPeer(context.options, context.io.env)
   const pins =
     directory === null
-      ? (await context.client()).exportRequests({ signal })
+      ? context.client.exportRequests({ signal })
       : (await context.io.loadPeer()).storedPins({ directory, signal })
   let count = 0
   const chunks = async function* (): AsyncGenerator<Uint8Array> {

@@ -8,7 +8,6 @@ import { CommandError } from '../command-error.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { duration, example, ownerOption } from '../options/arguments.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { NOTHING_PINNED, requestText, statusText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
@@ -45,12 +44,10 @@ export function statusCommand(context: Context): Command {
 }
 
 async function status(context: Context, wanted: readonly string[], flags: StatusFlags): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
+  const { client, names, signal } = context
   const members = context.json || flags.local === true ? [] : (await checkMember(client, { signal })).members
-  if (flags.wait === true) await waitForAll(context, client, flags.waitTimeout)
+  if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
   const local = flags.local === undefined ? {} : { local: flags.local }
-  const names = new PinNames(context, client)
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
   const cids = found.map(({ cid }) => cid)
@@ -67,7 +64,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     return
   }
   const wantsList = context.json || flags.all === true || flags.local === true || flags.filter !== undefined
-  if (!wantsList && (await needsSummary(context, client))) return await printStatusSummary(context, client, members)
+  if (!wantsList && (await needsSummary(context))) return await printStatusSummary(context, members)
   const all = client.statusAll({
     signal,
     ...local,
@@ -95,8 +92,7 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
     .option('--local', 'only on the peer that you ask')
     .addOption(ownerOption())
     .action(async (what: string | undefined, flags: StatusFlags) => {
-      const client = await context.client()
-      const { signal } = context
+      const { client, signal } = context
       const options = { signal, ...(flags.local === undefined ? {} : { local: flags.local }) }
       if (what === undefined)
         return await printAll(context, client.recoverAll(options), {
@@ -104,7 +100,7 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
           removing: true,
           isLocal: flags.local === true,
         })
-      const info = await client.recover((await new PinNames(context, client).findWhole(what)).cid, options)
+      const info = await client.recover((await context.names.findWhole(what)).cid, options)
       return await printStatus(context, info)
     })
   return example(command, `pinset ${name}`, `pinset ${name} photos`)
@@ -129,7 +125,7 @@ async function* withVersions(context: Context, infos: AsyncIterable<GlobalPinInf
     else yield info
   }
   if (count > MAX_LISTED) return yield* first
-  const names = new PinNames(context, await context.client())
+  const { names } = context
   for (const [name, group] of Map.groupBy(first, (info) => info.name)) {
     const requests = name === '' || group.length === 1 ? [] : await names.requests({ name })
     for (const info of group) {

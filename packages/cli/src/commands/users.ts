@@ -1,5 +1,4 @@
 /** `pinset users`: who may use the HTTP API from other machines, and how much they may store. */
-import type { PinsetClient } from '@pinset/client'
 import { ADDED_USER, ME, USER } from '@pinset/endpoints'
 import { type OwnerUsage, type QuotaChange, type Scope, SCOPES, type UserWithUsage } from '@pinset/interface'
 import { bytesText, numberText, ownerToName, parseBytes, usageText } from '@pinset/model'
@@ -90,8 +89,8 @@ export function usersCommand(context: Context): Command {
 }
 
 async function listUsers(context: Context): Promise<void> {
-  const client = await context.client()
-  const users = client.users({ signal: context.signal })
+  const { client, signal } = context
+  const users = client.users({ signal })
   if (context.json) {
     await context.printAll(users, USER.write, ({ name }) => name)
     return
@@ -106,19 +105,16 @@ async function listUsers(context: Context): Promise<void> {
 }
 
 async function showMe(context: Context): Promise<void> {
-  const me = await (await context.client()).me({ signal: context.signal })
+  const me = await context.client.me({ signal: context.signal })
   await context.print(me, ME.write, () => visible(`${me.name} may ${rightsText(me)}. ${ownerUsageText(me)}`))
 }
 
 async function addUser(context: Context, name: string, flags: AddFlags): Promise<void> {
   const { scope, owner, expireIn } = flags
   const password = flags.passwordStdin === true ? await passwordFrom(context.io) : undefined
-  const client = await context.client()
+  const { client, signal } = context
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
-  const added = await client.addUser(
-    { name, scope, owner, password, expireAtMs, ...quotaOf(flags) },
-    { signal: context.signal },
-  )
+  const added = await client.addUser({ name, scope, owner, password, expireAtMs, ...quotaOf(flags) }, { signal })
   try {
     await context.print(added, ADDED_USER.write, ({ token }) =>
       password === undefined ? token : visible(`added ${name}`),
@@ -139,7 +135,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
     ),
   )
   // A removed user of the same name may have left pins.
-  const usage = await tryFindUser(client, name, context)
+  const usage = await tryFindUser(context, name)
   if (
     usage !== undefined &&
     usage.owner !== '' &&
@@ -151,20 +147,20 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
 async function setQuota(context: Context, name: string, flags: QuotaFlags): Promise<void> {
   if (flags.maxBytes === undefined && flags.maxPins === undefined)
     throw new CommandError(`say what to change, for example: \`pinset users set ${quoted(name)} --max-bytes 10GB\``)
-  const user = await (await context.client()).setQuota(name, quotaOf(flags), { signal: context.signal })
+  const user = await context.client.setQuota(name, quotaOf(flags), { signal: context.signal })
   await context.print(user, USER.write, () => visible(ownerUsageText(user)))
   if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity))
     context.note('This is more than the quota. The pins stay, but new ones are refused.')
 }
 
 async function removeUser(context: Context, name: string): Promise<void> {
-  const client = await context.client()
-  const user = await tryFindUser(client, name, context)
+  const { client, signal } = context
+  const user = await tryFindUser(context, name)
   const others = []
   if (user?.owner === name)
-    for await (const other of client.users({ signal: context.signal }))
+    for await (const other of client.users({ signal }))
       if (other.owner === name && other.name !== name) others.push(other.name)
-  await client.rmUser(name, { signal: context.signal })
+  await client.rmUser(name, { signal })
   await context.print(
     name,
     (removed) => ({ removed }),
@@ -183,11 +179,7 @@ async function removeUser(context: Context, name: string): Promise<void> {
 }
 
 /** Only for notes, so a failure does not matter. */
-async function tryFindUser(
-  client: PinsetClient,
-  name: string,
-  { signal }: Context,
-): Promise<UserWithUsage | undefined> {
+async function tryFindUser({ client, signal }: Context, name: string): Promise<UserWithUsage | undefined> {
   try {
     for await (const user of client.users({ name, signal })) return user
   } catch {

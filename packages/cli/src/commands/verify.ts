@@ -7,7 +7,6 @@ import { Command } from 'commander'
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, ownerOption } from '../options/arguments.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { byName, visible } from '../output/format.ts'
 
 export function verifyCommand(context: Context): Command {
@@ -26,8 +25,8 @@ export function verifyCommand(context: Context): Command {
 }
 
 async function verifyPinset(context: Context): Promise<void> {
-  const client = await context.client()
-  const agreement = await client.verify({ signal: context.signal })
+  const { client, signal } = context
+  const agreement = await client.verify({ signal })
   await context.print(agreement, PINSET_AGREEMENT.write, agreementText)
   if (agreement.members.some(({ pinset }) => pinset !== 'same'))
     throw new CommandError('not all peers have the same pins; `pinset cluster status` shows more', {
@@ -51,9 +50,7 @@ function agreementText({ members, pins }: PinsetAgreement): string {
 }
 
 async function verifyContent(context: Context, pins: readonly string[]): Promise<void> {
-  const client = await context.client()
-  const { signal } = context
-  const names = new PinNames(context, client)
+  const { client, names, signal } = context
   const cids = await Promise.all(pins.map(async (pin) => (await names.findWhole(pin)).cid))
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids, { signal })

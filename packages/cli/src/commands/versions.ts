@@ -9,7 +9,6 @@ import type { Context } from '../context.ts'
 import type { ReadFlags } from '../files/download.ts'
 import { example, ifNewestOption, ownerOption } from '../options/arguments.ts'
 import { explainingConflict, type IfNewestFlags, ifNewestOf } from '../options/if-newest.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { dateText, untilText, versionText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { noteDomains } from '../views/pin-notes.ts'
@@ -34,8 +33,7 @@ export function versionsCommand(context: Context): Command {
 }
 
 async function listVersions(context: Context, text: string): Promise<void> {
-  const client = await context.client()
-  const names = new PinNames(context, client)
+  const { names } = context
   const { request, versions } = await names.findVersions(text)
   const oldestFirst = versions.toReversed()
   if (context.json) {
@@ -57,7 +55,7 @@ async function listVersions(context: Context, text: string): Promise<void> {
     `keeps ${keep === 0 ? 'all versions' : countText(keep, 'version')}`,
   ]
   context.note(`${name} ${facts.filter(Boolean).join(', and ')}`)
-  await noteDomains(context, client, [request])
+  await noteDomains(context, [request])
 }
 
 function remarksOn(version: ListedRequest, older: readonly ListedRequest[]): string {
@@ -108,13 +106,12 @@ async function rollback(
   number: number | undefined,
   flags: IfNewestFlags,
 ): Promise<void> {
-  const client = await context.client()
-  const names = new PinNames(context, client)
+  const { client, names, signal } = context
   const { request: found, versions, hasNumber } = await names.findVersions(text, { isChange: true })
   if (hasNumber && number !== undefined) throw new CommandError('give the version once: NAME@VERSION, or NAME VERSION')
   const { name } = found
   const version = hasNumber ? found.version : number
-  const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags), signal: context.signal }
+  const options = { version, owner: context.options.owner, ifNewest: ifNewestOf(flags), signal }
   const { request } = await explainingConflict(names, name, flags, () => client.rollback(name, options))
   const old = version ?? versions.find(({ cid }) => cid.equals(request.cid))?.version
   const result = versions.some(({ id }) => id === request.id)
@@ -123,7 +120,7 @@ async function rollback(
   await context.print(request, LISTED_REQUEST.write, () =>
     visible(visibilityOf(request) === 'public' ? `${result}; it is public` : result),
   )
-  await noteDomains(context, client, [request])
+  await noteDomains(context, [request])
 }
 
 function versionNumber(text: string): number {

@@ -10,7 +10,7 @@ export function defaultVisibilityCommand(context: Context): Command {
     .summary('Set whether added content is private or public')
     .addArgument(new Argument('<visibility>', 'who gets the content').choices(['private', 'public']))
     .action(async (visibility: Visibility) => {
-      await (await context.client()).setDefaultVisibility(visibility, { signal: context.signal })
+      await context.client.setDefaultVisibility(visibility, { signal: context.signal })
       await context.print(
         { visibility },
         (value) => value,

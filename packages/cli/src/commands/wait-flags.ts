@@ -1,5 +1,5 @@
 /** The options and the output that all commands share which change a pin. */
-import type { ListedRequest, PinsetClient } from '@pinset/client'
+import type { ListedRequest } from '@pinset/client'
 import { PIN } from '@pinset/endpoints'
 import type { Pin, WriteOptions } from '@pinset/interface'
 import type { Command } from 'commander'
@@ -37,13 +37,13 @@ export function writeOptions(context: Context, { ifModifiedIndex }: WaitFlags): 
 
 export async function waitAndPrint(
   context: Context,
-  client: PinsetClient,
   flags: WaitFlags,
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
+  const { client, signal } = context
   if (flags.wait === true) {
     const limit = flags.waitLimit ?? (target === 'pinned' ? limitOf(pin) : null)
-    const { info, summary } = await waitForStatus(context, client, pin, {
+    const { info, summary } = await waitForStatus(context, pin, {
       target,
       limit: limit === null || limit <= 0 ? null : limit,
       timeoutMs: flags.waitTimeout,
@@ -54,7 +54,7 @@ export async function waitAndPrint(
     return context.note(summary)
   }
   if (!flags.status) return await context.print(pin, PIN.write, pinText)
-  await printStatus(context, await client.status(pin.cid, { signal: context.signal, minRevision: revision }))
+  await printStatus(context, await client.status(pin.cid, { signal, minRevision: revision }))
 }
 
 /** The number of peers that must have the pin before it is complete: the lower replication factor. Null: all peers. */

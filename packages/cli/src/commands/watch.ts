@@ -21,7 +21,7 @@ async function watch(context: Context): Promise<void> {
   const { signal } = context
   const texts = new EventTexts()
   let state: 'new' | 'connected' | 'lost' = 'new'
-  for await (const event of follow(() => context.client(), { signal })) {
+  for await (const event of follow(() => context.connect(), { signal })) {
     if (event.kind === 'lost') {
       if (state === 'new') throw event.error
       if (state === 'connected') context.note('the peer does not answer; trying again')

@@ -6,10 +6,11 @@
  * The token is in the data directory of the peer, in the URL after `--api`, or in `PINSET_TOKEN`.
  */
 import type { ClientInit, PinsetClient } from '@pinset/client'
-import { tryReadFile } from '@pinset/config'
+import { tryReadFileSync } from '@pinset/config'
 import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
-import { readdir, readFile, stat } from 'node:fs/promises'
+import { existsSync, readFileSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
@@ -41,30 +42,37 @@ function ownHome(): string {
 
 interface Target extends ClientInit {
   /** The URL for other machines, if it is not `url`. */
-  readonly publicUrl?: string
+  readonly publicUrl?: string | undefined
 }
 
-export async function targetOf(options: TargetOptions, env: Env): Promise<Target> {
-  const api = options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
+function namedApi(options: TargetOptions, env: Env): string | undefined {
+  return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
+}
+
+export function targetOf(options: TargetOptions, env: Env): Target {
+  const api = namedApi(options, env)
   const withToken = (url: string, token = env['PINSET_TOKEN']): ClientInit => (token ? { url, token } : { url })
   if (api) return api.includes('@') ? { url: apiUrl(api) } : withToken(apiUrl(api))
   const directory = dataDirectoryOf(options, env)
   const isNamed = options.data !== undefined || Boolean(env['PINSET_PATH'])
-  if (!isNamed && !(await exists(join(directory, 'config.json')))) return withToken(USUAL_API)
-  const { api: url, publicApi: publicUrl } = await runFileIn(
-    directory,
-    directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`,
+  const hasPeer = existsSync(join(directory, 'config.json'))
+  if (!isNamed && !hasPeer) return withToken(USUAL_API)
+  const run = findRunningPeer(directory)
+  if (run !== null) return { ...withToken(run.api, localToken(directory)), publicUrl: run.publicApi }
+  // Commands in the message need the option only for another directory than the usual one.
+  const data = directory === dataDirectoryOf({}, env) ? '' : ` --data ${quoted(directory)}`
+  throw new CommandError(
+    hasPeer
+      ? `no peer is running in ${directory}; start it with \`pinset start${data}\``
+      : `there is no peer in ${directory}; create one with \`pinset init${data}\`, or name a running peer with --data DIR or --api URL`,
   )
-  return { ...withToken(url, await localToken(directory)), ...(publicUrl === undefined ? {} : { publicUrl }) }
 }
 
 /** The data directory that these options name, if its peer does not run. Null: the command has to use an API. */
-export async function stoppedPeer(options: TargetOptions, env: Env): Promise<string | null> {
-  if (options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)) return null
+export function stoppedPeer(options: TargetOptions, env: Env): string | null {
+  if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
-  const run = await tryReadRunFile(join(directory, 'run.json'))
-  const isRunning = run !== null && isAlive(run.pid)
-  return !isRunning && (await exists(join(directory, 'config.json'))) ? directory : null
+  return findRunningPeer(directory) === null && existsSync(join(directory, 'config.json')) ? directory : null
 }
 
 export interface StoppedStore {
@@ -75,9 +83,9 @@ export interface StoppedStore {
 
 /** The blocks in the data directory of a peer that does not run. The options may also name its folder `ipfs` or `ipfs/blocks`. */
 export async function stoppedStore(options: TargetOptions, env: Env): Promise<StoppedStore | null> {
-  if (options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)) return null
+  if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
-  if ((await findRunningPeer(directory)) !== null) return null
+  if (findRunningPeer(directory) !== null) return null
   for (const blocks of [join(directory, 'ipfs', 'blocks'), join(directory, 'blocks'), directory]) {
     const names: string[] = await readdir(blocks).catch(() => [])
     if (names.some((name) => /^\d+\.car$/u.test(name))) return { directory, blocks }
@@ -114,39 +122,26 @@ export interface RunFile {
   readonly pid: number
   readonly api: string
   readonly publicApi?: string
-  /** Missing if the peer has an older version. */
-  readonly environment?: Env
+  readonly environment: Env
 }
 
-/** The file `run.json` in this directory, if its peer runs. @param data - the `--data` option for commands in messages, if it is needed. */
-async function runFileIn(directory: string, data: string): Promise<RunFile> {
-  const run = await findRunningPeer(directory)
-  if (run !== null) return run
-  const there = await exists(join(directory, 'config.json'))
-  throw new CommandError(
-    there
-      ? `no peer is running in ${directory}; start it with \`pinset start${data}\``
-      : `there is no peer in ${directory}; create one with \`pinset init${data}\`, or name a running peer with --data DIR or --api URL`,
-  )
-}
-
-/** @throws {CommandError} when `run.json` cannot be read. */
-export async function findRunningPeer(directory: string): Promise<RunFile | null> {
-  const run = await tryReadRunFile(join(directory, 'run.json'))
+/** The file `run.json` in this directory, if its peer runs. @throws {CommandError} when the file cannot be read. */
+export function findRunningPeer(directory: string): RunFile | null {
+  const run = tryReadRunFile(join(directory, 'run.json'))
   return run !== null && isAlive(run.pid) ? run : null
 }
 
 /** Only the owner of the directory can read this. */
-async function localToken(directory: string): Promise<string | undefined> {
+function localToken(directory: string): string | undefined {
   try {
-    return (await readFile(join(directory, 'local.token'), 'utf8')).trim()
+    return readFileSync(join(directory, 'local.token'), 'utf8').trim()
   } catch {
     return undefined
   }
 }
 
-async function tryReadRunFile(path: string): Promise<RunFile | null> {
-  const text = await tryReadFile(path)
+function tryReadRunFile(path: string): RunFile | null {
+  const text = tryReadFileSync(path)
   if (text === undefined) return null
   try {
     const run = JSON.parse(text) as Partial<RunFile>
@@ -164,11 +159,4 @@ export function isAlive(pid: number): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    () => false,
-  )
 }

@@ -180,9 +180,7 @@ export async function withSource(
 ): Promise<void> {
   const stopped = await stoppedStore(context.options, context.io.env)
   using source =
-    stopped === null
-      ? runningSource(context, await context.client(), blockTimeout)
-      : await stoppedSource(context, stopped)
+    stopped === null ? runningSource(context, context.client, blockTimeout) : await stoppedSource(context, stopped)
   try {
     await work(source)
   } catch (error) {

@@ -1,19 +1,12 @@
 /** Parses arguments and options. */
-import type { PinsetClient } from '@pinset/client'
 import { cidFromText } from '@pinset/endpoints'
-import {
-  type AbortOptions,
-  InvalidRequestError,
-  type PeerId,
-  type PinOptions,
-  type ReplicationFactors,
-} from '@pinset/interface'
+import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
 import { nameToOwner, parseDuration } from '@pinset/model'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
-import { findPeer, parseContent, splitPath } from './names.ts'
+import { type Connection, findPeer, parseContent, splitPath } from './names.ts'
 
 /** Turns errors of a parser into usage errors of the option. */
 function parsing<Value>(parse: (text: string) => Value): (text: string) => Value {
@@ -207,13 +200,12 @@ export function modeOption(): Option {
 
 /** Asks the peer for the ids of peers that the user has named. */
 export async function pinOptionsOf(
+  connection: Connection,
   flags: PinFlags,
-  client: PinsetClient,
-  options: AbortOptions,
 ): Promise<Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>> {
   const preferred = flags.allocations?.split(',').filter((peer) => peer !== '')
   const userAllocations: PeerId[] = []
-  for (const peer of preferred ?? []) userAllocations.push(await findPeer(client, peer, options))
+  for (const peer of preferred ?? []) userAllocations.push(await findPeer(connection, peer))
   const min = flags.replicationMin ?? flags.replication?.min
   const max = flags.replicationMax ?? flags.replication?.max
   return {

@@ -1,7 +1,7 @@
 /** Reads the CIDs, paths and names of peers that a person has typed. `pin-names.ts` finds the names of pins. */
 import type { IpfsPath, PinsetClient } from '@pinset/client'
 import { cidFromText, peerIdFromText } from '@pinset/endpoints'
-import { type AbortOptions, InvalidRequestError, type PeerId } from '@pinset/interface'
+import { InvalidRequestError, type PeerId } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -10,6 +10,12 @@ import { CommandError } from '../command-error.ts'
 const MAX_CANDIDATES = 10
 const IPFS_PREFIX = /^(?:ipfs:\/\/|\/ipfs\/)/u
 const IPNS_PATH = /^(?:ipns:\/\/|\/ipns\/)(.+)$/u
+
+/** The part of the context of a command that asks the peer. */
+export interface Connection {
+  readonly client: PinsetClient
+  readonly signal: AbortSignal
+}
 
 /** Reads a CID, or a path such as `CID/album`, `/ipfs/CID/album` or `/ipns/NAME`. @throws {InvalidRequestError} */
 export function parseContent(text: string): CID | IpfsPath {
@@ -34,10 +40,10 @@ export function withoutEmptyNames(path: string): string {
 }
 
 /** Returns a peer id unchanged. Otherwise finds the member with this name. */
-export async function findPeer(client: PinsetClient, text: string, options: AbortOptions): Promise<PeerId> {
+export async function findPeer({ client, signal }: Connection, text: string): Promise<PeerId> {
   const peerId = tryParse(() => peerIdFromText(text))
   if (peerId !== null) return peerId
-  const { members } = await client.cluster(options)
+  const { members } = await client.cluster({ signal })
   const names = members.map(({ name }) => name).sort()
   const named = members
     .filter(({ name }) => name === text && text !== '')
@@ -57,8 +63,8 @@ export async function findPeer(client: PinsetClient, text: string, options: Abor
 }
 
 /** The names of all members. A peer without a name has its id. */
-export async function peerNames(client: PinsetClient, options: AbortOptions): Promise<ReadonlyMap<PeerId, string>> {
-  const { members } = await client.cluster(options)
+export async function peerNames({ client, signal }: Connection): Promise<ReadonlyMap<PeerId, string>> {
+  const { members } = await client.cluster({ signal })
   return new Map(members.map((member) => [member.peerId, nameOf(member)]))
 }
 

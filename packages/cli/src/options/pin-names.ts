@@ -11,7 +11,6 @@ import type { CID } from 'multiformats/cid'
 import { posix } from 'node:path'
 
 import { CommandError } from '../command-error.ts'
-import type { Context } from '../context.ts'
 import { commandText, dateText, quoted, requestText, versionText } from '../output/format.ts'
 import { parseContent, someOf, splitPath, tryParse, withoutEmptyNames } from './names.ts'
 
@@ -23,6 +22,13 @@ const LIST_HINT = '`pinset ls` lists the pins'
 export interface PinFinder extends Pick<PinsetClient, 'requests'> {
   pins(options: { readonly signal: AbortSignal }): AsyncIterable<{ readonly cid: CID }>
   me(options: { readonly signal: AbortSignal }): Promise<{ readonly owner: string }>
+}
+
+/** The part of the context of a command that the search needs. */
+interface Context {
+  readonly options: { readonly owner?: string }
+  readonly signal: AbortSignal
+  note(text: string): void
 }
 
 export interface FoundPin {

@@ -1,5 +1,5 @@
 /** Tells people when a pin is not what they may expect. */
-import type { DomainStatus, ListedRequest, PinsetClient } from '@pinset/client'
+import type { DomainStatus, ListedRequest } from '@pinset/client'
 import type { OwnedName, Pin } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 
@@ -106,13 +106,13 @@ function durationText(milliseconds: number): string {
 }
 
 /** Says what the visitors of these names get now. It never fails, because the command has done its work. */
-export async function noteDomains(context: Context, client: PinsetClient, names: readonly OwnedName[]): Promise<void> {
+export async function noteDomains(context: Context, names: readonly OwnedName[]): Promise<void> {
+  const { client, signal } = context
   if (context.json) return
   for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
     const domains: DomainStatus[] = []
     try {
-      if (name !== '')
-        for await (const each of client.domains({ owner, name, signal: context.signal })) domains.push(each)
+      if (name !== '') for await (const each of client.domains({ owner, name, signal })) domains.push(each)
     } catch {
       return
     }

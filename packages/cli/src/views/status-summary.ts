@@ -1,5 +1,4 @@
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
-import type { PinsetClient } from '@pinset/client'
 import type { CopyCounts, GlobalPinInfo, MemberStatus } from '@pinset/interface'
 import { countText, nameOf, numberText, seesAllOwners } from '@pinset/model'
 
@@ -14,27 +13,21 @@ const PROBLEMS = [
 ] as const
 
 /** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
-export async function needsSummary({ signal }: Context, client: PinsetClient): Promise<boolean> {
+export async function needsSummary({ client, signal }: Context): Promise<boolean> {
   let count = 0
   for await (const _ of client.pins({ limit: MAX_LISTED + 1, signal })) count += 1
   return count > MAX_LISTED && seesAllOwners((await client.me({ signal })).scope)
 }
 
-export async function printStatusSummary(
-  context: Context,
-  client: PinsetClient,
-  members: readonly MemberStatus[],
-): Promise<void> {
-  const [counts, problems] = await Promise.all([
-    client.copies({ signal: context.signal }),
-    problemPins(context, client),
-  ])
+export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {
+  const { client, signal } = context
+  const [counts, problems] = await Promise.all([client.copies({ signal }), problemPins(context)])
   await printStatusTable(context, problems)
   context.note(summary(counts, members, problems.length))
 }
 
 /** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
-async function problemPins({ signal }: Context, client: PinsetClient): Promise<readonly GlobalPinInfo[]> {
+async function problemPins({ client, signal }: Context): Promise<readonly GlobalPinInfo[]> {
   const found = new Map<string, GlobalPinInfo>()
   for (const filter of PROBLEMS) {
     for await (const info of client.statusAll({ filter, limit: MAX_LISTED, signal })) {

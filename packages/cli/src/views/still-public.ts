@@ -1,12 +1,10 @@
 /** `--private` changes one pin. The content is private only if no other pin publishes it. */
-import type { PinsetClient } from '@pinset/client'
 import type { ContentVisibility } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
-import { PinNames } from '../options/pin-names.ts'
 import { commandText, requestText, versionText } from '../output/format.ts'
 
 /** A CID, and how the person knows it. */
@@ -18,18 +16,18 @@ interface Labelled {
 /** Call this after the write. @returns a sentence for each of these pins whose content is public. */
 export async function findStillPublic<Pin extends Labelled>(
   context: Context,
-  client: PinsetClient,
   pins: readonly Pin[],
 ): Promise<ReadonlyMap<Pin, string>> {
+  const { client, signal } = context
   const reasons = new Map<Pin, string>()
   for (const pin of pins) {
-    const found = await client.visibility(pin.cid, { consistency: 'linearizable', signal: context.signal })
+    const found = await client.visibility(pin.cid, { consistency: 'linearizable', signal })
     if (found.uncheckedPeers !== undefined)
       context.note(
         `warning: ${found.uncheckedPeers.join(', ')} could not be asked whether a public folder contains ${pin.label}; repeat this command later`,
       )
     if (found.visibility === 'public')
-      reasons.set(pin, `${pin.label} is still public, because ${await reasonText(context, client, found)}`)
+      reasons.set(pin, `${pin.label} is still public, because ${await reasonText(context, found)}`)
   }
   return reasons
 }
@@ -43,16 +41,15 @@ export function failIfStillPublic(reasons: ReadonlyMap<unknown, string>): void {
 /** Both steps for a command with this flag. */
 export async function checkPrivate(
   context: Context,
-  client: PinsetClient,
   flags: { readonly private?: boolean },
   pins: readonly Labelled[],
 ): Promise<void> {
-  if (flags.private === true) failIfStillPublic(await findStillPublic(context, client, pins))
+  if (flags.private === true) failIfStillPublic(await findStillPublic(context, pins))
 }
 
-async function reasonText(context: Context, client: PinsetClient, found: ContentVisibility): Promise<string> {
+async function reasonText(context: Context, found: ContentVisibility): Promise<string> {
+  const { names } = context
   const { reason, publicPin } = found
-  const names = new PinNames(context, client)
   const requests = publicPin === undefined ? [] : await names.requests({ cid: publicPin })
   const other = requests.find((request) => visibilityOf(request) === 'public')
   const relation = reason === 'parent' ? 'contains it' : 'has the same content'
