@@ -139,17 +139,23 @@ export class Context {
       throw new CommandError('the output was closed before its end; send it to a file, or to a program that reads all')
   }
 
-  /** Prints a value: with `--json` as one line of JSON, otherwise as text. */
-  async print<Value>(value: Value, toJson: (value: Value) => unknown, toText: (value: Value) => string): Promise<void> {
-    await this.write(`${this.json ? visibleJson(toJson(value)) : wrapped(toText(value), this.io.stdout)}\n`)
+  /** Prints a result: with `--json` as one line of JSON, otherwise as text. */
+  async print(json: unknown, text: string): Promise<void> {
+    await (this.json ? this.printJson(json) : this.write(`${wrapped(text, this.io.stdout)}\n`))
   }
 
+  async printJson(json: unknown): Promise<void> {
+    await this.write(`${visibleJson(json)}\n`)
+  }
+
+  /** Builds only the form that is printed, because a list may have millions of values. */
   async printAll<Value>(
     values: AsyncIterable<Value>,
     toJson: (value: Value) => unknown,
     toText: (value: Value) => string,
   ): Promise<void> {
-    for await (const value of values) await this.print(value, toJson, toText)
+    for await (const value of values)
+      await (this.json ? this.printJson(toJson(value)) : this.print(null, toText(value)))
   }
 
   /** Prints a table that fits the window. Other programs get the whole fields with tabs between them, and no titles. */

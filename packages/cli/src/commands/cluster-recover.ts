@@ -37,23 +37,18 @@ async function recover(context: Context, yes: boolean): Promise<void> {
     },
   })
   const data = context.options.data === undefined ? '' : ` --data ${quoted(context.options.data)}`
-  const { pins, lost, replication } = recovered
-  await context.print(
-    recovered,
-    ({ peerId }) => ({ peerId, pins, lost }),
-    () =>
-      [
-        `${recovered.name} is now the only peer of the cluster. Next:`,
-        `1. Start it: \`pinset start${data}\``,
-        `2. Add other machines: \`pinset invite${data}\``,
-        '3. If an old machine comes back, run `pinset init --force --join` there with a new invitation.',
-        ...(replication.min > 1
-          ? [
-              `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set replication 1\` changes that.`,
-            ]
-          : []),
-      ].join('\n'),
-  )
+  const { peerId, pins, lost, replication } = recovered
+  const lines = [
+    `${recovered.name} is now the only peer of the cluster. Next:`,
+    `1. Start it: \`pinset start${data}\``,
+    `2. Add other machines: \`pinset invite${data}\``,
+    '3. If an old machine comes back, run `pinset init --force --join` there with a new invitation.',
+  ]
+  if (replication.min > 1)
+    lines.push(
+      `Until there are ${replication.min} peers, nothing new can be pinned. \`pinset cluster set replication 1\` changes that.`,
+    )
+  await context.print({ peerId, pins, lost }, lines.join('\n'))
 }
 
 function planSentences(plan: RecoveryPlan): string[] {

@@ -40,7 +40,7 @@ export function clusterCommand(context: Context): Command {
       const { client } = context
       const found = await client.cluster({ signal: context.signal })
       if (context.json || context.io.stdout.isTTY !== true) {
-        await context.print(found, CLUSTER_STATUS.write, clusterText)
+        await context.print(CLUSTER_STATUS.write(found), clusterText(found))
       } else {
         // Members do not respond to a removed peer, so its table would be wrong.
         const rows = found.relation === 'member' ? rowsOf(found) : []
@@ -85,10 +85,8 @@ async function transferLeadership(context: Context, what: string | undefined): P
   const { members } = await client.cluster({ signal })
   const name = members.find(({ peerId }) => peerId === leader)?.name || leader
   await context.print(
-    leader,
-    (peerId) => ({ leader: peerId }),
-    () =>
-      name === null ? 'another peer will lead in a moment; see `pinset cluster status`' : visible(`${name} leads now`),
+    { leader },
+    name === null ? 'another peer will lead in a moment; see `pinset cluster status`' : visible(`${name} leads now`),
   )
 }
 
@@ -96,9 +94,8 @@ async function setReplication(context: Context, factors: ReplicationFactors): Pr
   const { client, signal } = context
   await client.setReplication(factors, { signal })
   await context.print(
-    factors,
-    (replication) => ({ replication }),
-    () => `from now on, new pins are kept on ${replicationText(factors)}; existing pins stay where they are`,
+    { replication: factors },
+    `from now on, new pins are kept on ${replicationText(factors)}; existing pins stay where they are`,
   )
 }
 
@@ -112,11 +109,7 @@ async function newSecret(context: Context): Promise<void> {
     await setTimeout(100, undefined, { signal })
     status = await client.cluster({ signal })
   }
-  await context.print(
-    status,
-    ({ secretIsChanging }) => ({ old_secret_works: secretIsChanging }),
-    () => secretText(status),
-  )
+  await context.print({ old_secret_works: status.secretIsChanging }, secretText(status))
 }
 
 function secretText({ secretIsChanging, members }: ClusterStatus): string {

@@ -78,7 +78,7 @@ async function config(context: Context, name: string | undefined, text: string |
   const values = shownValues(file, env)
   if (setting !== undefined) {
     const value = values.find((each) => each.setting === setting)
-    if (value !== undefined) await context.print(value, toJson, () => visible(valueToText(value.value)))
+    if (value !== undefined) await context.print(toJson(value), visible(valueToText(value.value)))
     return
   }
   const shown = name === undefined ? values : values.filter((each) => each.setting.name.startsWith(`${name}.`))
@@ -96,7 +96,7 @@ function shownValues(file: ConfigFile, env: Environment): readonly SettingValue[
 
 async function list(context: Context, values: readonly SettingValue[]): Promise<void> {
   if (context.json) {
-    for (const value of values) await context.print(value, toJson, String)
+    for (const value of values) await context.printJson(toJson(value))
     return
   }
   const rows = values.map(({ setting, value, from }) => [
@@ -136,8 +136,7 @@ async function change(
   const changed = withSetting(file, setting, value)
   const now = shownValues(changed, env).find((each) => each.setting === setting)
   await writeConfigFile(changed)
-  if (now !== undefined)
-    await context.print(now, toJson, () => `${name} is ${visible(valueToText(now.value)) || 'not set'}`)
+  if (now !== undefined) await context.print(toJson(now), `${name} is ${visible(valueToText(now.value)) || 'not set'}`)
   if (now?.from === 'environment') context.note(`The environment variable ${variable} wins over config.json.`)
   try {
     effectiveConfig(changed, env)

@@ -8,7 +8,7 @@ import { CommandError, EXIT } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
 import { example, modeOption, origins, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
-import { visible, visibleJson } from '../output/format.ts'
+import { visible } from '../output/format.ts'
 import { confirm } from '../views/confirm.ts'
 
 /** Without `--json`, the command names so many refused lines. */
@@ -111,18 +111,14 @@ async function compare(
       counts[change] += 1
       const shown = { change, cid: cid.toString(), name, ...(owner === undefined ? {} : { owner }) }
       if (dryRun)
-        await context.print(
-          shown,
-          (value) => value,
-          () => visible([change, shown.cid, name, owner && `(${owner})`].filter(Boolean).join(' ')),
-        )
+        await context.print(shown, visible([change, shown.cid, name, owner && `(${owner})`].filter(Boolean).join(' ')))
     }
     context.progress.show(`compared ${countText(report.recorded, 'pin')}${list.share}`)
   }
   context.progress.remove()
   const { revision = 0, adoption } = last ?? {}
   noteTotals(context, last, true)
-  if (dryRun && context.json && adoption !== undefined) await context.write(`${visibleJson({ adoption })}\n`)
+  if (dryRun && context.json && adoption !== undefined) await context.printJson({ adoption })
   return { added: counts['+'], removed: counts['-'], changed: counts['~'], revision }
 }
 
@@ -137,7 +133,7 @@ async function record(
   const result = (): string => `recorded ${countText(last.recorded, 'pin')}`
   try {
     for await (const report of reports) {
-      if (context.json) await context.write(`${visibleJson(report)}\n`)
+      if (context.json) await context.printJson(report)
       for (const { line, reason } of report.refused) {
         refused += 1
         if (!context.json && refused <= MOST_NAMED) context.note(`line ${line}: ${reason}`)

@@ -105,14 +105,11 @@ async function init(context: Context, flags: InitFlags): Promise<void> {
     ? '\nIf you have only two machines, run `pinset peers vote NAME off` for the one that is off more often. ' +
       'Otherwise, nothing can be added or removed while one of them is off.'
     : ''
-  await context.print(
-    made,
-    ({ peerId, directory, movedAside, replacedPeerId }) => ({ peerId, directory, movedAside, replacedPeerId }),
-    ({ directory, isNew }) =>
-      !isNew
-        ? `${directory} already contains a peer. Start it with ${start}.`
-        : `Created a peer in ${directory}.\n${next}${votes}${aside}${leftover}`,
-  )
+  const { peerId, directory, movedAside, replacedPeerId } = made
+  const text = made.isNew
+    ? `Created a peer in ${directory}.\n${next}${votes}${aside}${leftover}`
+    : `${directory} already contains a peer. Start it with ${start}.`
+  await context.print({ peerId, directory, movedAside, replacedPeerId }, text)
   if (made.ipfsHint !== null) context.note(withDataOption(made.ipfsHint, context.options.data))
 }
 

@@ -45,12 +45,8 @@ async function invite(context: Context, name: string, { for: validMs, mayBeAway 
   if (fd !== undefined && fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
   const asked = { name, expireAtMs: Date.now() + validMs, mayBeAway }
   const status = await client.cluster({ signal })
-  const { token: invitation } = await client.invite(asked, { signal })
-  await context.print(
-    invitation,
-    (token) => ({ token }),
-    (token) => token,
-  )
+  const { token } = await client.invite(asked, { signal })
+  await context.print({ token }, token)
   // The guide sends the invitation to a file, and the person must still see the warning.
   if (io.stderr.isTTY !== true || context.json) return
   if (io.stdout.isTTY === true)
@@ -96,9 +92,5 @@ async function listInvitations(context: Context): Promise<void> {
 async function removeInvitation(context: Context, invited: string): Promise<void> {
   const { client, signal } = context
   await client.rmInvitation(invited, { signal })
-  await context.print(
-    invited,
-    (removed) => ({ removed }),
-    (removed) => visible(`the invitation ${removed} does not work any more`),
-  )
+  await context.print({ removed: invited }, visible(`the invitation ${invited} does not work any more`))
 }

@@ -19,7 +19,7 @@ export function ipfsCommand(context: Context): Command {
     .action(async ({ local }: { readonly local?: boolean }) => {
       const { client } = context
       const peers = await client.collectGarbage({ signal: context.signal, ...(local === undefined ? {} : { local }) })
-      await context.print(peers, GARBAGE.write, garbageText)
+      await context.print(GARBAGE.write(peers), garbageText(peers))
       if (peers.some(({ error }) => error !== ''))
         throw new CommandError(
           'some peers could not delete their garbage; solve the errors above, and run the command again',

@@ -43,10 +43,8 @@ async function leave(context: Context, force: boolean): Promise<void> {
   }
   if (run !== null) await stop(run.pid, signal)
   await context.print(
-    directory,
-    (data) => ({ left: peerId, data }),
-    (data) =>
-      `this peer has left the cluster and has stopped. Its files are still in ${data}; delete them when you no longer need them.\n` +
+    { left: peerId, data: directory },
+    `this peer has left the cluster and has stopped. Its files are still in ${directory}; delete them when you no longer need them.\n` +
       'To join a cluster again, run `pinset init --force --join` with a new invitation.',
   )
 }

@@ -39,11 +39,7 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
   const signer = createClient({ url: client.url, token: await client.token({ signal }) })
   const signed = needsPin ? signer.link(root, { expireAtMs, path }) : signer.link(cid, { expireAtMs })
   const url = `${signed.replace(client.url, base)}${isFolder ? '/' : fileName}`
-  await context.print(
-    { url, cid: cid.toString(), expire_at: timeToText(expireAtMs) },
-    (json) => json,
-    () => url,
-  )
+  await context.print({ url, cid: cid.toString(), expire_at: timeToText(expireAtMs) }, url)
   if (context.json) return
   const shown = isFolder ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)

@@ -153,7 +153,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const { cid, request } = await names.findWhole(what)
   const merged = (await client.get(cid, { signal })).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
-  if (!isTable(context)) return await context.print(pin, PIN.write, pinText)
+  if (!isTable(context)) return await context.print(PIN.write(pin), pinText(pin))
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
     client.visibility(cid, { signal }),
     peerNames(context),

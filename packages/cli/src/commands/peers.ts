@@ -42,12 +42,12 @@ export function idCommand(context: Context): Command {
 async function showId(context: Context, address: string | undefined): Promise<void> {
   const { client, signal } = context
   if (address === undefined) {
-    await context.print(await client.id({ signal }), PEER.write, peerText)
-    return
+    const peer = await client.id({ signal })
+    return await context.print(PEER.write(peer), peerText(peer))
   }
   const found = await client.identify(address, { signal })
   const { clusterId } = await client.cluster({ signal })
-  await context.print(found, PEER_IDENTITY.write, (peer) => identityText(peer, clusterId))
+  await context.print(PEER_IDENTITY.write(found), identityText(found, clusterId))
 }
 
 function identityText({ peerId, name, clusterId }: PeerIdentity, ownClusterId: string | null): string {
@@ -112,11 +112,8 @@ async function changeMember(context: Context, what: string, settings: MemberSett
   const status = await client.cluster({ signal })
   const member = status.members.find(({ peerId }) => peerId === peer)
   const away = settings.mayBeAway === undefined ? '' : `${settings.mayBeAway ? 'may be away' : 'must stay on'}, and `
-  await context.print(
-    peer,
-    (id) => ({ peer: id, vote: member?.vote, may_be_away: member?.mayBeAway }),
-    () => `${what} ${away}${voteClause(member)}; ${quorumText(status)}`,
-  )
+  const json = { peer, vote: member?.vote, may_be_away: member?.mayBeAway }
+  await context.print(json, `${what} ${away}${voteClause(member)}; ${quorumText(status)}`)
 }
 
 function voteClause(member: MemberStatus | undefined): string {
@@ -127,11 +124,7 @@ function voteClause(member: MemberStatus | undefined): string {
 async function removePeer(context: Context, what: string, force: boolean): Promise<void> {
   const peer = await findPeer(context, what)
   await removeWithReport(context, context.client, { peer, what, force })
-  await context.print(
-    peer,
-    (id) => ({ removed: id }),
-    (id) => `removed ${what === id ? id : `${what} (${id})`}`,
-  )
+  await context.print({ removed: peer }, `removed ${what === peer ? peer : `${what} (${peer})`}`)
 }
 
 /** @param what - the name of the peer for messages. */
@@ -186,6 +179,5 @@ async function addPeer(context: Context, address: string): Promise<void> {
   // If this call fails, the peer was added anyway.
   const status = context.json ? null : await client.cluster({ signal }).catch(() => null)
   const member = status?.members.find(({ peerId }) => peerId === added.id)
-  const vote = `it ${voteClause(member)}`
-  await context.print(added, PEER.write, (info: PeerInfo) => `${peerText(info)}\nadded; ${vote}`)
+  await context.print(PEER.write(added), `${peerText(added)}\nadded; it ${voteClause(member)}`)
 }

@@ -55,7 +55,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   const reasons = await findStillPublic(context, flags.private === true ? labelled : [])
   for (const each of labelled) {
     const { request } = each
-    await context.print(request, LISTED_REQUEST.write, () => visible(changeText(request, change, reasons.has(each))))
+    await context.print(LISTED_REQUEST.write(request), visible(changeText(request, change, reasons.has(each))))
     noteVainAllocations(context, flags, request)
     noteNewExpiry(context, before, request)
     const others = (await names.requests({ cid: request.cid })).filter(({ id }) => !before.some((own) => own.id === id))

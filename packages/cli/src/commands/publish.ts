@@ -91,7 +91,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
     for (const host of hosts) {
       const { domain } = await client.publish(name, { domain: host, owner, replace, signal })
       published.push(domain)
-      await context.print(domain, DOMAIN.write, () => visible(domainsText(domain)))
+      await context.print(DOMAIN.write(domain), visible(domainsText(domain)))
     }
   } finally {
     if (published.length > 0 && !context.json)
@@ -136,7 +136,7 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
 async function unpublish(context: Context, host: string): Promise<void> {
   const { client, names, signal } = context
   const { domain } = await client.unpublish(host, { signal })
-  await context.print(domain, DOMAIN.write, () => `${domain.domain} is not published any more`)
+  await context.print(DOMAIN.write(domain), `${domain.domain} is not published any more`)
   if (context.json) return
   const { name, owner } = domain
   const others = []

@@ -1,3 +1,4 @@
+import type { PeerId, RebalancePlan } from '@pinset/interface'
 /** `pinset rebalance`. */
 import { countText, sumText } from '@pinset/model'
 import { Command } from 'commander'
@@ -21,20 +22,18 @@ export function rebalanceCommand(context: Context): Command {
 async function rebalance(context: Context, dryRun: boolean): Promise<void> {
   const { client, signal } = context
   const plan = await client.rebalance({ dryRun, signal })
-  const names = await peerNames(context)
-  await context.print(
-    plan,
-    (json) => json,
-    ({ pins, copies, changes }) => {
-      if (pins === 0) return 'Every pin is where it should be.'
-      const size = copies === 0 ? '' : `, size ${sumText(plan)}`
-      const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
-      const lines = changes.map((change) => {
-        const name = visible(names.get(change.peerId) ?? change.peerId)
-        return `  ${name}: ${change.pins > 0 ? '+' : ''}${change.pins}`
-      })
-      return [first, ...lines.sort()].join('\n')
-    },
-  )
+  await context.print(plan, planText(plan, await peerNames(context), dryRun))
   if (!dryRun && plan.pins > 0) context.note('The peers copy the content in the background; see `pinset status`.')
+}
+
+function planText(plan: RebalancePlan, names: ReadonlyMap<PeerId, string>, dryRun: boolean): string {
+  const { pins, copies, changes } = plan
+  if (pins === 0) return 'Every pin is where it should be.'
+  const size = copies === 0 ? '' : `, size ${sumText(plan)}`
+  const first = `${countText(pins, 'pin')} ${dryRun ? 'would move' : 'will move'}: ${countText(copies, 'new copy', 'new copies')}${size}`
+  const lines = changes.map((change) => {
+    const name = visible(names.get(change.peerId) ?? change.peerId)
+    return `  ${name}: ${change.pins > 0 ? '+' : ''}${change.pins}`
+  })
+  return [first, ...lines.sort()].join('\n')
 }

@@ -106,7 +106,7 @@ async function listUsers(context: Context): Promise<void> {
 
 async function showMe(context: Context): Promise<void> {
   const me = await context.client.me({ signal: context.signal })
-  await context.print(me, ME.write, () => visible(`${me.name} may ${rightsText(me)}. ${ownerUsageText(me)}`))
+  await context.print(ME.write(me), visible(`${me.name} may ${rightsText(me)}. ${ownerUsageText(me)}`))
 }
 
 async function addUser(context: Context, name: string, flags: AddFlags): Promise<void> {
@@ -116,9 +116,7 @@ async function addUser(context: Context, name: string, flags: AddFlags): Promise
   const expireAtMs = expireIn === undefined ? null : Date.now() + expireIn
   const added = await client.addUser({ name, scope, owner, password, expireAtMs, ...quotaOf(flags) }, { signal })
   try {
-    await context.print(added, ADDED_USER.write, ({ token }) =>
-      password === undefined ? token : visible(`added ${name}`),
-    )
+    await context.print(ADDED_USER.write(added), password === undefined ? added.token : visible(`added ${name}`))
     await context.flush()
   } catch (error) {
     context.note(`${name} was added; for a new token, run \`pinset users rm ${name}\`, and add the user again`)
@@ -148,7 +146,7 @@ async function setQuota(context: Context, name: string, flags: QuotaFlags): Prom
   if (flags.maxBytes === undefined && flags.maxPins === undefined)
     throw new CommandError(`say what to change, for example: \`pinset users set ${quoted(name)} --max-bytes 10GB\``)
   const user = await context.client.setQuota(name, quotaOf(flags), { signal: context.signal })
-  await context.print(user, USER.write, () => visible(ownerUsageText(user)))
+  await context.print(USER.write(user), visible(ownerUsageText(user)))
   if (user.pins > (user.maxPins ?? Infinity) || user.bytes > (user.maxBytes ?? Infinity))
     context.note('This is more than the quota. The pins stay, but new ones are refused.')
 }
@@ -161,11 +159,7 @@ async function removeUser(context: Context, name: string): Promise<void> {
     for await (const other of client.users({ signal }))
       if (other.owner === name && other.name !== name) others.push(other.name)
   await client.rmUser(name, { signal })
-  await context.print(
-    name,
-    (removed) => ({ removed }),
-    (removed) => visible(`removed ${removed}`),
-  )
+  await context.print({ removed: name }, visible(`removed ${name}`))
   if (user?.owner === name && user.pins > 0) {
     const list = `pinset ls --owner ${quoted(name)}`
     context.note(visible(`The pins of ${name} stay, and a new user with this name gets them. \`${list}\` lists them.`))

@@ -27,7 +27,7 @@ export function verifyCommand(context: Context): Command {
 async function verifyPinset(context: Context): Promise<void> {
   const { client, signal } = context
   const agreement = await client.verify({ signal })
-  await context.print(agreement, PINSET_AGREEMENT.write, agreementText)
+  await context.print(PINSET_AGREEMENT.write(agreement), agreementText(agreement))
   if (agreement.members.some(({ pinset }) => pinset !== 'same'))
     throw new CommandError('not all peers have the same pins; `pinset cluster status` shows more', {
       exitCode: EXIT.refused,
@@ -55,7 +55,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids, { signal })
   context.progress.remove()
-  await context.print(peers, VERIFICATION.write, contentText)
+  await context.print(VERIFICATION.write(peers), contentText(peers))
   if (peers.some(({ lost }) => lost.length > 0))
     throw new CommandError(
       'some content is damaged and no other peer has it; add the same files again with `pinset add`, or remove the pins with `pinset rm`. `pinset status --filter error` lists them',

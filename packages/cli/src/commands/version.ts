@@ -7,8 +7,8 @@ import { visible } from '../output/format.ts'
 
 export function versionCommand(context: Context): Command {
   const command = new Command('version').description('Show the version of the peer').action(async () => {
-    const { client } = context
-    await context.print(await client.version({ signal: context.signal }), (version) => ({ version }), visible)
+    const version = await context.client.version({ signal: context.signal })
+    await context.print({ version }, visible(version))
   })
   return example(command, 'pinset version')
 }

@@ -37,7 +37,7 @@ async function listVersions(context: Context, text: string): Promise<void> {
   const { request, versions } = await names.findVersions(text)
   const oldestFirst = versions.toReversed()
   if (context.json) {
-    for (const version of oldestFirst) await context.print(version, LISTED_REQUEST.write, String)
+    for (const version of oldestFirst) await context.printJson(LISTED_REQUEST.write(version))
     return
   }
   const isTerminal = context.io.stdout.isTTY === true
@@ -117,9 +117,8 @@ async function rollback(
   const result = versions.some(({ id }) => id === request.id)
     ? `nothing has changed: ${versionText(request)} has this content already`
     : `${versionText(request)} is the newest version, with the content of version ${old ?? request.cid.toString()}`
-  await context.print(request, LISTED_REQUEST.write, () =>
-    visible(visibilityOf(request) === 'public' ? `${result}; it is public` : result),
-  )
+  const line = visibilityOf(request) === 'public' ? `${result}; it is public` : result
+  await context.print(LISTED_REQUEST.write(request), visible(line))
   await noteDomains(context, [request])
 }
 

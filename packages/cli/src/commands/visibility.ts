@@ -11,10 +11,6 @@ export function defaultVisibilityCommand(context: Context): Command {
     .addArgument(new Argument('<visibility>', 'who gets the content').choices(['private', 'public']))
     .action(async (visibility: Visibility) => {
       await context.client.setDefaultVisibility(visibility, { signal: context.signal })
-      await context.print(
-        { visibility },
-        (value) => value,
-        () => `from now on, added content is ${visibility}; existing pins stay as they are`,
-      )
+      await context.print({ visibility }, `from now on, added content is ${visibility}; existing pins stay as they are`)
     })
 }

@@ -50,10 +50,10 @@ export async function waitAndPrint(
       minRevision: revision,
     })
     if (flags.status) await printStatus(context, info)
-    else await context.print(pin, PIN.write, pinText)
+    else await context.print(PIN.write(pin), pinText(pin))
     return context.note(summary)
   }
-  if (!flags.status) return await context.print(pin, PIN.write, pinText)
+  if (!flags.status) return await context.print(PIN.write(pin), pinText(pin))
   await printStatus(context, await client.status(pin.cid, { signal, minRevision: revision }))
 }
 

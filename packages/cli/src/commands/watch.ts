@@ -7,7 +7,7 @@ import { Command } from 'commander'
 import type { Context } from '../context.ts'
 import { example } from '../options/arguments.ts'
 import { EventTexts } from '../output/event-text.ts'
-import { visible, visibleJson } from '../output/format.ts'
+import { visible } from '../output/format.ts'
 
 export function watchCommand(context: Context): Command {
   const command = new Command('watch')
@@ -40,7 +40,7 @@ async function watch(context: Context): Promise<void> {
 }
 
 async function print(context: Context, event: ClusterEvent, texts: EventTexts): Promise<void> {
-  if (context.json) return await context.write(`${visibleJson(EVENT.write(event))}\n`)
+  if (context.json) return await context.printJson(EVENT.write(event))
   for (const text of texts.of(event)) await context.write(`${timeText()} ${visible(text)}\n`)
 }
 

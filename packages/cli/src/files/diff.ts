@@ -19,12 +19,7 @@ export async function diff(context: Context, old: string, next: string | undefin
       context.signal.throwIfAborted()
       counts[found.kind] += 1
       if (found.kind === 'attributes') continue
-      const json = { change: found.kind, type: found.type, path: found.path }
-      await context.print(
-        json,
-        (value) => value,
-        () => lineOf(found, root),
-      )
+      await context.print({ change: found.kind, type: found.type, path: found.path }, lineOf(found, root))
     }
     if (context.json) return
     const { attributes, ...changes } = counts

@@ -109,11 +109,8 @@ async function download(
   context.io.interrupt.removeEventListener('abort', onInterrupt)
   context.progress.remove()
   const before = present === 0 ? '' : `; ${present} ${present === 1 ? 'was' : 'were'} there already`
-  await context.print(
-    { path: target, files, bytes },
-    (written) => written,
-    () => visible(`wrote ${target}: ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}${before}`),
-  )
+  const text = `wrote ${target}: ${files === 1 ? '1 file' : `${files} files`}, ${bytesText(bytes)}${before}`
+  await context.print({ path: target, files, bytes }, visible(text))
 }
 
 export async function cat(context: Context, what: string, flags: ReadFlags): Promise<void> {
@@ -156,7 +153,7 @@ export async function listStored(context: Context, source: StoppedSource): Promi
   if (!context.json) return await context.printTable(STORED_COLUMNS, rows)
   for (const json of pins?.map((pin) => LISTED_REQUEST.write(pin)) ??
     rows.map(([cid, , content]) => ({ cid, content })))
-    await context.print(json, (value) => value, String)
+    await context.printJson(json)
 }
 
 function rowOf({ cid, bytes }: Block): string[] {

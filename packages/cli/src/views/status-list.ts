@@ -98,7 +98,8 @@ async function printRows(context: Context, rows: readonly Row[], removing: boole
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
 export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
-  if (context.json || context.io.stdout.isTTY !== true) return await context.print(info, PIN_STATUS.write, statusText)
+  if (context.json || context.io.stdout.isTTY !== true)
+    return await context.print(PIN_STATUS.write(info), statusText(info))
   const concerned = concernedPeers(info)
   const copies = countCopies(info)
   const cid = info.cid.toString()
