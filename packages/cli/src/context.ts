@@ -61,6 +61,11 @@ export class Context {
     return this.#options.json === true
   }
 
+  /** A person reads the output: it goes to a terminal, and is not JSON. */
+  get isTerminal(): boolean {
+    return !this.json && this.io.stdout.isTTY === true
+  }
+
   get options(): GlobalOptions {
     return this.#options
   }
@@ -150,20 +155,18 @@ export class Context {
 
   /** Builds only the form that is printed, because a list may have millions of values. */
   async printAll<Value>(
-    values: AsyncIterable<Value>,
+    values: AsyncIterable<Value> | Iterable<Value>,
     toJson: (value: Value) => unknown,
-    toText: (value: Value) => string,
+    toText: (value: Value) => string = String,
   ): Promise<void> {
     for await (const value of values)
       await (this.json ? this.printJson(toJson(value)) : this.print(null, toText(value)))
   }
 
-  /** Prints a table that fits the window. Other programs get the whole fields with tabs between them, and no titles. */
-  async printTable(columns: readonly Column[], rows: readonly (readonly string[])[]): Promise<void> {
-    const { isTTY, columns: width } = this.io.stdout
-    const lines =
-      isTTY === true ? tableLines(columns, rows, width || 80) : rows.map((row) => row.map(visible).join('\t'))
-    for (const line of lines) await this.write(`${line}\n`)
+  /** @param ifEmpty - a note instead of a table without rows. */
+  async printTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[], ifEmpty?: string): Promise<void> {
+    if (rows.length === 0 && ifEmpty !== undefined) return this.note(ifEmpty)
+    for (const line of tableLines(columns, rows, this.io.stdout)) await this.write(`${line}\n`)
   }
 
   /** Prints a line for people on standard error. */

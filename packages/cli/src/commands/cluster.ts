@@ -1,6 +1,6 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
-import { type ClusterStatus, type ReplicationFactors } from '@pinset/interface'
+import type { ClusterStatus, MemberStatus, ReplicationFactors } from '@pinset/interface'
 import { absenceText, linkSentences, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
@@ -18,6 +18,7 @@ import {
   replicationText,
   visible,
   voteText,
+  withoutPeerId,
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { recoverClusterCommand } from './cluster-recover.ts'
@@ -25,29 +26,11 @@ import { defaultVisibilityCommand } from './visibility.ts'
 
 const SECRET_WAIT_MS = 5_000
 
-const MEMBER_COLUMNS: readonly Column[] = [
-  { title: 'NAME', least: 12 },
-  { title: 'ROLE', least: 8 },
-  { title: 'STATE', least: 15 },
-  { title: 'ADDRESS', least: 26 },
-]
-
 export function clusterCommand(context: Context): Command {
   const status = new Command('status')
     .description('Show the peers, their links, which one leads, and how many may fail. --json adds details.')
     .summary('Show the peers, and how many may fail')
-    .action(async () => {
-      const { client } = context
-      const found = await client.cluster({ signal: context.signal })
-      if (context.json || context.io.stdout.isTTY !== true) {
-        await context.print(CLUSTER_STATUS.write(found), clusterText(found))
-      } else {
-        // Members do not respond to a removed peer, so its table would be wrong.
-        const rows = found.relation === 'member' ? rowsOf(found) : []
-        if (rows.length > 0) await context.printTable(MEMBER_COLUMNS, rows)
-        for (const sentence of sentencesOf(found)) context.note(sentence)
-      }
-    })
+    .action(() => showStatus(context))
   const transfer = new Command('transfer')
     .description('Let another peer lead, for example before you restart the machine of the leader')
     .summary('Let another peer lead')
@@ -76,6 +59,15 @@ export function clusterCommand(context: Context): Command {
         .addCommand(example(defaultVisibilityCommand(context), 'pinset cluster set visibility public'))
         .addCommand(example(replication, 'pinset cluster set replication 2..3', 'pinset cluster set replication all')),
     )
+}
+
+async function showStatus(context: Context): Promise<void> {
+  const status = await context.client.cluster({ signal: context.signal })
+  if (!context.isTerminal) return await context.print(CLUSTER_STATUS.write(status), clusterText(status))
+  // Members do not respond to a removed peer, so its table would be wrong.
+  const members = status.relation === 'member' ? status.members.toSorted(byName) : []
+  if (members.length > 0) await context.printTable(memberColumns(status), members)
+  for (const sentence of sentencesOf(status)) context.note(sentence)
 }
 
 async function transferLeadership(context: Context, what: string | undefined): Promise<void> {
@@ -123,15 +115,13 @@ function secretText({ secretIsChanging, members }: ClusterStatus): string {
   return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or remove it with \`pinset peers rm\``
 }
 
-function rowsOf({ members, leader }: ClusterStatus): string[][] {
-  return [...members]
-    .sort(byName)
-    .map((member) => [
-      member.name,
-      member.peerId === leader ? 'leader' : voteText(member),
-      member.reachable ? 'ready' : 'does not answer',
-      (member.addresses[0] ?? member.peerId).replace(/\/p2p\/.*$/u, ''),
-    ])
+function memberColumns({ leader }: ClusterStatus): readonly Column<MemberStatus>[] {
+  return [
+    { title: 'NAME', least: 12, cell: ({ name }) => name },
+    { title: 'ROLE', least: 8, cell: (member) => (member.peerId === leader ? 'leader' : voteText(member)) },
+    { title: 'STATE', least: 15, cell: ({ reachable }) => (reachable ? 'ready' : 'does not answer') },
+    { title: 'ADDRESS', least: 26, cell: ({ addresses, peerId }) => withoutPeerId(addresses[0] ?? peerId) },
+  ]
 }
 
 /** Explains the table in sentences. */

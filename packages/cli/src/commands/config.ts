@@ -26,10 +26,10 @@ import { example } from '../options/arguments.ts'
 import { quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
-const COLUMNS: readonly Column[] = [
-  { title: 'SETTING', least: 24 },
-  { title: 'VALUE', least: 20 },
-  { title: 'FROM', least: 12 },
+const COLUMNS: readonly Column<SettingValue>[] = [
+  { title: 'SETTING', least: 24, cell: ({ setting }) => setting.name },
+  { title: 'VALUE', least: 20, cell: ({ value }) => valueToText(value) },
+  { title: 'FROM', least: 12, cell: sourceText },
 ]
 
 export function configCommand(context: Context): Command {
@@ -83,7 +83,7 @@ async function config(context: Context, name: string | undefined, text: string |
   }
   const shown = name === undefined ? values : values.filter((each) => each.setting.name.startsWith(`${name}.`))
   if (name !== undefined && shown.length === 0) throw new CommandError(unknownSetting(name))
-  await list(context, shown)
+  await (context.json ? context.printAll(shown, toJson) : context.printTable(COLUMNS, shown))
   for (const problem of unknownVariables(env)) context.note(problem)
 }
 
@@ -94,17 +94,8 @@ function shownValues(file: ConfigFile, env: Environment): readonly SettingValue[
   return settingValues(file, env).map((each) => ({ ...each, value: hide(each.value) }))
 }
 
-async function list(context: Context, values: readonly SettingValue[]): Promise<void> {
-  if (context.json) {
-    for (const value of values) await context.printJson(toJson(value))
-    return
-  }
-  const rows = values.map(({ setting, value, from }) => [
-    setting.name,
-    valueToText(value),
-    { environment: setting.variable, file: 'config.json', default: 'default' }[from],
-  ])
-  await context.printTable(COLUMNS, rows)
+function sourceText({ setting, from }: SettingValue): string {
+  return { environment: setting.variable, file: 'config.json', default: 'default' }[from]
 }
 
 function toJson({ setting, value, from }: SettingValue): object {

@@ -9,27 +9,23 @@ import { example } from '../options/arguments.ts'
 import { byName, NOTHING_PINNED } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
-interface UsageColumn extends Column {
-  readonly text: (usage: Usage) => string
-}
+const OWNER: Column<Usage> = { title: 'OWNER', least: 8, cell: ({ owner = '' }) => ownerToName(owner) }
+const PINS: Column<Usage> = { title: 'PINS', least: 9, cell: ({ pins }) => String(pins) }
+const SIZE: Column<Usage> = { title: 'SIZE', least: 24, cell: sumText }
 
-const OWNER: UsageColumn = { title: 'OWNER', least: 8, text: ({ owner = '' }) => ownerToName(owner) }
-const PINS: UsageColumn = { title: 'PINS', least: 9, text: ({ pins }) => String(pins) }
-const SIZE: UsageColumn = { title: 'SIZE', least: 24, text: sumText }
-
-const COLUMNS: Readonly<Record<UsageGroup, readonly UsageColumn[]>> = {
-  name: [{ title: 'NAME', least: 12, text: ({ name }) => name || '(no name)' }, OWNER, PINS, SIZE],
+const COLUMNS: Readonly<Record<UsageGroup, readonly Column<Usage>[]>> = {
+  name: [{ title: 'NAME', least: 12, cell: ({ name }) => name || '(no name)' }, OWNER, PINS, SIZE],
   owner: [
     OWNER,
     PINS,
     SIZE,
-    { title: 'QUOTA', least: 7, text: ({ maxBytes }) => (maxBytes === undefined ? 'none' : bytesText(maxBytes)) },
+    { title: 'QUOTA', least: 7, cell: ({ maxBytes }) => (maxBytes === undefined ? 'none' : bytesText(maxBytes)) },
   ],
-  peer: [{ title: 'PEER', least: 12, text: ({ name, peerId = '' }) => name || peerId }, PINS, SIZE],
+  peer: [{ title: 'PEER', least: 12, cell: ({ name, peerId = '' }) => name || peerId }, PINS, SIZE],
 }
-const DISK_COLUMNS: readonly UsageColumn[] = [
-  { title: 'ON DISK', least: 7, text: ({ diskBytes }) => sizeText(diskBytes) },
-  { title: 'FREE', least: 7, text: ({ freeBytes }) => sizeText(freeBytes) },
+const DISK_COLUMNS: readonly Column<Usage>[] = [
+  { title: 'ON DISK', least: 7, cell: ({ diskBytes }) => sizeText(diskBytes) },
+  { title: 'FREE', least: 7, cell: ({ freeBytes }) => sizeText(freeBytes) },
 ]
 
 const SHARED = 'SIZE counts shared blocks once for each CID, and versions share most of their blocks.'
@@ -45,7 +41,7 @@ export function duCommand(context: Context): Command {
 async function du(context: Context, by: UsageGroup): Promise<void> {
   const { client, signal } = context
   const lines = client.usage(by, { signal })
-  if (context.json) return await context.printAll(lines, USAGE_LINE.write, sumText)
+  if (context.json) return await context.printAll(lines, USAGE_LINE.write)
   const usages: Usage[] = []
   for await (const usage of lines) usages.push(usage)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
@@ -53,10 +49,7 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
   // The disks hold the pins of all owners, so the peer does not report them to everybody.
   const seesDisks = seesAllOwners((await client.me({ signal })).scope)
   const columns = by === 'peer' && seesDisks ? [...COLUMNS.peer, ...DISK_COLUMNS] : COLUMNS[by]
-  await context.printTable(
-    columns,
-    usages.map((usage) => columns.map(({ text }) => text(usage))),
-  )
+  await context.printTable(columns, usages)
   if (by === 'peer')
     return context.note(seesDisks ? `${SHARED} ON DISK counts each block once, and includes garbage.` : SHARED)
   const sum = (field: 'pins' | 'bytes' | 'unknownSizes'): number => usages.reduce((all, each) => all + each[field], 0)

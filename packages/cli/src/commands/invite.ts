@@ -1,5 +1,6 @@
 /** `pinset invite` and `pinset invitations`. */
 import { INVITATION } from '@pinset/endpoints'
+import type { OpenInvitation } from '@pinset/interface'
 import { isPrivateAddress } from '@pinset/model'
 import { Command, Option } from 'commander'
 import { fchmodSync, fstatSync } from 'node:fs'
@@ -11,11 +12,11 @@ import type { Column } from '../output/table.ts'
 
 const DAY_MS = 86_400_000
 
-const COLUMNS: readonly Column[] = [
-  { title: 'FOR', least: 12 },
-  { title: 'ENDS', least: 19 },
-  { title: 'MAY BE AWAY', least: 11 },
-  { title: 'ID', least: 8 },
+const COLUMNS: readonly Column<OpenInvitation>[] = [
+  { title: 'FOR', least: 12, cell: ({ name }) => name || 'everybody' },
+  { title: 'ENDS', least: 19, cell: ({ expireAtMs }) => dateText(expireAtMs) },
+  { title: 'MAY BE AWAY', least: 11, cell: ({ mayBeAway }) => (mayBeAway ? 'yes' : 'no') },
+  { title: 'ID', least: 8, cell: ({ id }) => id },
 ]
 
 interface InviteFlags {
@@ -78,15 +79,9 @@ export function invitationsCommand(context: Context): Command {
 async function listInvitations(context: Context): Promise<void> {
   const { client, signal } = context
   const invitations = client.invitations({ signal })
-  if (context.json) {
-    await context.printAll(invitations, INVITATION.write, ({ id }) => id)
-    return
-  }
-  const rows: string[][] = []
-  for await (const { id, name, expireAtMs, mayBeAway } of invitations)
-    rows.push([name || 'everybody', dateText(expireAtMs), mayBeAway ? 'yes' : 'no', id])
-  if (rows.length === 0) context.note('there are no open invitations; make one with `pinset invite`')
-  else await context.printTable(COLUMNS, rows)
+  if (context.json) return await context.printAll(invitations, INVITATION.write)
+  const none = 'there are no open invitations; make one with `pinset invite`'
+  await context.printTable(COLUMNS, await Array.fromAsync(invitations), none)
 }
 
 async function removeInvitation(context: Context, invited: string): Promise<void> {

@@ -21,7 +21,6 @@ import {
   visible,
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
-import { PUBLIC_COLUMN } from '../views/status-list.ts'
 
 /** A pin with more allocated peers shows their number. */
 const MOST_NAMES = 3
@@ -32,12 +31,6 @@ interface Named extends ListedRequest {
 }
 
 type Row = Named | Pin
-
-/** A column that is left out if all its cells are `usual`. */
-interface ListColumn extends Column {
-  readonly cell: (row: Row) => string
-  readonly usual?: string | undefined
-}
 
 export function listCommand(context: Context): Command {
   return new Command('ls')
@@ -60,7 +53,7 @@ export function listCommand(context: Context): Command {
 export async function listNames(context: Context): Promise<void> {
   const { client, signal } = context
   const names = newestVersions(client.requests({ owner: context.options.owner, signal }))
-  if (isTable(context)) return await printTable(context, names)
+  if (context.isTerminal) return await printTable(context, names)
   await context.printAll(
     names,
     ({ versions, ...request }) => ({ ...(LISTED_REQUEST.write(request) as object), versions }),
@@ -88,12 +81,8 @@ async function listPins(context: Context): Promise<void> {
     throw new CommandError('`pinset pin ls` lists the CIDs of all owners; use `pinset ls --owner`')
   const { client, signal } = context
   const pins = client.pins({ signal })
-  if (isTable(context)) await printTable(context, pins)
+  if (context.isTerminal) await printTable(context, pins)
   else await context.printAll(pins, PIN.write, pinText)
-}
-
-function isTable({ json, io }: Context): boolean {
-  return !json && io.stdout.isTTY === true
 }
 
 async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {
@@ -105,7 +94,7 @@ async function printTable(context: Context, all: AsyncIterable<Row>): Promise<vo
   const nowMs = Date.now()
   const ownerOf = (row: Row): string => ('id' in row ? ownerToName(row.owner) : '')
   const addedMs = (row: Row): number => ('id' in row ? row.createdMs : row.timestampMs)
-  const possible: readonly ListColumn[] = [
+  const columns: readonly Column<Row>[] = [
     { title: 'NAME', least: 12, cell: ({ name }) => name },
     { title: 'OWNER', least: 8, cell: ownerOf, usual: ownerOf(first) },
     {
@@ -118,7 +107,7 @@ async function printTable(context: Context, all: AsyncIterable<Row>): Promise<vo
     { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
     { title: 'PEERS', least: 8, cell: (row) => allocationsText(row, peers) },
     { title: 'ADDED', least: 19, cell: (row) => dateText(addedMs(row)) },
-    { ...PUBLIC_COLUMN, cell: (row) => (visibilityOf(row) === 'public' ? 'yes' : 'no'), usual: 'no' },
+    { title: 'PUBLIC', least: 6, cell: (row) => (visibilityOf(row) === 'public' ? 'yes' : 'no'), usual: 'no' },
     { title: 'PARTIAL', least: 7, cell: (row) => ('id' in row && row.isPartial ? 'yes' : 'no'), usual: 'no' },
     {
       title: 'EXPIRES',
@@ -127,12 +116,8 @@ async function printTable(context: Context, all: AsyncIterable<Row>): Promise<vo
       usual: 'never',
     },
   ]
-  const columns = possible.filter(({ cell, usual }) => rows.some((row) => cell(row) !== usual))
   const sorted = rows.toSorted((a, b) => byName(a, b) || ('id' in a ? 0 : addedMs(a) - addedMs(b)))
-  await context.printTable(
-    columns,
-    sorted.map((row) => columns.map(({ cell }) => cell(row))),
-  )
+  await context.printTable(columns, sorted)
 }
 
 function allocationsText({ allocations }: Row, peers: ReadonlyMap<PeerId, string>): string {
@@ -153,7 +138,7 @@ async function showPin(context: Context, what: string): Promise<void> {
   const { cid, request } = await names.findWhole(what)
   const merged = (await client.get(cid, { signal })).pin
   const pin = request === undefined ? merged : { ...merged, name: request.name, timestampMs: request.createdMs }
-  if (!isTable(context)) return await context.print(PIN.write(pin), pinText(pin))
+  if (!context.isTerminal) return await context.print(PIN.write(pin), pinText(pin))
   const [{ visibility, reason }, peers, requests, owner] = await Promise.all([
     client.visibility(cid, { signal }),
     peerNames(context),

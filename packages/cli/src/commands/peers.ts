@@ -17,18 +17,18 @@ import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
 import { example, peerAddress } from '../options/arguments.ts'
 import { findPeer } from '../options/names.ts'
-import { byName, peerText, pinCountsText, quorumText, tagsText, visible, voteText } from '../output/format.ts'
+import {
+  byName,
+  peerText,
+  pinCountsText,
+  quorumText,
+  tagsText,
+  visible,
+  voteText,
+  withoutPeerId,
+} from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { lineReporter } from '../views/progress.ts'
-
-const PEER_COLUMNS: readonly Column[] = [
-  { title: 'NAME', least: 12 },
-  { title: 'PINS', least: 12 },
-  { title: 'FREE', least: 8 },
-  { title: 'TAGS', least: 8 },
-  { title: 'ADDRESS', least: 26 },
-  { title: 'PEER ID', least: 8 },
-]
 
 export function idCommand(context: Context): Command {
   const command = new Command('id')
@@ -61,7 +61,7 @@ export function peersCommand(context: Context): Command {
     const { client } = context
     if (!context.json) await checkMember(client, { signal: context.signal })
     const peers = client.peers({ signal: context.signal })
-    if (context.json || context.io.stdout.isTTY !== true) await context.printAll(peers, PEER.write, peerText)
+    if (!context.isTerminal) await context.printAll(peers, PEER.write, peerText)
     else await printPeerTable(context, peers)
   })
   const add = new Command('add')
@@ -155,22 +155,23 @@ export async function removeWithReport(
 
 /** Prints a table on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
 async function printPeerTable(context: Context, peers: AsyncIterable<PeerInfo>): Promise<void> {
-  const found: PeerInfo[] = []
-  for await (const peer of peers) found.push(peer)
+  const found = await Array.fromAsync(peers)
   const { client, signal } = context
   const { members } = await client.cluster({ signal })
   const votes = new Map(members.map((member) => [member.peerId, voteText(member)]))
-  const rows = found
-    .sort(byName)
-    .map(({ name, id, addresses, pins, storage, tags, error }) => [
-      name,
-      pins === null ? '' : pinCountsText(pins),
-      storage === null ? '' : bytesText(storage.freeBytes),
-      [votes.get(id) === 'voter' ? '' : (votes.get(id) ?? ''), tagsText(tags)].filter((text) => text !== '').join(', '),
-      error === '' ? (addresses[0] ?? '').replace(/\/p2p\/.*$/u, '') : 'does not answer',
-      id,
-    ])
-  await context.printTable(PEER_COLUMNS, rows)
+  const remarks = ({ id, tags }: PeerInfo): string =>
+    [votes.get(id) === 'voter' ? '' : votes.get(id), tagsText(tags)].filter(Boolean).join(', ')
+  const address = ({ addresses, error }: PeerInfo): string =>
+    error === '' ? withoutPeerId(addresses[0] ?? '') : 'does not answer'
+  const columns: readonly Column<PeerInfo>[] = [
+    { title: 'NAME', least: 12, cell: ({ name }) => name },
+    { title: 'PINS', least: 12, cell: ({ pins }) => (pins === null ? '' : pinCountsText(pins)) },
+    { title: 'FREE', least: 8, cell: ({ storage }) => (storage === null ? '' : bytesText(storage.freeBytes)) },
+    { title: 'TAGS', least: 8, cell: remarks },
+    { title: 'ADDRESS', least: 26, cell: address },
+    { title: 'PEER ID', least: 8, cell: ({ id }) => id },
+  ]
+  await context.printTable(columns, found.sort(byName))
 }
 
 async function addPeer(context: Context, address: string): Promise<void> {

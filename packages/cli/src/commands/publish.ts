@@ -12,12 +12,12 @@ import { commandText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { domainsText } from '../views/pin-notes.ts'
 
-const COLUMNS: readonly Column[] = [
-  { title: 'DOMAIN', least: 30 },
-  { title: 'NAME', least: 12 },
-  { title: 'VERSION', least: 7 },
-  { title: 'OWNER', least: 5 },
-  { title: '', least: 40 },
+const COLUMNS: readonly Column<DomainStatus>[] = [
+  { title: 'DOMAIN', least: 30, cell: ({ domain }) => domain },
+  { title: 'NAME', least: 12, cell: ({ name }) => name },
+  { title: 'VERSION', least: 7, cell: ({ served }) => `${served?.version ?? 'none'}` },
+  { title: 'OWNER', least: 5, cell: ({ owner }) => ownerToName(owner) },
+  { title: '', least: 40, cell: ({ problem }) => problem },
 ]
 const CHECK_WAIT_MS = 5000
 const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/u
@@ -60,12 +60,9 @@ export function unpublishCommand(context: Context): Command {
 
 async function listDomains(context: Context): Promise<void> {
   const all = context.client.domains({ owner: context.options.owner, signal: context.signal })
-  if (context.json) return await context.printAll(all, DOMAIN.write, String)
-  const rows = []
-  for await (const { domain, name, served, owner, problem } of all)
-    rows.push([domain, name, `${served?.version ?? 'none'}`, ownerToName(owner), problem])
-  if (rows.length > 0) await context.printTable(COLUMNS, rows)
-  else context.note('nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site')
+  if (context.json) return await context.printAll(all, DOMAIN.write)
+  const none = 'nothing is published; `pinset publish NAME --domain HOST` serves a name as a web site'
+  await context.printTable(COLUMNS, await Array.fromAsync(all), none)
 }
 
 async function publish(context: Context, text: string, flags: PublishFlags): Promise<void> {

@@ -12,10 +12,10 @@ import { visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { listNames } from './list.ts'
 
-const LIST_COLUMNS: readonly Column[] = [
-  { title: 'NAME', least: 12 },
-  { title: 'SIZE', least: 8 },
-  { title: 'CID', least: 16 },
+const LIST_COLUMNS: readonly Column<IpfsLink>[] = [
+  { title: 'NAME', least: 12, cell: nameOf },
+  { title: 'SIZE', least: 8, cell: ({ kind, contentBytes }) => (kind === 'file' ? bytesText(contentBytes) : '') },
+  { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
 ]
 
 const load = (): Promise<typeof download> => import('../files/download.ts')
@@ -80,12 +80,8 @@ export function lsCommand(context: Context): Command {
 }
 
 async function printLinks(context: Context, links: AsyncIterable<IpfsLink>): Promise<void> {
-  if (context.json || context.io.stdout.isTTY !== true) return await context.printAll(links, LINK.write, linkText)
-  const rows: string[][] = []
-  for await (const link of links)
-    rows.push([nameOf(link), link.kind === 'file' ? bytesText(link.contentBytes) : '', link.cid.toString()])
-  if (rows.length === 0) return context.note('this folder is empty')
-  await context.printTable(LIST_COLUMNS, rows)
+  if (!context.isTerminal) return await context.printAll(links, LINK.write, linkText)
+  await context.printTable(LIST_COLUMNS, await Array.fromAsync(links), 'this folder is empty')
 }
 
 /** The same format as `ipfs ls`. */

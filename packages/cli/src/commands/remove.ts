@@ -218,7 +218,7 @@ class Remover {
     context.progress.remove()
     const rest = await this.#names.requests({ cid: pin.cid, minRevision: revision })
     // At this moment, the status still shows peers that have the pin.
-    if (context.io.stdout.isTTY === true && !context.json && flags.status && (flags.wait !== true || rest.length > 0))
+    if (context.isTerminal && flags.status && (flags.wait !== true || rest.length > 0))
       for (const request of requests.length > 0 ? requests : [pin]) context.note(await this.#undoText(request, rest))
     else {
       const wait = flags.wait === true && rest.length === 0

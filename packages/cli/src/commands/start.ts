@@ -73,7 +73,7 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
   try {
     const { api, peerId, addresses } = running
     await context.print({ pid: process.pid, peerId, api, addresses }, `pinset ready: ${api}`)
-    if (context.io.stdout.isTTY === true && !context.json)
+    if (context.isTerminal)
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
     await notifyReady(context.io.env, logger)
     await Promise.race([aborted(interrupt), running.failed])

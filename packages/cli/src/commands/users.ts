@@ -12,14 +12,14 @@ import { passwordFrom } from '../options/secrets.ts'
 import { dateText, quoted, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
-const COLUMNS: readonly Column[] = [
-  { title: 'NAME', least: 12 },
-  { title: 'SCOPE', least: 5 },
-  { title: 'OWNER', least: 5 },
-  { title: 'PINS', least: 4 },
-  { title: 'SIZE', least: 7 },
-  { title: 'EXPIRES', least: 20 },
-  { title: 'ADDED', least: 20 },
+const COLUMNS: readonly Column<UserWithUsage>[] = [
+  { title: 'NAME', least: 12, cell: ({ name }) => name },
+  { title: 'SCOPE', least: 5, cell: ({ scope }) => scope },
+  { title: 'OWNER', least: 5, cell: ({ owner }) => ownerToName(owner) },
+  { title: 'PINS', least: 4, cell: ({ pins, maxPins }) => shareText(pins, maxPins, numberText) },
+  { title: 'SIZE', least: 7, cell: ({ bytes, maxBytes }) => shareText(bytes, maxBytes, bytesText) },
+  { title: 'EXPIRES', least: 20, cell: ({ expireAtMs }) => expiryText(expireAtMs) },
+  { title: 'ADDED', least: 20, cell: ({ createdMs }) => dateText(createdMs) },
 ]
 
 const NO_LIMIT = 'none'
@@ -91,17 +91,9 @@ export function usersCommand(context: Context): Command {
 async function listUsers(context: Context): Promise<void> {
   const { client, signal } = context
   const users = client.users({ signal })
-  if (context.json) {
-    await context.printAll(users, USER.write, ({ name }) => name)
-    return
-  }
-  const rows: string[][] = []
-  for await (const { name, scope, owner, pins, maxPins, bytes, maxBytes, expireAtMs, createdMs } of users) {
-    const usage = [shareText(pins, maxPins, numberText), shareText(bytes, maxBytes, bytesText)]
-    rows.push([name, scope, ownerToName(owner), ...usage, expiryText(expireAtMs), dateText(createdMs)])
-  }
-  if (rows.length === 0) context.note('there are no users; add one with `pinset users add NAME`')
-  else await context.printTable(COLUMNS, rows)
+  if (context.json) return await context.printAll(users, USER.write)
+  const none = 'there are no users; add one with `pinset users add NAME`'
+  await context.printTable(COLUMNS, await Array.fromAsync(users), none)
 }
 
 async function showMe(context: Context): Promise<void> {

@@ -14,14 +14,6 @@ import type { Column } from '../output/table.ts'
 import { noteDomains } from '../views/pin-notes.ts'
 import { blockTimeoutOption } from './read.ts'
 
-const COLUMNS: readonly Column[] = [
-  { title: 'VERSION', least: 7 },
-  { title: 'ADDED', least: 19 },
-  { title: 'SIZE', least: 8 },
-  { title: 'CID', least: 16 },
-  { title: '', least: 60 },
-]
-
 export function versionsCommand(context: Context): Command {
   const command = new Command('versions')
     .description('List the versions of a name, the oldest first. Other commands take a version as NAME@VERSION.')
@@ -36,18 +28,17 @@ async function listVersions(context: Context, text: string): Promise<void> {
   const { names } = context
   const { request, versions } = await names.findVersions(text)
   const oldestFirst = versions.toReversed()
-  if (context.json) {
-    for (const version of oldestFirst) await context.printJson(LISTED_REQUEST.write(version))
-    return
-  }
-  const isTerminal = context.io.stdout.isTTY === true
+  if (context.json) return await context.printAll(oldestFirst, LISTED_REQUEST.write)
+  const { isTerminal } = context
   const { name, owner, keep, source } = versions[0] ?? request
-  const rows = oldestFirst.map((version, at) => {
-    const size = isTerminal ? sizeText(version.bytes) : `${version.bytes ?? ''}`
-    const remarks = remarksOn(version, oldestFirst.slice(0, at))
-    return [`${version.version}`, dateText(version.createdMs), size, version.cid.toString(), remarks]
-  })
-  await context.printTable(COLUMNS, rows)
+  const columns: readonly Column<ListedRequest>[] = [
+    { title: 'VERSION', least: 7, cell: ({ version }) => `${version}` },
+    { title: 'ADDED', least: 19, cell: ({ createdMs }) => dateText(createdMs) },
+    { title: 'SIZE', least: 8, cell: ({ bytes }) => (isTerminal ? sizeText(bytes) : `${bytes ?? ''}`) },
+    { title: 'CID', least: 16, cell: ({ cid }) => cid.toString() },
+    { title: '', least: 60, cell: (version) => remarksOn(version, oldestFirst.slice(0, oldestFirst.indexOf(version))) },
+  ]
+  await context.printTable(columns, oldestFirst)
   if (!isTerminal) return
   const facts = [
     owner !== (await names.owner()) && `belongs to ${ownerToName(owner)}`,

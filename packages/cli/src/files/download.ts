@@ -22,10 +22,10 @@ import { writeFileOnce } from './write-file.ts'
 export { stoppedSource }
 
 const MAX_NAMES_OF_ROOT = 5
-const STORED_COLUMNS: readonly Column[] = [
-  { title: 'CID', least: 59 },
-  { title: 'DATE', least: 10 },
-  { title: 'NAME', least: 12 },
+const STORED_COLUMNS: readonly Column<readonly string[]>[] = [
+  { title: 'CID', least: 59, cell: ([cid = '']) => cid },
+  { title: 'DATE', least: 10, cell: ([, date = '']) => date },
+  { title: 'NAME', least: 12, cell: ([, , name = '']) => name },
 ]
 
 export interface ReadFlags {
@@ -150,10 +150,9 @@ export async function listStored(context: Context, source: StoppedSource): Promi
     for await (const root of source.roots()) rows.push(rowOf(root))
     context.note(`found ${countText(rows.length, 'root')}; some may be removed pins, or parts of damaged ones`)
   }
-  if (!context.json) return await context.printTable(STORED_COLUMNS, rows)
-  for (const json of pins?.map((pin) => LISTED_REQUEST.write(pin)) ??
-    rows.map(([cid, , content]) => ({ cid, content })))
-    await context.printJson(json)
+  if (!context.json) await context.printTable(STORED_COLUMNS, rows)
+  else if (pins !== null) await context.printAll(pins, LISTED_REQUEST.write)
+  else await context.printAll(rows, ([cid, , content]) => ({ cid, content }))
 }
 
 function rowOf({ cid, bytes }: Block): string[] {

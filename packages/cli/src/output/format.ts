@@ -62,6 +62,10 @@ export function tagsText(tags: PeerInfo['tags']): string {
     .join(', ')
 }
 
+export function withoutPeerId(address: string): string {
+  return address.replace(/\/p2p\/.*$/u, '')
+}
+
 function addressLines(addresses: readonly string[]): string[] {
   return [...addresses].sort().map((address) => `    - ${address}`)
 }

@@ -4,11 +4,15 @@ import stringWidth from 'fast-string-width'
 import type { Output } from '../io.ts'
 import { visible } from './format.ts'
 
-export interface Column {
+export interface Column<Row> {
   readonly title: string
-  /** The smallest width of the column. If the window is too narrow, later columns are cut first. */
-  readonly least: number
+  /** The smallest width of the column. If the window is too narrow, later columns are cut first. */ readonly least: number
+  readonly cell: (row: Row) => string
+  /** The column is left out if all its cells have this text. */
+  readonly usual?: string
 }
+
+type Window = Pick<Output, 'isTTY' | 'columns'>
 
 const GAP = '  '
 
@@ -26,7 +30,7 @@ export function cut(text: string, width: number): string {
 }
 
 /** Breaks lines between words. A command in backquotes stays whole, so that it can be copied. Other programs get the text as it is. */
-export function wrapped(text: string, { isTTY, columns }: Pick<Output, 'isTTY' | 'columns'>): string {
+export function wrapped(text: string, { isTTY, columns }: Window): string {
   if (isTTY !== true) return text
   const windowWidth = columns || 80
   let column = 0
@@ -41,13 +45,13 @@ export function wrapped(text: string, { isTTY, columns }: Pick<Output, 'isTTY' |
   })
 }
 
-/** The lines of a table, with a title line, for a window of this width. */
-export function tableLines(
-  columns: readonly Column[],
-  rows: readonly (readonly string[])[],
-  windowWidth: number,
-): string[] {
-  const all = [columns.map(({ title }) => title), ...rows.map((row) => row.map(visible))]
+/** The lines of a table. A terminal gets a title line, and lines that fit its window. Other programs get the whole fields with tabs between them. */
+export function tableLines<Row>(possible: readonly Column<Row>[], rows: readonly Row[], output: Window): string[] {
+  const columns = possible.filter(({ cell, usual }) => usual === undefined || rows.some((row) => cell(row) !== usual))
+  const texts = rows.map((row) => columns.map(({ cell }) => visible(cell(row))))
+  if (output.isTTY !== true) return texts.map((row) => row.join('\t'))
+  const windowWidth = output.columns || 80
+  const all = [columns.map(({ title }) => title), ...texts]
   const widths = columns.map((_, at) => all.reduce((widest, row) => Math.max(widest, stringWidth(row[at] ?? '')), 0))
   let excess = widths.reduce((sum, width) => sum + width, (columns.length - 1) * GAP.length) - windowWidth
   for (const [at, { least }] of [...columns.entries()].toReversed()) {

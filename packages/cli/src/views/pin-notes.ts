@@ -23,7 +23,7 @@ export function noteVainAllocations(
 
 /** Users expect that a pin by CID is public. */
 export function notePrivate(context: Context, flags: VisibilityFlags, { cid, visibility }: Pin): void {
-  if (visibility !== 'private' || flags.private === true || context.json || context.io.stdout.isTTY !== true) return
+  if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
   const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
   context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
 }

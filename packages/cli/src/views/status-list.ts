@@ -17,20 +17,21 @@ import type { Context } from '../context.ts'
 import { arrivedText, byName, dateText, statusText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
-const COLUMNS: readonly Column[] = [
-  { title: 'NAME', least: 12 },
-  { title: 'CID', least: 16 },
-  { title: 'PINNED ON', least: 9 },
-  { title: '', least: 36 },
+const COLUMNS: readonly Column<Row>[] = [
+  { title: 'NAME', least: 12, cell: ({ name }) => name },
+  { title: 'CID', least: 16, cell: ({ cid }) => cid },
+  { title: 'PINNED ON', least: 9, cell: ({ pinnedOn }) => pinnedOn },
+  { title: 'SIZE', least: 7, cell: ({ size }) => size },
+  { title: 'PUBLIC', least: 6, cell: (row) => (row.isPublic ? 'yes' : 'no'), usual: 'no' },
+  { title: '', least: 36, cell: ({ detail }) => detail },
 ]
-const SIZE_COLUMN: Column = { title: 'SIZE', least: 7 }
-/** Tables have this column only if a pin is public. */
-export const PUBLIC_COLUMN: Column = { title: 'PUBLIC', least: 6 }
-const PEER_COLUMNS: readonly Column[] = [
-  { title: 'PEER', least: 12 },
-  { title: 'STATUS', least: 9 },
-  { title: 'SINCE', least: 19 },
-  { title: '', least: 20 },
+/** Scripts rely on the columns, and find the size and the visibility in --json. */
+const SCRIPT_COLUMNS = COLUMNS.filter(({ title }) => title !== 'SIZE' && title !== 'PUBLIC')
+const PEER_COLUMNS: readonly Column<PinInfo>[] = [
+  { title: 'PEER', least: 12, cell: nameOf },
+  { title: 'STATUS', least: 9, cell: stateText },
+  { title: 'SINCE', least: 19, cell: ({ timestampMs }) => dateText(timestampMs) },
+  { title: '', least: 20, cell: copyText },
 ]
 
 const STATES = ['complete', 'incomplete', 'failed', 'being removed'] as const
@@ -78,42 +79,26 @@ export async function printStatusTable(context: Context, infos: readonly GlobalP
 }
 
 async function printRows(context: Context, rows: readonly Row[], removing: boolean): Promise<void> {
-  // Scripts rely on the columns, and find the size and the visibility in --json.
-  const isTerminal = context.io.stdout.isTTY === true
-  const arePublic = isTerminal && rows.some((row) => row.isPublic)
-  const cells = rows
-    .filter(({ state }) => removing || state !== 'being removed')
-    .sort(byName)
-    .map((row) => [
-      row.name,
-      row.cid,
-      row.pinnedOn,
-      ...(isTerminal ? [row.size] : []),
-      ...(arePublic ? [row.isPublic ? 'yes' : 'no'] : []),
-      row.detail,
-    ])
-  const columns = COLUMNS.toSpliced(-1, 0, ...(isTerminal ? [SIZE_COLUMN] : []), ...(arePublic ? [PUBLIC_COLUMN] : []))
-  if (cells.length > 0) await context.printTable(columns, cells)
+  const shown = rows.filter(({ state }) => removing || state !== 'being removed').sort(byName)
+  if (shown.length > 0) await context.printTable(context.isTerminal ? COLUMNS : SCRIPT_COLUMNS, shown)
 }
 
 /** Prints a table of the peers on a terminal. Otherwise the output is that of `ipfs-cluster-ctl`. */
 export async function printStatus(context: Context, info: GlobalPinInfo): Promise<void> {
-  if (context.json || context.io.stdout.isTTY !== true)
-    return await context.print(PIN_STATUS.write(info), statusText(info))
+  if (!context.isTerminal) return await context.print(PIN_STATUS.write(info), statusText(info))
   const concerned = concernedPeers(info)
   const copies = countCopies(info)
   const cid = info.cid.toString()
   await context.write(
     `${info.name === '' ? cid : `${visible(info.name)} (${cid})`}${isPublic(info) ? ', public' : ''}\n`,
   )
-  const rows = concerned.map((peer) => ({ name: nameOf(peer), peer })).sort(byName)
-  const cells = rows.map(({ name, peer }) => [name, stateText(peer), dateText(peer.timestampMs), copyText(peer)])
-  if (rows.length > 0) await context.printTable(PEER_COLUMNS, cells)
+  const rows = concerned.toSorted((a, b) => byName({ name: nameOf(a) }, { name: nameOf(b) }))
+  if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
   // Usually all peers have the same problem.
-  for (const [error, peers] of Map.groupBy(rows, ({ peer }) => (peer.status === 'cluster_error' ? '' : peer.error)))
-    if (error !== '') context.note(`${peers.map(({ name }) => name).join(', ')}: ${error}`)
+  for (const [error, peers] of Map.groupBy(rows, (peer) => (peer.status === 'cluster_error' ? '' : peer.error)))
+    if (error !== '') context.note(`${peers.map(nameOf).join(', ')}: ${error}`)
   if (disksText(copies) !== '') context.note(disksText(copies))
   if (!copies.isReachable && info.peers.some(({ copy }) => copy?.state === 'damaged'))
     context.note(
