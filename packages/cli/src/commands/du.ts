@@ -42,8 +42,7 @@ async function du(context: Context, by: UsageGroup): Promise<void> {
   const { client, signal } = context
   const lines = client.usage(by, { signal })
   if (context.json) return await context.printAll(lines, USAGE_LINE.write)
-  const usages: Usage[] = []
-  for await (const usage of lines) usages.push(usage)
+  const usages = await Array.fromAsync(lines)
   if (usages.length === 0) return context.note(NOTHING_PINNED)
   usages.sort((a, b) => b.bytes - a.bytes || byName({ name: a.name ?? '' }, { name: b.name ?? '' }))
   // The disks hold the pins of all owners, so the peer does not report them to everybody.

@@ -86,8 +86,7 @@ async function listPins(context: Context): Promise<void> {
 }
 
 async function printTable(context: Context, all: AsyncIterable<Row>): Promise<void> {
-  const rows: Row[] = []
-  for await (const row of all) rows.push(row)
+  const rows = await Array.fromAsync(all)
   const [first] = rows
   if (first === undefined) return context.note(NOTHING_PINNED)
   const peers = await peerNames(context)

@@ -96,8 +96,7 @@ async function publish(context: Context, text: string, flags: PublishFlags): Pro
   }
   if (warning !== '') context.note(`warning: ${name} ${warning}`)
   if (context.json) return
-  const peers = []
-  for await (const peer of client.peers({ signal })) peers.push(peer)
+  const peers = await Array.fromAsync(client.peers({ signal }))
   for (const line of nextSteps(published, peers)) context.note(line)
 }
 
@@ -136,8 +135,7 @@ async function unpublish(context: Context, host: string): Promise<void> {
   await context.print(DOMAIN.write(domain), `${domain.domain} is not published any more`)
   if (context.json) return
   const { name, owner } = domain
-  const others = []
-  for await (const other of client.domains({ name, owner, signal })) others.push(other.domain)
+  const others = await Array.fromAsync(client.domains({ name, owner, signal }), (other) => other.domain)
   if (others.length > 0) return context.note(`${name} is still published under ${someOf(others).join(', ')}`)
   if (!(await names.requests({ name, owner })).some((version) => visibilityOf(version) === 'public')) return
   const hide = commandText('pin set --private --all', owner === (await names.owner()) ? undefined : owner, name)

@@ -77,9 +77,7 @@ export class PinNames {
 
   /** The requests of all owners that the caller may see. */
   async requests(filters: RequestFilters): Promise<ListedRequest[]> {
-    const found = []
-    for await (const request of this.#finder.requests({ ...filters, signal: this.#context.signal })) found.push(request)
-    return found
+    return await Array.fromAsync(this.#finder.requests({ ...filters, signal: this.#context.signal }))
   }
 
   /** Returns a CID without asking the peer. Also accepts the beginning of a CID, because tables shorten CIDs. */

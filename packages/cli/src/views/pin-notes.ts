@@ -110,12 +110,9 @@ export async function noteDomains(context: Context, names: readonly OwnedName[])
   const { client, signal } = context
   if (context.json) return
   for (const { owner, name } of new Map(names.map((each) => [`${each.owner}\0${each.name}`, each])).values()) {
-    const domains: DomainStatus[] = []
-    try {
-      if (name !== '') for await (const each of client.domains({ owner, name, signal })) domains.push(each)
-    } catch {
-      return
-    }
+    if (name === '') continue
+    const domains = await Array.fromAsync(client.domains({ owner, name, signal })).catch(() => null)
+    if (domains === null) return
     const [first, ...others] = domains
     if (first !== undefined) context.note(domainsText(first, others))
   }

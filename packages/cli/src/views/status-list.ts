@@ -66,8 +66,7 @@ export async function printStatusList(
   infos: AsyncIterable<GlobalPinInfo>,
   { nothing, removing, isLocal }: { readonly nothing: string; readonly removing: boolean; readonly isLocal: boolean },
 ): Promise<void> {
-  const rows: Row[] = []
-  for await (const info of infos) rows.push(rowOf(info))
+  const rows = await Array.fromAsync(infos, rowOf)
   if (rows.length === 0) return context.note(nothing)
   await printRows(context, rows, removing)
   context.note(summary(rows, isLocal))

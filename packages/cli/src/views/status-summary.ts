@@ -14,9 +14,8 @@ const PROBLEMS = [
 
 /** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
 export async function needsSummary({ client, signal }: Context): Promise<boolean> {
-  let count = 0
-  for await (const _ of client.pins({ limit: MAX_LISTED + 1, signal })) count += 1
-  return count > MAX_LISTED && seesAllOwners((await client.me({ signal })).scope)
+  const pins = await Array.fromAsync(client.pins({ limit: MAX_LISTED + 1, signal }))
+  return pins.length > MAX_LISTED && seesAllOwners((await client.me({ signal })).scope)
 }
 
 export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {

@@ -39,9 +39,7 @@ export async function salvagePins({ directory, signal }: AbortOptions & { readon
   const newestFirst = (await backupsIn(backups)).map(({ name }) => join(backups, name)).toReversed()
   for (const backup of [undefined, ...newestFirst]) {
     try {
-      const pins: ExportedRequest[] = []
-      for await (const pin of backup === undefined ? pinsInCopy(directory, signal) : pinsInBackup(backup))
-        pins.push(pin)
+      const pins = await Array.fromAsync(backup === undefined ? pinsInCopy(directory, signal) : pinsInBackup(backup))
       if (pins.length > 0) return backup === undefined ? { pins } : { pins, backup: basename(backup) }
     } catch {
       signal?.throwIfAborted()

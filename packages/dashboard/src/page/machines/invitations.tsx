@@ -41,9 +41,7 @@ export function OpenInvitations(): JSX.Element | null {
   const { session, notices } = useApp()
   const [open, setOpen] = useState<readonly OpenInvitation[]>([])
   const refresh = usePolling(async (signal) => {
-    const found = []
-    for await (const invitation of session.client.invitations({ signal })) found.push(invitation)
-    setOpen(found)
+    setOpen(await Array.fromAsync(session.client.invitations({ signal })))
   })
   const revoke = async (invitation: OpenInvitation): Promise<void> => {
     await session.client.rmInvitation(invitation.id).then(

@@ -61,7 +61,7 @@ export class PinList {
 
   /** Domains have no events. */
   readonly refreshDomains = together(CHANGES_MS, async (signal) => {
-    this.#domains.value = await all(this.#client.domains({ signal }))
+    this.#domains.value = await Array.fromAsync(this.#client.domains({ signal }))
   })
 
   constructor(client: PinsetClient) {
@@ -154,7 +154,7 @@ export class PinList {
     }
     if (!this.#isLong) {
       const selection = cids === null ? { search } : { cids }
-      const rows = await all(this.#client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
+      const rows = await Array.fromAsync(this.#client.names({ ...selection, limit: MAX_SHORT_ROWS + 1, signal }))
       if (rows.length <= MAX_SHORT_ROWS || cids !== null)
         return page(rows.sort((a, b) => b.createdMs - a.createdMs).slice(number * PAGE_ROWS), rows.length)
       // The list was short until now, so the earlier pages had another order.
@@ -162,7 +162,7 @@ export class PinList {
       return { ...page(rows, null), number: 0 }
     }
     const after = this.#before.at(-1)
-    return page(await all(this.#client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
+    return page(await Array.fromAsync(this.#client.names({ search, after, limit: PAGE_ROWS + 1, signal })), null)
   }
 
   /** Null: the filter selects by name. */
@@ -178,10 +178,4 @@ export class PinList {
     }
     return cids
   }
-}
-
-export async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
-  const list = []
-  for await (const item of items) list.push(item)
-  return list
 }

@@ -8,7 +8,6 @@ import { useApp } from '../../app.ts'
 import { copiesOf } from '../../copies.ts'
 import { Back } from '../../parts/icons.tsx'
 import { UploadList } from '../../parts/uploads.tsx'
-import { all } from '../../state/pin-list.ts'
 import { type Place, placeToHash } from '../../state/place.ts'
 import { reasonOf, titleOf } from '../../text.ts'
 import { together } from '../../together.ts'
@@ -26,7 +25,7 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
   const { name, owner, cid } = place
   const { value, error } = useLive('', async (signal) => {
     const selection = name === '' ? { cid } : { name, owner }
-    const requests = await all(session.client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
+    const requests = await Array.fromAsync(session.client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
     return requests.filter((request) => request.name === name)
   })
   const versions = value?.filter(({ id }) => !removals.has(id)) ?? []
@@ -79,7 +78,7 @@ function Version({ place, shown, versions }: VersionProps): JSX.Element {
   useEffect(() => statuses.show([cid]), [cid])
   const { value: content } = useLive(cid, async (signal) => ({
     pin: (await session.client.get(cid, { signal })).pin,
-    requests: await all(session.client.requests({ cid, limit: MAX_OTHERS, signal })),
+    requests: await Array.fromAsync(session.client.requests({ cid, limit: MAX_OTHERS, signal })),
   }))
   const { value: visibility } = useLive(cid, (signal) => session.client.visibility(cid, { signal }))
   const others = content?.requests.filter(({ id }) => id !== shown.id && !removals.has(id)) ?? []
