@@ -1,8 +1,8 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
-import type { ClusterStatus, MemberStatus, ReplicationFactors } from '@pinset/interface'
+import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
 import { absenceText, linkSentences, nameOf } from '@pinset/model'
-import { Command } from 'commander'
+import { Argument, Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
 
 import { NOT_JOINED } from '../connection/target.ts'
@@ -22,7 +22,6 @@ import {
 } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 import { recoverClusterCommand } from './cluster-recover.ts'
-import { defaultVisibilityCommand } from './visibility.ts'
 
 const SECRET_WAIT_MS = 5_000
 
@@ -41,6 +40,11 @@ export function clusterCommand(context: Context): Command {
     .summary('Set how many peers keep a new pin')
     .argument('<copies>', 'a number such as 2, a range such as 2..3, or all', replicationFactors)
     .action((factors: ReplicationFactors) => setReplication(context, factors))
+  const visibility = new Command('visibility')
+    .description('Set whether added content is private or public, unless `pinset add` has --private or --public')
+    .summary('Set whether added content is private or public')
+    .addArgument(new Argument('<visibility>', 'who gets the content').choices(['private', 'public']))
+    .action((value: Visibility) => setVisibility(context, value))
   const secret = new Command('new-secret')
     .description(
       'Give the cluster a new secret while it runs, for example because a machine or an invitation was stolen. Old invitations do not work any more. If this peer was started with a prepared secret, the cluster gets that secret.',
@@ -56,7 +60,7 @@ export function clusterCommand(context: Context): Command {
     .addCommand(
       new Command('set')
         .description('Change a setting of the whole cluster')
-        .addCommand(example(defaultVisibilityCommand(context), 'pinset cluster set visibility public'))
+        .addCommand(example(visibility, 'pinset cluster set visibility public'))
         .addCommand(example(replication, 'pinset cluster set replication 2..3', 'pinset cluster set replication all')),
     )
 }
@@ -89,6 +93,11 @@ async function setReplication(context: Context, factors: ReplicationFactors): Pr
     { replication: factors },
     `from now on, new pins are kept on ${replicationText(factors)}; existing pins stay where they are`,
   )
+}
+
+async function setVisibility(context: Context, visibility: Visibility): Promise<void> {
+  await context.client.setDefaultVisibility(visibility, { signal: context.signal })
+  await context.print({ visibility }, `from now on, added content is ${visibility}; existing pins stay as they are`)
 }
 
 /** Waits a moment, because members that run have the new secret within a second. */

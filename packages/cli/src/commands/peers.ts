@@ -1,4 +1,4 @@
-/** `pinset id` and `pinset peers`. */
+/** `pinset id`, `pinset version` and `pinset peers`. */
 import type { PinsetClient } from '@pinset/client'
 import { PEER, PEER_IDENTITY } from '@pinset/endpoints'
 import {
@@ -54,6 +54,14 @@ function identityText({ peerId, name, clusterId }: PeerIdentity, ownClusterId: s
   const who = visible(name === '' ? peerId : `${name} (${peerId})`)
   if (clusterId === null) return `${who}, in no cluster yet`
   return `${who}, in ${clusterId === ownClusterId ? 'this cluster' : `the cluster ${clusterId}`}`
+}
+
+export function versionCommand(context: Context): Command {
+  const command = new Command('version').description('Show the version of the peer').action(async () => {
+    const version = await context.client.version({ signal: context.signal })
+    await context.print({ version }, visible(version))
+  })
+  return example(command, 'pinset version')
 }
 
 export function peersCommand(context: Context): Command {
