@@ -30,7 +30,7 @@ import {
   withPinFlags,
 } from '../options/arguments.ts'
 import { explainingConflict, ifNewestOf } from '../options/if-newest.ts'
-import { addedText, commandText, dateText, requestText, versionText, visibleJson } from '../output/format.ts'
+import { commandText, dateText, requestText, versionText, visible, visibleJson } from '../output/format.ts'
 import { wrapped } from '../output/table.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
@@ -337,7 +337,10 @@ async function printAdded(context: Context, entries: readonly AddedEntry[], flag
   const lineOf = (entry: AddedEntry): string =>
     context.json
       ? visibleJson(ADDED.write({ allocations: [], ...entry }))
-      : wrapped(isShort ? entry.cid.toString() : addedText(entry), context.io.stdout)
+      : wrapped(
+          isShort ? entry.cid.toString() : visible(`added ${entry.cid.toString()} ${entry.path}`),
+          context.io.stdout,
+        )
   if (entries.length > 0) await context.write(`${entries.map(lineOf).join('\n')}\n`)
 }
 

@@ -2,6 +2,7 @@
 import { Command } from 'commander'
 import { existsSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { aborted } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -9,7 +10,7 @@ import type { Io, PeerModule } from '../io.ts'
 import { collected, example, keysAndValues, listenAddresses } from '../options/arguments.ts'
 import { invitationFrom, textFrom } from '../options/secrets.ts'
 import { quoted } from '../output/format.ts'
-import { aborted, errorWithDataOption, withDataOption } from './start.ts'
+import { errorWithDataOption, withDataOption } from './start.ts'
 
 interface InitFlags {
   readonly join?: string
@@ -142,6 +143,5 @@ async function initMode({ join, wait = false, secret, mayBeAway = false }: InitF
 
 /** Ends at once when the user presses Ctrl-C, even if a system call hangs. The next `init` removes incomplete files. */
 async function untilInterrupted(work: Promise<void>, interrupt: AbortSignal): Promise<void> {
-  const ended = await Promise.race([work, aborted(interrupt)])
-  if (ended === 'interrupted') throw interrupt.reason
+  await Promise.race([work, aborted(interrupt, work).then(() => interrupt.throwIfAborted())])
 }

@@ -3,7 +3,7 @@ import type { Logger } from '@pinset/interface'
 import { Command } from 'commander'
 import { execFile } from 'node:child_process'
 import process from 'node:process'
-import { promisify } from 'node:util'
+import { aborted, promisify } from 'node:util'
 
 import { CommandError } from '../command-error.ts'
 import type { Context } from '../context.ts'
@@ -76,7 +76,7 @@ async function start(context: Context, flags: StartFlags): Promise<void> {
     if (context.isTerminal)
       context.note('Open this address in a browser on this machine. Press Ctrl-C to stop the peer.')
     await notifyReady(context.io.env, logger)
-    await Promise.race([aborted(interrupt), running.failed])
+    await Promise.race([aborted(interrupt, context), running.failed])
     logger.info('Stopping', { signal: String(interrupt.reason) })
   } finally {
     await running.stop()
@@ -126,11 +126,4 @@ async function notifyReady(env: Readonly<Record<string, string | undefined>>, lo
   await promisify(execFile)('systemd-notify', ['--ready']).catch((err: unknown) =>
     logger.warn('Cannot tell systemd that the peer is ready. Set Type=simple in its unit file', { err }),
   )
-}
-
-export function aborted(signal: AbortSignal): Promise<'interrupted'> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve('interrupted')
-    else signal.addEventListener('abort', () => resolve('interrupted'), { once: true })
-  })
 }

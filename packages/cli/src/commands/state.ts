@@ -30,7 +30,8 @@ export function stateCommand(context: Context): Command {
 
 async function exportPins(context: Context, path: string | undefined): Promise<void> {
   const { signal } = context
-  if (path !== undefined && (await isFolder(path))) throw new CommandError(`${path} is a folder; name a file`)
+  const found = path === undefined ? null : await stat(path).catch(() => null)
+  if (found?.isDirectory() === true) throw new CommandError(`${path} is a folder; name a file`)
   const directory = stoppedPeer(context.options, context.io.env)
   const pins =
     directory === null
@@ -54,18 +55,11 @@ async function exportPins(context: Context, path: string | undefined): Promise<v
       context.note('the output is not complete; do not use it')
       throw error
     }
-  } else await writeFileOnce(chunks(), path, { replace: true, onBytes: () => {} })
+  } else await writeFileOnce(chunks(), path, { replace: true })
   context.progress.remove()
   const where = path === undefined ? '' : ` to ${path}`
   const source = directory === null ? '' : `; the peer in ${directory} is stopped, so others may know newer pins`
   context.note(`wrote ${countText(count, 'pin')}${where}${source}`)
-}
-
-async function isFolder(path: string): Promise<boolean> {
-  return await stat(path).then(
-    (found) => found.isDirectory(),
-    () => false,
-  )
 }
 
 async function* linesOf(pins: AsyncIterable<ExportedRequest>): AsyncGenerator<readonly string[]> {

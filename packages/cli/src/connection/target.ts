@@ -6,9 +6,10 @@
  * The token is in the data directory of the peer, in the URL after `--api`, or in `PINSET_TOKEN`.
  */
 import type { ClientInit, PinsetClient } from '@pinset/client'
-import { tryReadFileSync } from '@pinset/config'
+import { type Environment, tryReadFileSync } from '@pinset/config'
 import { type AbortOptions, type ClusterStatus } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
+import type { RunFile } from '@pinset/peer'
 import { existsSync, readFileSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -20,14 +21,12 @@ import { quoted } from '../output/format.ts'
 
 const USUAL_API = 'http://127.0.0.1:9094'
 
-type Env = Readonly<Record<string, string | undefined>>
-
 interface TargetOptions {
   readonly data?: string
   readonly api?: string
 }
 
-export function dataDirectoryOf(options: TargetOptions, env: Env): string {
+export function dataDirectoryOf(options: TargetOptions, env: Environment): string {
   return resolve(options.data ?? (env['PINSET_PATH'] || join(env['HOME'] || ownHome(), '.pinset')))
 }
 
@@ -45,11 +44,11 @@ interface Target extends ClientInit {
   readonly publicUrl?: string | undefined
 }
 
-function namedApi(options: TargetOptions, env: Env): string | undefined {
+function namedApi(options: TargetOptions, env: Environment): string | undefined {
   return options.api ?? (options.data === undefined ? env['PINSET_API'] : undefined)
 }
 
-export function targetOf(options: TargetOptions, env: Env): Target {
+export function targetOf(options: TargetOptions, env: Environment): Target {
   const api = namedApi(options, env)
   const withToken = (url: string, token = env['PINSET_TOKEN']): ClientInit => (token ? { url, token } : { url })
   if (api) return api.includes('@') ? { url: apiUrl(api) } : withToken(apiUrl(api))
@@ -69,7 +68,7 @@ export function targetOf(options: TargetOptions, env: Env): Target {
 }
 
 /** The data directory that these options name, if its peer does not run. Null: the command has to use an API. */
-export function stoppedPeer(options: TargetOptions, env: Env): string | null {
+export function stoppedPeer(options: TargetOptions, env: Environment): string | null {
   if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
   return findRunningPeer(directory) === null && existsSync(join(directory, 'config.json')) ? directory : null
@@ -82,7 +81,7 @@ export interface StoppedStore {
 }
 
 /** The blocks in the data directory of a peer that does not run. The options may also name its folder `ipfs` or `ipfs/blocks`. */
-export async function stoppedStore(options: TargetOptions, env: Env): Promise<StoppedStore | null> {
+export async function stoppedStore(options: TargetOptions, env: Environment): Promise<StoppedStore | null> {
   if (namedApi(options, env)) return null
   const directory = dataDirectoryOf(options, env)
   if (findRunningPeer(directory) !== null) return null
@@ -116,13 +115,6 @@ function apiUrl(text: string): string {
   if (!URL.canParse(url))
     throw new CommandError(`${JSON.stringify(text)} is not the address of an API; write it like http://127.0.0.1:9094`)
   return url
-}
-
-export interface RunFile {
-  readonly pid: number
-  readonly api: string
-  readonly publicApi?: string
-  readonly environment: Env
 }
 
 /** The file `run.json` in this directory, if its peer runs. @throws {CommandError} when the file cannot be read. */

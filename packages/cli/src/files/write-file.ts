@@ -10,21 +10,19 @@ export interface WriteOptions {
   /** Replace the target if it is a file. */
   readonly replace: boolean
   /** Called after each write, with the number of bytes. */
-  readonly onBytes: (bytes: number) => void
+  readonly onBytes?: (bytes: number) => void
 }
 
-/** Until the file is complete, the data is in a hidden folder next to it. @returns the number of bytes. */
+/** Until the file is complete, the data is in a hidden folder next to it. */
 export async function writeFileOnce(
   chunks: AsyncIterable<Uint8Array>,
   target: string,
   { replace, onBytes }: WriteOptions,
-): Promise<number> {
-  let written = 0
+): Promise<void> {
   const counted = async function* (): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       yield chunk
-      written += chunk.length
-      onBytes(chunk.length)
+      onBytes?.(chunk.length)
       release(chunk)
     }
   }
@@ -36,7 +34,6 @@ export async function writeFileOnce(
       await writeFile(join(directory, 'new'), counted())
       checkTarget(target, replace)
       await rename(join(directory, 'new'), target)
-      return written
     } finally {
       await rm(directory, { recursive: true, force: true })
     }

@@ -1,14 +1,13 @@
 /** Text for people, in the formats of `ipfs-cluster-ctl`. */
-import {
-  type AddedEntry,
-  type ClusterStatus,
-  type GlobalPinInfo,
-  type ListedRequest,
-  type MemberStatus,
-  type PeerInfo,
-  type Pin,
-  type PinCounts,
-  type ReplicationFactors,
+import type {
+  ClusterStatus,
+  GlobalPinInfo,
+  ListedRequest,
+  MemberStatus,
+  PeerInfo,
+  Pin,
+  PinCounts,
+  ReplicationFactors,
 } from '@pinset/interface'
 import { bytesText, countText, numberText, linkSentences, nameOf, ownerToName } from '@pinset/model'
 
@@ -118,11 +117,8 @@ export function requestText(request: ListedRequest, reader: string): string {
 /** A command for a message, in backquotes. It has `--owner` if that is given. */
 export function commandText(command: string, owner: string | undefined, ...names: readonly string[]): string {
   const option = owner === undefined ? [] : ['--owner', quoted(ownerToName(owner))]
-  return `\`${['pinset', command, ...option, argumentsText(...names)].join(' ').trimEnd()}\``
-}
-
-export function addedText(entry: AddedEntry): string {
-  return visible(`added ${entry.cid.toString()} ${entry.path}`)
+  const endOfOptions = names.some((name) => name.startsWith('-')) ? ['--'] : []
+  return `\`${['pinset', command, ...option, ...endOfOptions, ...names.map(quoted)].join(' ')}\``
 }
 
 export const PUBLIC_BY_DEFAULT = 'added content is public, unless `pinset add` has --private'
@@ -137,7 +133,7 @@ export function clusterText(status: ClusterStatus): string {
     `peer    ${status.peerId} | ${status.relation} | ${status.role}${status.haltedReason === null ? '' : `: ${status.haltedReason}`}`,
     `leader  ${status.leader === null ? 'unknown' : `${status.leader}${leader === undefined ? '' : ` | ${leader.name}`}`} | term ${status.term}`,
     `log     committed ${status.commitIndex} | applied ${status.appliedIndex} | head ${short(status.head)} | state ${short(status.stateDigest)}`,
-    `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${failures(quorum.tolerates)} tolerated${pending}`,
+    `quorum  ${quorum.reachable} of ${voters} voters reachable, ${quorum.size} needed, ${countText(quorum.tolerates, 'failure')} tolerated${pending}`,
     ...linkSentences(status).map((sentence) => `links   ${sentence}`),
     ...(status.replication.max === -1 ? [] : [`pins    new pins are kept on ${replicationText(status.replication)}`]),
     ...(status.visibility === 'public' ? [`pins    ${PUBLIC_BY_DEFAULT}`] : []),
@@ -223,12 +219,6 @@ export function quoted(text: string): string {
   return /^[\w./:@%+=,-]+$/u.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`
 }
 
-/** Names as arguments of a command, for a message. */
-function argumentsText(...names: readonly string[]): string {
-  const text = names.map(quoted).join(' ')
-  return names.some((name) => name.startsWith('-')) ? `-- ${text}` : text
-}
-
 const UNITS = [
   ['day', 24 * 3_600_000],
   ['hour', 3_600_000],
@@ -255,8 +245,4 @@ export function dateText(milliseconds: number): string {
 
 function short(hex: string): string {
   return hex.length > 16 ? `${hex.slice(0, 16)}…` : hex
-}
-
-function failures(count: number): string {
-  return count === 1 ? '1 failure' : `${count} failures`
 }
