@@ -35,6 +35,11 @@ export class CommandError extends Error {
   }
 }
 
+/** A command has failed with the exit code for a refusal. */
+export function refusal(message: string, details: readonly string[] = []): CommandError {
+  return new CommandError(message, { details, exitCode: EXIT.refused })
+}
+
 /** Standard output is closed, for example in `pinset pin ls | head`. */
 export class OutputClosedError extends Error {
   override readonly name = 'OutputClosedError'

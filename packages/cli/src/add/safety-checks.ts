@@ -11,7 +11,7 @@ import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, resolve } from 'node:path'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
 import type { IfNewestFlags } from '../options/if-newest.ts'
 import type { PinNames } from '../options/pin-names.ts'
 import { versionText, visible } from '../output/format.ts'
@@ -55,11 +55,14 @@ export async function checkPlannedPins(
 ): Promise<readonly ListedRequest[]> {
   for (const [name, [first, second]] of Map.groupBy(planned, (pin) => pin.name))
     if (name !== '' && second !== undefined && flags.newSource !== true)
-      throw refusal(`${first?.paths[0]} and ${second.paths[0]} would both be versions of ${name}`, [
-        'to keep both: add them one after the other, each with its own --name',
-        'to put them into one folder: add --wrap-with-directory',
-        'if one replaces the other: add --new-source',
-      ])
+      throw refusal(
+        `nothing was added, because ${first?.paths[0]} and ${second.paths[0]} would both be versions of ${name}`,
+        [
+          'to keep both: add them one after the other, each with its own --name',
+          'to put them into one folder: add --wrap-with-directory',
+          'if one replaces the other: add --new-source',
+        ],
+      )
   if (flags.ifNewest !== undefined && planned.length > 1)
     throw new CommandError('--if-newest takes only one file or folder, because each name has another newest version')
   const versions: ListedRequest[] = []
@@ -83,7 +86,7 @@ export function mayHaveNewSource(paths: readonly string[], { name, newSource = f
 function checkSource({ name, paths }: PlannedPin, newest: ListedRequest): void {
   const source = sourceOf(paths)
   if (newest.source === '' || newest.source === source) return
-  throw refusal(`${name} comes from ${newest.source}, and this is ${source}`, [
+  throw refusal(`nothing was added, because ${name} comes from ${newest.source}, and this is ${source}`, [
     'to keep both: choose another name with --name',
     `if this is the next version of ${name}: add --new-source`,
   ])
@@ -94,12 +97,8 @@ async function checkNotEmpty({ paths, buildEmpty }: PlannedPin, newest: ListedRe
   // An empty folder with a new date has another CID, but the same size.
   if (empty === undefined || empty.cid.equals(newest.cid) || (newest.bytes ?? Infinity) <= empty.dagBytes) return
   const size = newest.bytes === null ? 'may have content' : `has ${bytesText(newest.bytes)}`
-  throw refusal(`${paths.join(', ')} is empty, and ${versionText(newest)} ${size}`, [
+  throw refusal(`nothing was added, because ${paths.join(', ')} is empty, and ${versionText(newest)} ${size}`, [
     'check that its disk is mounted, and that --exclude does not match everything',
     'if it should be empty: add --allow-empty',
   ])
-}
-
-function refusal(reason: string, details: readonly string[]): CommandError {
-  return new CommandError(`nothing was added, because ${reason}`, { details, exitCode: EXIT.refused })
 }

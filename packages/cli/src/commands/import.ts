@@ -4,7 +4,7 @@ import { type AdoptionReport, LOCAL_USER, type Pin, type PinListProgress } from 
 import { bytesText, countText } from '@pinset/model'
 import { Command } from 'commander'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { ListFile } from '../files/list-file.ts'
 import { example, modeOption, origins, type PinFlags, pinOptionsOf, withPinFlags } from '../options/arguments.ts'
@@ -151,9 +151,8 @@ async function record(
   noteTotals(context, last, false)
   if (refused === 0) return last
   const named = refused <= MOST_NAMED || context.json ? '' : `; the first ${MOST_NAMED} are above, --json shows all`
-  throw new CommandError(
+  throw refusal(
     `${result()}, refused ${countText(refused, 'line')}${named}; correct ${refused === 1 ? 'it' : 'them'} and run the command again`,
-    { exitCode: EXIT.refused },
   )
 }
 

@@ -4,7 +4,7 @@ import { type PeerGarbage } from '@pinset/interface'
 import { bytesText, countText, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example } from '../options/arguments.ts'
 import { byName, visible } from '../output/format.ts'
@@ -21,12 +21,7 @@ export function ipfsCommand(context: Context): Command {
       const peers = await client.collectGarbage({ signal: context.signal, ...(local === undefined ? {} : { local }) })
       await context.print(GARBAGE.write(peers), garbageText(peers))
       if (peers.some(({ error }) => error !== ''))
-        throw new CommandError(
-          'some peers could not delete their garbage; solve the errors above, and run the command again',
-          {
-            exitCode: EXIT.refused,
-          },
-        )
+        throw refusal('some peers could not delete their garbage; solve the errors above, and run the command again')
     })
   return new Command('ipfs').description('Manage the IPFS nodes').addCommand(example(gc, 'pinset ipfs gc'))
 }

@@ -5,7 +5,7 @@ import type { Pin } from '@pinset/interface'
 import { countText, visibilityOf } from '@pinset/model'
 import { Command, Option } from 'commander'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import type { PinFlags } from '../options/arguments.ts'
 import { keepOption, modeOption, ownerOption, pinOptionsOf, withChangeableFlags } from '../options/arguments.ts'
@@ -90,7 +90,7 @@ async function requestsOf(names: PinNames, found: FoundPin, flags: SetFlags): Pr
   const own = await names.ownRequests(cid)
   if (own.length > 0) return own
   const hint = (await names.otherVersionHint(cid)) ?? '`pinset pin add` pins it'
-  throw new CommandError(`${cid.toString()} is not pinned; ${hint}`, { exitCode: EXIT.refused })
+  throw refusal(`${cid.toString()} is not pinned; ${hint}`)
 }
 
 /** For example `site@3 is public: every IPFS node that knows the CID can get it`. */

@@ -6,7 +6,7 @@ import { Command, Option } from 'commander'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { CommandError, EXIT, refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { keepOption, ownerOption } from '../options/arguments.ts'
 import { parseContent, someOf, tryParse } from '../options/names.ts'
@@ -129,9 +129,7 @@ class Remover {
     const requests = await (all ? this.#names.requests({ cid, owner }) : this.#names.ownRequests(cid))
     if (requests.length > 0 || !isOneOfMany) return [{ kind: 'content', content: cid, requests }]
     const hint = await this.#names.otherVersionHint(cid)
-    throw new CommandError(`${cid.toString()} is not pinned; nothing was removed${hint ? `; ${hint}` : ''}`, {
-      exitCode: EXIT.refused,
-    })
+    throw refusal(`${cid.toString()} is not pinned; nothing was removed${hint ? `; ${hint}` : ''}`)
   }
 
   /** A forgotten `--old` must not remove the backups of a year. */
@@ -165,7 +163,7 @@ class Remover {
     const { cid, request } = await this.#names.findWhole(this.#flags.successor, FIND)
     const successor = request ?? (await this.#names.ownRequests(cid))[0]
     if (successor !== undefined) return successor
-    throw new CommandError(`the successor ${cid.toString()} is not pinned; pin it first`, { exitCode: EXIT.refused })
+    throw refusal(`the successor ${cid.toString()} is not pinned; pin it first`)
   }
 
   async *#remove(removal: Removal, successor: ListedRequest | undefined): AsyncGenerator<Removed> {

@@ -4,7 +4,7 @@ import { type PeerVerification, type PinsetAgreement } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 import { Command } from 'commander'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, ownerOption } from '../options/arguments.ts'
 import { byName, visible } from '../output/format.ts'
@@ -29,9 +29,7 @@ async function verifyPinset(context: Context): Promise<void> {
   const agreement = await client.verify({ signal })
   await context.print(PINSET_AGREEMENT.write(agreement), agreementText(agreement))
   if (agreement.members.some(({ pinset }) => pinset !== 'same'))
-    throw new CommandError('not all peers have the same pins; `pinset cluster status` shows more', {
-      exitCode: EXIT.refused,
-    })
+    throw refusal('not all peers have the same pins; `pinset cluster status` shows more')
 }
 
 const DEVIATIONS = {
@@ -57,18 +55,13 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   context.progress.remove()
   await context.print(VERIFICATION.write(peers), contentText(peers))
   if (peers.some(({ lost }) => lost.length > 0))
-    throw new CommandError(
+    throw refusal(
       'some content is damaged and no other peer has it; add the same files again with `pinset add`, or remove the pins with `pinset rm`. `pinset status --filter error` lists them',
-      { exitCode: EXIT.refused },
     )
   if (peers.some(({ missing }) => missing > 0))
-    throw new CommandError('some peers have lost pins, and fetch them again; `pinset status` shows the progress', {
-      exitCode: EXIT.refused,
-    })
+    throw refusal('some peers have lost pins, and fetch them again; `pinset status` shows the progress')
   if (peers.some(({ error }) => error !== ''))
-    throw new CommandError('some peers could not check their content; the lines above show the reasons', {
-      exitCode: EXIT.refused,
-    })
+    throw refusal('some peers could not check their content; the lines above show the reasons')
 }
 
 function contentText(peers: readonly PeerVerification[]): string {

@@ -3,7 +3,7 @@ import type { ContentVisibility } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { CommandError, EXIT } from '../command-error.ts'
+import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { commandText, requestText, versionText } from '../output/format.ts'
 
@@ -35,7 +35,7 @@ export async function findStillPublic<Pin extends Labelled>(
 /** @throws {CommandError} if there is a reason. */
 export function failIfStillPublic(reasons: ReadonlyMap<unknown, string>): void {
   const [first, ...details] = reasons.values()
-  if (first !== undefined) throw new CommandError(first, { details, exitCode: EXIT.refused })
+  if (first !== undefined) throw refusal(first, details)
 }
 
 /** Both steps for a command with this flag. */
