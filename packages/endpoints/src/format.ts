@@ -102,22 +102,39 @@ export function convert<Schema extends z.ZodMiniType, Value>(
   })
 }
 
-type Renamed<Fields, Names> = {
-  [Name in keyof Fields as Name extends keyof Names ? Names[Name] & string : Name]: Fields[Name]
+/** The schema of a field. If its name in the program is not its name in camel case, that name comes first: `['peerName', text]`. */
+type Field = z.core.$ZodType | readonly [name: string, schema: z.core.$ZodType]
+type ProgramShape<Fields> = {
+  -readonly [
+    Name in keyof Fields as Fields[Name] extends readonly [infer Own extends string, unknown] ? Own : CamelCase<Name>
+  ]: Extract<Fields[Name] extends readonly [string, infer Schema] ? Schema : Fields[Name], z.core.$ZodType>
+}
+
+export type CamelCase<Name, Separator extends string = '_'> = Name extends `${infer Head}${Separator}${infer Tail}`
+  ? `${Head}${Capitalize<CamelCase<Tail, Separator>>}`
+  : Name
+
+/** `total_bytes` and `total-bytes` become `totalBytes`. */
+export function toCamelCase(name: string): string {
+  return name.replaceAll(/[_-]./gu, (part) => part.slice(1).toUpperCase())
 }
 
 /**
  * An object whose fields have other names in the program.
  *
- * @param names - the name in the program, by the name in JSON.
+ * @param fields - by their names in JSON.
  * @param constants - fields that only other programs need. They are always written, and ignored in reading.
  */
-export function renamed<Shape extends z.core.$ZodShape, const Names extends { [Name in keyof Shape]?: string }>(
-  shape: Shape,
-  names: Names,
+export function renamed<const Fields extends Readonly<Record<string, Field>>>(
+  fields: Fields,
   constants: Readonly<Record<string, string | number | boolean | null>> = {},
-): z.ZodMiniType<Renamed<z.output<z.ZodMiniObject<Shape>>, Names>> {
-  const pairs = Object.keys(shape).map((name) => [name, names[name] ?? name] as const)
+): z.ZodMiniType<z.output<z.ZodMiniObject<ProgramShape<Fields>>>> {
+  const shape: Record<string, z.core.$ZodType> = {}
+  const pairs = Object.entries(fields).map(([name, field]) => {
+    const [own, schema] = '_zod' in field ? [toCamelCase(name), field] : field
+    shape[name] = schema
+    return [name, own] as const
+  })
   const literals = Object.entries(constants).map(([name, value]) => [name, fallback(z.literal(value), value)])
   const copy = (source: Record<string, unknown>, from: 0 | 1, to: 0 | 1, target: typeof source): typeof source => {
     for (const pair of pairs) if (source[pair[from]] !== undefined) target[pair[to]] = source[pair[from]]

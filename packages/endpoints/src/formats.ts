@@ -48,21 +48,12 @@ export const OPTION_FIELDS = {
   name: text,
   mode: fallback(z.enum(['recursive', 'direct']), 'recursive'),
   user_allocations: nullIfEmpty(peerIds, []),
-  expire_at: time,
+  expire_at: ['expireAtMs', time],
   metadata,
   pin_update: z.prefault(z.nullable(cid), null),
   origins: nullIfEmpty(texts, []),
   visibility,
   cid,
-}
-/** Their names in the program. */
-export const OPTION_NAMES = {
-  replication_factor_min: 'replicationFactorMin',
-  replication_factor_max: 'replicationFactorMax',
-  user_allocations: 'userAllocations',
-  expire_at: 'expireAtMs',
-  pin_update: 'pinUpdate',
-  timestamp: 'timestampMs',
 } as const
 
 /** The fields of a request that IPFS Cluster does not have. */
@@ -71,15 +62,13 @@ export const REQUEST_FIELDS = {
   version: optional(integer),
   keep: optional(integer),
   source: optional(text),
-  partial: optional(z.boolean()),
+  partial: ['isPartial', optional(z.boolean())],
   successor: optional(text),
-}
-/** The names of the fields of a request in the program. */
-export const REQUEST_NAMES = { ...OPTION_NAMES, timestamp: 'createdMs', partial: 'isPartial' } as const
+} as const
 
 /** A request in a list of pins. It may have no date. */
 export const PIN_REQUEST: Json<PinRequest> = {
-  ...format(renamed({ ...OPTION_FIELDS, ...REQUEST_FIELDS, timestamp: optional(unixTime) }, REQUEST_NAMES)),
+  ...format(renamed({ ...OPTION_FIELDS, ...REQUEST_FIELDS, timestamp: ['createdMs', optional(unixTime)] })),
   write(request) {
     const { owner, version, keep, source, isPartial: partial, successor } = request
     return Object.assign(requestToJson(request, request.createdMs), {
@@ -95,12 +84,17 @@ export const PIN_REQUEST: Json<PinRequest> = {
 
 const PIN_SCHEMA = convert(
   renamed(
-    { ...OPTION_FIELDS, allocations: peerIds, timestamp: unixTime, bytes: pinBytes, max_depth: fallback(integer, -1) },
-    OPTION_NAMES,
+    {
+      ...OPTION_FIELDS,
+      allocations: peerIds,
+      timestamp: ['timestampMs', unixTime],
+      bytes: pinBytes,
+      max_depth: fallback(integer, -1),
+    },
     { shard_size: 0, type: 'pin', reference: null },
   ),
-  ({ max_depth: depth, ...pin }): Pin => (depth === 0 ? { ...pin, mode: 'direct' } : pin),
-  (pin) => ({ ...pin, max_depth: pin.mode === 'direct' ? 0 : -1 }),
+  ({ maxDepth, ...pin }): Pin => (maxDepth === 0 ? { ...pin, mode: 'direct' } : pin),
+  (pin) => ({ ...pin, maxDepth: pin.mode === 'direct' ? 0 : -1 }),
 )
 
 /** A pin of the pinset. IPFS Cluster has the mode twice: `max_depth` is 0 for a direct pin, and -1 for a recursive pin. */
@@ -138,7 +132,7 @@ function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<stri
 
 /** How much of a pin has arrived. */
 export const PROGRESS = format<PinProgress>(
-  renamed({ blocks: integer, bytes: integer, total_bytes: optional(claimedBytes) }, { total_bytes: 'totalBytes' }),
+  renamed({ blocks: integer, bytes: integer, total_bytes: optional(claimedBytes) }),
   'Progress',
 )
 
@@ -153,62 +147,50 @@ function byPeer<Value extends object>(
   )
 }
 
-const COPY = renamed(
-  { state: fallback(z.enum(COPY_STATES), 'fetching'), size: optional(integer), checked: optional(unixTime) },
-  { size: 'bytes', checked: 'checkedMs' },
-)
+const COPY = renamed({
+  state: fallback(z.enum(COPY_STATES), 'fetching'),
+  size: ['bytes', optional(integer)],
+  checked: ['checkedMs', optional(unixTime)],
+})
 
-const STATUS_ON_PEER = renamed(
-  {
-    peername: text,
-    ipfs_peer_id: omitEmpty(text, ''),
-    ipfs_peer_addresses: omitEmpty(texts, []),
-    status,
-    timestamp: unixTime,
-    error: text,
-    /** Addition: the kind of `error`. A newer peer may have other codes. */
-    error_code: optional(text),
-    attempt_count: z.prefault(integer, 0),
-    priority_pin: z.prefault(z.boolean(), false),
-    /** Addition: only while content is being fetched. */
-    progress: optional(PROGRESS.schema),
-    /** Addition: whether the content is on the peer. */
-    copy: optional(COPY),
-  },
-  {
-    peername: 'peerName',
-    ipfs_peer_id: 'ipfsPeerId',
-    ipfs_peer_addresses: 'ipfsAddresses',
-    timestamp: 'timestampMs',
-    error_code: 'errorCode',
-    attempt_count: 'attemptCount',
-    priority_pin: 'priorityPin',
-  },
-)
+const STATUS_ON_PEER = renamed({
+  peername: ['peerName', text],
+  ipfs_peer_id: omitEmpty(text, ''),
+  ipfs_peer_addresses: ['ipfsAddresses', omitEmpty(texts, [])],
+  status,
+  timestamp: ['timestampMs', unixTime],
+  error: text,
+  /** Addition: the kind of `error`. A newer peer may have other codes. */
+  error_code: optional(text),
+  attempt_count: z.prefault(integer, 0),
+  priority_pin: z.prefault(z.boolean(), false),
+  /** Addition: only while content is being fetched. */
+  progress: optional(PROGRESS.schema),
+  /** Addition: whether the content is on the peer. */
+  copy: optional(COPY),
+})
 
-const AWAY_PEER = renamed(
-  { peername: text, ipfs_peer_id: omitEmpty(text, ''), seen_with_copy: optional(unixTime) },
-  { peername: 'peerName', ipfs_peer_id: 'ipfsPeerId', seen_with_copy: 'seenWithCopyMs' },
-)
+const AWAY_PEER = renamed({
+  peername: ['peerName', text],
+  ipfs_peer_id: omitEmpty(text, ''),
+  seen_with_copy: ['seenWithCopyMs', optional(unixTime)],
+})
 
 /** The status of a pin on each peer. */
 export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
-  renamed(
-    {
-      cid,
-      name: text,
-      allocations: peerIds,
-      origins: texts,
-      visibility,
-      bytes: pinBytes,
-      created: unixTime,
-      metadata,
-      peer_map: byPeer(STATUS_ON_PEER),
-      /** Addition: the peers that may be away, and do not respond. */
-      away: optional(byPeer(AWAY_PEER)),
-    },
-    { created: 'createdMs', peer_map: 'peers' },
-  ),
+  renamed({
+    cid,
+    name: text,
+    allocations: peerIds,
+    origins: texts,
+    visibility,
+    bytes: pinBytes,
+    created: ['createdMs', unixTime],
+    metadata,
+    peer_map: ['peers', byPeer(STATUS_ON_PEER)],
+    /** Addition: the peers that may be away, and do not respond. */
+    away: optional(byPeer(AWAY_PEER)),
+  }),
   'PinStatus',
 )
 
@@ -227,56 +209,39 @@ export interface AddedRoot extends AddedEntry {
 
 /** A file or directory that was added. */
 export const ADDED = format<AddedRoot>(
-  renamed(
-    {
-      name: text,
-      cid,
-      bytes: omitEmpty(integer, 0),
-      size: omitEmpty(integer, 0),
-      allocations: omitEmpty(peerIds, []),
-      /** Addition. */
-      request_id: optional(text),
-      version: optional(integer),
-      unchanged: optional(z.boolean()),
-      was_pinned: optional(z.boolean()),
-      dropped_blocks: optional(integer),
-      unchecked_blocks: optional(integer),
-    },
-    {
-      name: 'path',
-      bytes: 'contentBytes',
-      size: 'dagBytes',
-      request_id: 'requestId',
-      unchanged: 'isUnchanged',
-      was_pinned: 'wasPinned',
-      dropped_blocks: 'droppedBlocks',
-      unchecked_blocks: 'uncheckedBlocks',
-    },
-  ),
+  renamed({
+    name: ['path', text],
+    cid,
+    bytes: ['contentBytes', omitEmpty(integer, 0)],
+    size: ['dagBytes', omitEmpty(integer, 0)],
+    allocations: omitEmpty(peerIds, []),
+    /** Addition. */
+    request_id: optional(text),
+    version: optional(integer),
+    unchanged: ['isUnchanged', optional(z.boolean())],
+    was_pinned: optional(z.boolean()),
+    dropped_blocks: optional(integer),
+    unchecked_blocks: optional(integer),
+  }),
   'Added',
 )
 
-const PEER_NAMES = { peer: 'peerId', peername: 'peerName' } as const
-
-const GARBAGE_OF_PEER = renamed(
-  {
-    peer: peerId,
-    peername: text,
-    keys: z.array(
-      convert(
-        z.object({ key: cid }),
-        ({ key }) => key,
-        (key) => ({ key }),
-      ),
-    ),
-    error: text,
-    /** Addition: `keys` lists only some of the deleted blocks. */
-    blocks: z.prefault(integer, 0),
-    /** Addition. Null: not known. */
-    freed_bytes: z.prefault(z.nullable(integer), null),
-  },
-  { ...PEER_NAMES, keys: 'cids', freed_bytes: 'freedBytes' },
+const DELETED_KEY = convert(
+  z.object({ key: cid }),
+  ({ key }) => key,
+  (key) => ({ key }),
 )
+
+const GARBAGE_OF_PEER = renamed({
+  peer: ['peerId', peerId],
+  peername: ['peerName', text],
+  keys: ['cids', z.array(DELETED_KEY)],
+  error: text,
+  /** Addition: `keys` lists only some of the deleted blocks. */
+  blocks: z.prefault(integer, 0),
+  /** Addition. Null: not known. */
+  freed_bytes: z.prefault(z.nullable(integer), null),
+})
 
 /** What each IPFS node has deleted. */
 export const GARBAGE = format<readonly PeerGarbage[]>(
@@ -291,28 +256,27 @@ export const GARBAGE = format<readonly PeerGarbage[]>(
 /** Addition: the damaged blocks that each peer has found. */
 export const VERIFICATION = format<readonly PeerVerification[]>(
   byPeer(
-    renamed(
-      {
-        peer: peerId,
-        peername: text,
-        blocks: integer,
-        repaired: integer,
-        lost: z.array(cid),
-        missing: integer,
-        error: text,
-      },
-      PEER_NAMES,
-    ),
+    renamed({
+      peer: ['peerId', peerId],
+      peername: ['peerName', text],
+      blocks: integer,
+      repaired: integer,
+      lost: z.array(cid),
+      missing: integer,
+      error: text,
+    }),
   ),
   'Verification',
 )
 
 /** Addition: an entry of a directory. */
 export const LINK = format<IpfsLink>(
-  renamed(
-    { name: text, cid, type: fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown'), size: integer },
-    { type: 'kind', size: 'contentBytes' },
-  ),
+  renamed({
+    name: text,
+    cid,
+    type: ['kind', fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown')],
+    size: ['contentBytes', integer],
+  }),
   'DirectoryEntry',
 )
 

@@ -14,7 +14,7 @@ import * as z from 'zod/mini'
 
 import { integer, peerIds, text, unixTime } from './fields.ts'
 import { format, type Json, omitEmpty, optional, renamed } from './format.ts'
-import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS, REQUEST_NAMES } from './formats.ts'
+import { OPTION_FIELDS, PIN, PIN_REQUEST, REQUEST_FIELDS } from './formats.ts'
 import { cidFromText } from './values.ts'
 
 /** A line of an export: a pin of IPFS Cluster, which ignores the additional fields. They are missing if they are 0, false or empty, except `owner`. */
@@ -23,17 +23,16 @@ export const EXPORTED_REQUEST: Json<ExportedRequest> = {
     renamed(
       {
         ...OPTION_FIELDS,
-        timestamp: unixTime,
+        timestamp: ['createdMs', unixTime],
         allocations: peerIds,
         owner: text,
         version: omitEmpty(integer, 0),
         keep: omitEmpty(integer, 0),
         source: omitEmpty(text, ''),
-        partial: omitEmpty(z.boolean(), false),
+        partial: ['isPartial', omitEmpty(z.boolean(), false)],
         successor: optional(text),
         max_depth: optional(integer),
       },
-      REQUEST_NAMES,
       { shard_size: 0, type: 'pin', reference: null },
     ),
     'ExportedRequest',

@@ -27,15 +27,12 @@ export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, m
 
 /** Who gets the content of a pin. */
 export const CONTENT_VISIBILITY = format<ContentVisibility>(
-  renamed(
-    {
-      visibility: z.enum(['private', 'public']),
-      reason: optional(z.enum(['pin', 'parent'])),
-      public_pin: optional(cid),
-      unchecked_peers: optional(z.array(z.string())),
-    },
-    { public_pin: 'publicPin', unchecked_peers: 'uncheckedPeers' },
-  ),
+  renamed({
+    visibility: z.enum(['private', 'public']),
+    reason: optional(z.enum(['pin', 'parent'])),
+    public_pin: optional(cid),
+    unchecked_peers: optional(z.array(z.string())),
+  }),
   'ContentVisibility',
 )
 
@@ -44,34 +41,39 @@ const vote = z.enum(VOTE_SETTINGS)
 
 /** The body of `POST /peers/{peer}/settings`. */
 export const MEMBER_SETTINGS = format<MemberSettingsChange>(
-  renamed({ vote: z.optional(vote), may_be_away: z.optional(z.boolean()) }, { may_be_away: 'mayBeAway' }),
+  renamed({ vote: z.optional(vote), may_be_away: z.optional(z.boolean()) }),
   'MemberSettings',
 )
 
 /** Who responds at an address. */
 export const PEER_IDENTITY = format<PeerIdentity>(
-  renamed({ id: peerId, name: text, cluster_id: z.nullable(text) }, { id: 'peerId', cluster_id: 'clusterId' }),
+  renamed({ id: ['peerId', peerId], name: text, cluster_id: z.nullable(text) }),
   'PeerIdentity',
 )
 
-const TIME_NAMES = { created: 'createdMs', expire_at: 'expireAtMs' } as const
-const INVITATION_NAMES = { ...TIME_NAMES, may_be_away: 'mayBeAway' } as const
-const INVITATION_FIELDS = { id: text, name: text, may_be_away: z.boolean(), created: unixTime, expire_at: unixTime }
+const INVITATION_FIELDS = {
+  id: text,
+  name: text,
+  may_be_away: z.boolean(),
+  created: ['createdMs', unixTime],
+  expire_at: ['expireAtMs', unixTime],
+} as const
 
 /** An invitation that still works, without its ticket. */
-export const INVITATION = format<OpenInvitation>(renamed(INVITATION_FIELDS, INVITATION_NAMES), 'Invitation')
+export const INVITATION = format<OpenInvitation>(renamed(INVITATION_FIELDS), 'Invitation')
 /** The body of `POST /invitations`. */
 export const NEW_INVITATION = format<Omit<Invitation, 'createdMs'>>(
-  renamed(
-    { name: z.prefault(text, ''), may_be_away: z.prefault(z.boolean(), false), expire_at: unixTime },
-    INVITATION_NAMES,
-  ),
+  renamed({
+    name: z.prefault(text, ''),
+    may_be_away: z.prefault(z.boolean(), false),
+    expire_at: ['expireAtMs', unixTime],
+  }),
   'NewInvitation',
 )
 /** A new invitation, with the line for `pinset init --join`. */
 export const CREATED_INVITATION = format<CreatedInvitation>(
   convert(
-    renamed({ ...INVITATION_FIELDS, token: text, revision: integer }, INVITATION_NAMES),
+    renamed({ ...INVITATION_FIELDS, token: text, revision: integer }),
     ({ token, revision, ...invitation }) => ({ invitation, token, revision }),
     ({ invitation, ...rest }) => ({ ...invitation, ...rest }),
   ),
@@ -212,10 +214,11 @@ export const PINSET_AGREEMENT = format<PinsetAgreement>(
     revision: integer,
     pins: integer,
     members: z.array(
-      renamed(
-        { peer: peerId, peername: text, pinset: z.enum(['same', 'different', 'behind', 'unreachable']) },
-        { peer: 'peerId', peername: 'peerName' },
-      ),
+      renamed({
+        peer: ['peerId', peerId],
+        peername: ['peerName', text],
+        pinset: z.enum(['same', 'different', 'behind', 'unreachable']),
+      }),
     ),
   }),
   'PinsetAgreement',

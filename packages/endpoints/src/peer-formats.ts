@@ -12,7 +12,7 @@ const PEER_FIELDS = renamed(
     cluster_peers: peerIds,
     cluster_peers_addresses: texts,
     version: text,
-    rpc_protocol_version: text,
+    rpc_protocol_version: ['rpcProtocol', text],
     error: text,
     // Go clients refuse a response with an empty peer id.
     ipfs: z.prefault(z.object({ id: omitEmpty(text, ''), addresses: texts, error: text }), {
@@ -20,13 +20,11 @@ const PEER_FIELDS = renamed(
       addresses: [],
       error: '',
     }),
-    peername: text,
+    peername: ['name', text],
     /** Addition: true if the IPFS node is a Kubo, which keeps nothing private. Otherwise missing. */
     kubo: optional(z.boolean()),
     /** Addition: the storage of the IPFS node. */
-    storage: optional(
-      renamed({ used_bytes: integer, free_bytes: integer }, { used_bytes: 'usedBytes', free_bytes: 'freeBytes' }),
-    ),
+    storage: optional(renamed({ used_bytes: integer, free_bytes: integer })),
     /** Addition: properties of this peer. */
     tags: omitEmpty(textRecord, {}),
     /** Addition: the URL of the public gateway. Missing if it is off. */
@@ -34,21 +32,11 @@ const PEER_FIELDS = renamed(
     /** Addition: the number of pins with each status on this peer. Missing if the peer does not respond. */
     pins: optional(z.record(text, integer)),
     /** Addition: of the pins with `pin_error`, those with a damaged copy and those with a missing copy. */
-    damaged_copies: optional(integer),
-    missing_copies: optional(integer),
+    damaged_copies: ['damaged', optional(integer)],
+    missing_copies: ['missing', optional(integer)],
     /** Addition: bytes fetched so far of the pins that are being fetched. */
     arriving_bytes: optional(integer),
     arriving_total_bytes: optional(claimedBytes),
-  },
-  {
-    cluster_peers: 'clusterPeers',
-    cluster_peers_addresses: 'clusterPeersAddresses',
-    rpc_protocol_version: 'rpcProtocol',
-    peername: 'name',
-    damaged_copies: 'damaged',
-    missing_copies: 'missing',
-    arriving_bytes: 'arrivingBytes',
-    arriving_total_bytes: 'arrivingTotalBytes',
   },
   { commit: '' },
 )
@@ -81,15 +69,7 @@ export const PEER = format<PeerInfo>(
       ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
       ...(ipfs?.isKubo === true && { kubo: true }),
       ...(storage === null ? {} : { storage }),
-      ...(pins === null
-        ? {}
-        : {
-            pins: pins.byStatus,
-            ...(pins.damaged === undefined ? {} : { damaged: pins.damaged }),
-            ...(pins.missing === undefined ? {} : { missing: pins.missing }),
-            arrivingBytes: pins.arrivingBytes,
-            ...(pins.arrivingTotalBytes === undefined ? {} : { arrivingTotalBytes: pins.arrivingTotalBytes }),
-          }),
+      ...(pins !== null && { ...pins, pins: pins.byStatus }),
     }),
   ),
   'Peer',
@@ -112,23 +92,19 @@ const METRIC_FIELDS = {
   name: text,
   peer: peerId,
   value: text,
-  expire: nanoseconds,
+  expire: ['expireMs', nanoseconds],
   valid: z.boolean(),
   weight: integer,
   partitionable: z.boolean(),
-  received_at: nanoseconds,
-}
-const METRIC_NAMES = { expire: 'expireMs', received_at: 'receivedMs' } as const
+  received_at: ['receivedMs', nanoseconds],
+} as const
 
 /** One metric of one peer. */
-export const MONITOR_METRIC = format<MonitorMetric>(renamed(METRIC_FIELDS, METRIC_NAMES), 'Metric')
+export const MONITOR_METRIC = format<MonitorMetric>(renamed(METRIC_FIELDS), 'Metric')
 
 /** A metric that has expired, and when. */
 export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
-  renamed(
-    { ...METRIC_FIELDS, triggered_at: unixTime, message: optional(text) },
-    { ...METRIC_NAMES, triggered_at: 'triggeredMs' },
-  ),
+  renamed({ ...METRIC_FIELDS, triggered_at: ['triggeredMs', unixTime], message: optional(text) }),
   'Alert',
 )
 
@@ -136,15 +112,12 @@ export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; read
 export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
   z.record(
     text,
-    renamed(
-      { total_in: integer, total_out: integer, rate_in: integer, rate_out: integer },
-      {
-        total_in: 'receivedBytes',
-        total_out: 'sentBytes',
-        rate_in: 'receivedBytesPerSecond',
-        rate_out: 'sentBytesPerSecond',
-      },
-    ),
+    renamed({
+      total_in: ['receivedBytes', integer],
+      total_out: ['sentBytes', integer],
+      rate_in: ['receivedBytesPerSecond', integer],
+      rate_out: ['sentBytesPerSecond', integer],
+    }),
   ),
   'Traffic',
 )
@@ -161,23 +134,13 @@ export interface ConnectGraph {
 
 /** The response of `GET /health/graph`. */
 export const CONNECT_GRAPH = format<ConnectGraph>(
-  renamed(
-    {
-      cluster_id: peerId,
-      id_to_peername: textRecord,
-      cluster_links: z.record(text, peerIds),
-      cluster_trust_links: z.record(text, z.boolean()),
-      cluster_to_ipfs: textRecord,
-      ipfs_links: z.record(text, texts),
-    },
-    {
-      cluster_id: 'self',
-      id_to_peername: 'names',
-      cluster_links: 'clusterLinks',
-      cluster_trust_links: 'trust',
-      cluster_to_ipfs: 'ipfsIds',
-      ipfs_links: 'ipfsLinks',
-    },
-  ),
+  renamed({
+    cluster_id: ['self', peerId],
+    id_to_peername: ['names', textRecord],
+    cluster_links: z.record(text, peerIds),
+    cluster_trust_links: ['trust', z.record(text, z.boolean())],
+    cluster_to_ipfs: ['ipfsIds', textRecord],
+    ipfs_links: z.record(text, texts),
+  }),
   'ConnectGraph',
 )

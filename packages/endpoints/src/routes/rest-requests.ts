@@ -5,48 +5,42 @@ import * as z from 'zod/mini'
 import { get, json, lines, post, remove } from '../declare.ts'
 import { cid, integer, peerIds, text, unixTime } from '../fields.ts'
 import { format, renamed } from '../format.ts'
-import { OPTION_FIELDS, OPTION_NAMES } from '../formats.ts'
+import { OPTION_FIELDS } from '../formats.ts'
 import { PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
 import { about, CID_TEXT, FLAG, number, TEXT, values } from '../parameter.ts'
 
 /** A pin request. Its options have the same names as those of a pin. */
 export const LISTED_REQUEST = format<ListedRequest>(
-  renamed(
-    {
-      id: text,
-      owner: text,
-      version: integer,
-      created: unixTime,
-      ...OPTION_FIELDS,
-      keep: integer,
-      source: text,
-      partial: z.boolean(),
-      successor: z.nullable(text),
-      bytes: z.nullable(integer),
-      allocations: peerIds,
-    },
-    { ...OPTION_NAMES, created: 'createdMs', partial: 'isPartial' },
-  ),
+  renamed({
+    id: text,
+    owner: text,
+    version: integer,
+    created: ['createdMs', unixTime],
+    ...OPTION_FIELDS,
+    keep: integer,
+    source: text,
+    partial: ['isPartial', z.boolean()],
+    successor: z.nullable(text),
+    bytes: z.nullable(integer),
+    allocations: peerIds,
+  }),
   'Request',
 )
 
 const LISTED_NAME = format<ListedName>(
-  renamed(
-    {
-      name: text,
-      owner: text,
-      versions: integer,
-      id: text,
-      cid,
-      created: unixTime,
-      partial: z.boolean(),
-      bytes: z.nullable(integer),
-      allocations: peerIds,
-      visibility: z.enum(['private', 'public']),
-    },
-    { created: 'createdMs', partial: 'isPartial' },
-  ),
+  renamed({
+    name: text,
+    owner: text,
+    versions: integer,
+    id: text,
+    cid,
+    created: ['createdMs', unixTime],
+    partial: ['isPartial', z.boolean()],
+    bytes: z.nullable(integer),
+    allocations: peerIds,
+    visibility: z.enum(['private', 'public']),
+  }),
   'Name',
 )
 

@@ -9,26 +9,17 @@ import { about, word } from '../parameter.ts'
 
 /** The size of the pins of one name, owner or peer. */
 export const USAGE_LINE = format<Usage>(
-  renamed(
-    {
-      name: optional(text),
-      owner: optional(text),
-      peer: optional(peerId),
-      pins: integer,
-      bytes: integer,
-      unknown_sizes: integer,
-      max_bytes: optional(integer),
-      disk_bytes: optional(integer),
-      free_bytes: optional(integer),
-    },
-    {
-      peer: 'peerId',
-      unknown_sizes: 'unknownSizes',
-      max_bytes: 'maxBytes',
-      disk_bytes: 'diskBytes',
-      free_bytes: 'freeBytes',
-    },
-  ),
+  renamed({
+    name: optional(text),
+    owner: optional(text),
+    peer: ['peerId', optional(peerId)],
+    pins: integer,
+    bytes: integer,
+    unknown_sizes: integer,
+    max_bytes: optional(integer),
+    disk_bytes: optional(integer),
+    free_bytes: optional(integer),
+  }),
   'Usage',
 )
 

@@ -8,47 +8,37 @@ import { convert, format, renamed } from '../format.ts'
 import { about, TEXT } from '../parameter.ts'
 import { ZERO_TIME } from '../values.ts'
 
-const NAMES = {
-  created: 'createdMs',
-  expire_at: 'expireAtMs',
-  unknown_sizes: 'unknownSizes',
-  max_pins: 'maxPins',
-  max_bytes: 'maxBytes',
-} as const
 const scope = z.enum(SCOPES)
 /** Null: no limit. */
 const limit = z.nullable(integer)
 const IDENTITY = { name: text, scope, owner: text }
-const TIMES = { created: unixTime, expire_at: time }
+const TIMES = { created: ['createdMs', unixTime], expire_at: ['expireAtMs', time] } as const
 const USAGE = { pins: integer, bytes: integer, unknown_sizes: integer, max_pins: limit, max_bytes: limit }
 const LIMITS = { max_pins: z.optional(limit), max_bytes: z.optional(limit) }
 
 /** A user without the token, with the usage and the quota of the user's owner. */
-export const USER = format<UserWithUsage>(renamed({ ...IDENTITY, ...TIMES, ...USAGE }, NAMES), 'User')
+export const USER = format<UserWithUsage>(renamed({ ...IDENTITY, ...TIMES, ...USAGE }), 'User')
 /** A user with the token. */
 export const ADDED_USER = format<AddedUser>(
   convert(
-    renamed({ ...IDENTITY, ...TIMES, token: text, revision: integer }, NAMES),
+    renamed({ ...IDENTITY, ...TIMES, token: text, revision: integer }),
     ({ token, revision, ...user }) => ({ user, token, revision }),
     ({ user, ...rest }) => ({ ...user, ...rest }),
   ),
   'AddedUser',
 )
 /** The user who makes the request. */
-export const ME = format<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>(renamed({ ...IDENTITY, ...USAGE }, NAMES))
-const QUOTA = format<QuotaChange>(renamed(LIMITS, NAMES), 'Quota')
+export const ME = format<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>(renamed({ ...IDENTITY, ...USAGE }))
+const QUOTA = format<QuotaChange>(renamed(LIMITS), 'Quota')
 const NEW_USER = format<NewUser>(
-  renamed(
-    {
-      name: text,
-      scope,
-      owner: z.optional(text),
-      password: z.optional(text),
-      expire_at: z.prefault(time, ZERO_TIME),
-      ...LIMITS,
-    },
-    NAMES,
-  ),
+  renamed({
+    name: text,
+    scope,
+    owner: z.optional(text),
+    password: z.optional(text),
+    expire_at: ['expireAtMs', z.prefault(time, ZERO_TIME)],
+    ...LIMITS,
+  }),
   'NewUser',
 )
 
