@@ -45,11 +45,6 @@ export async function alternate<Figure>(
   return { ours: figures('ours'), theirs: figures('theirs') }
 }
 
-/** Takes one figure from runs that have measured several. */
-export function pick<Run>({ ours, theirs }: Runs<Run>, figureOf: (run: Run) => number): Runs {
-  return { ours: ours.map(figureOf), theirs: theirs.map(figureOf) }
-}
-
 /** Prints a comparison, and passes it on to the report. @throws if a figure is missing or not positive. */
 export function record(comparison: Comparison): void {
   const { title, other, unit, ours, theirs } = comparison

@@ -19,7 +19,8 @@ const onread = {
 export const fetchOverHttp: Fetch = async (url, { method, headers, body, signal }) => {
   const start = url.startsWith('https:') ? (await import('node:https')).request : httpRequest
   signal?.throwIfAborted()
-  const request = start(url, { method, headers, timeout: CONNECT_TIMEOUT_MS, ...{ onread } })
+  const options = { method, headers, timeout: CONNECT_TIMEOUT_MS, onread }
+  const request = start(url, options)
   // With the option `signal`, an abort at the very end of a response is an uncaught error of the socket.
   const abort = (): void => void request.destroy()
   signal?.addEventListener('abort', abort)
