@@ -105,7 +105,7 @@ describe('a write that does not fit', () => {
     for await (const _ of node.garbage.collect({ signal }));
     expect((await node.store.usage()).bytes, 'too little garbage for a compaction').toBeGreaterThan(1950 * KB)
     remove(thesis)
-    await pin(createDag(100 * KB))
+    expect(await node.garbage.freeUpSpace(100 * KB)).toBe(true)
     expect(areComplete(thesis)).toEqual([true])
   })
 

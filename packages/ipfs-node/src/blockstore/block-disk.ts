@@ -14,7 +14,10 @@ import { BlockIndex, cidOfRow, INLINE, type PackRow, type StoredRow } from './bl
 import type { Database } from './database.ts'
 import { endOf, type Location, packBytes, PackFiles } from './pack-files.ts'
 
-const MAX_PACK_BYTES = 32 << 20
+export const MAX_PACK_BYTES = 32 << 20
+/** A small store gets smaller packs. Otherwise its old and new blocks share one pack, and each collection moves them all. */
+const MIN_PACKS = 16
+const SMALL_PACK_BYTES = 2 << 20
 /** Compaction needs only this much free space, or the size of one block. */
 const MOVE_BYTES = 1 << 20
 /** A step of compaction blocks the event loop for some milliseconds. */
@@ -29,10 +32,13 @@ export class BlockDisk {
   readonly #db: Database
   readonly #logger: Logger
   readonly #files: PackFiles
+  readonly #maxPackBytes: number
   readonly #oneAtATime = pLimit(1)
   #listedAtMs = 0
 
-  constructor(directory: string, db: Database, logger: Logger) {
+  /** @param maxBytes - the limit of the whole store. */
+  constructor(directory: string, db: Database, logger: Logger, maxBytes = Infinity) {
+    this.#maxPackBytes = Math.min(MAX_PACK_BYTES, Math.max(SMALL_PACK_BYTES, maxBytes / MIN_PACKS))
     this.#directory = directory
     this.#db = db
     this.#logger = logger
@@ -109,7 +115,7 @@ export class BlockDisk {
         })
       })
       onIndexed(ids)
-      if ((this.#files.current?.bytes ?? 0) >= MAX_PACK_BYTES) await this.#closePack()
+      if ((this.#files.current?.bytes ?? 0) >= this.#maxPackBytes) await this.#closePack()
     })
   }
 
@@ -141,10 +147,13 @@ export class BlockDisk {
    *
    * It stops at a damaged block, because the next read may succeed. So the pack stays until this block is repaired.
    *
+   * @param isApart - the blocks get a pack of their own. They may be the next garbage, and new blocks beside them would have to move then.
    * @returns true if the pack is deleted.
    */
-  async compact(pack: number, signal: AbortSignal): Promise<boolean> {
-    await this.#oneAtATime(async () => (this.#files.current?.id === pack ? await this.#closePack() : undefined))
+  async compact(pack: number, signal: AbortSignal, isApart = false): Promise<boolean> {
+    await this.#oneAtATime(async () =>
+      isApart || this.#files.current?.id === pack ? await this.#closePack() : undefined,
+    )
     // Somebody may have copied the pack back, and the index has seen only a part of it.
     if (!(await this.#hasKnownSize(pack))) await this.reconcile()
     const rows = this.index.inPack(pack)
@@ -165,11 +174,12 @@ export class BlockDisk {
         if (!(await this.#hasKnownSize(pack)) || this.index.after(pack, bytes).length > 0) return false
         await this.#files.truncate(pack, bytes)
         this.#db.transaction(() => this.index.truncatePack(pack, bytes))
-        if ((this.#files.current?.bytes ?? 0) >= MAX_PACK_BYTES) await this.#closePack()
+        if ((this.#files.current?.bytes ?? 0) >= this.#maxPackBytes) await this.#closePack()
         return true
       })
       if (!hasShrunk) return false
     } while (rows.length > 0)
+    if (isApart) await this.#oneAtATime(() => this.#closePack())
     return true
   }
 

@@ -250,7 +250,10 @@ export class BlockIndex {
 
   /** One row for each block that does not end within the first `bytes` bytes of a pack. */
   after(pack: number, bytes: number): StoredRow[] {
-    return this.#db.all('SELECT * FROM blocks WHERE pack = ? AND start + length > ? GROUP BY start', pack, bytes)
+    // Blocks do not overlap. So the search begins at the last block that starts within these bytes.
+    const sql = `SELECT * FROM blocks WHERE pack = ? AND start + length > ?
+      AND start >= coalesce((SELECT max(start) FROM blocks WHERE pack = ? AND start <= ?), 0) GROUP BY start`
+    return this.#db.all(sql, pack, bytes, pack, bytes)
   }
 
   move(row: StoredRow, to: Location): void {

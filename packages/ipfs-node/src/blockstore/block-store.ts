@@ -15,7 +15,7 @@ import { mkdirSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 
 import { NodeError } from '../errors.ts'
-import { BlockDisk } from './block-disk.ts'
+import { BlockDisk, MAX_PACK_BYTES } from './block-disk.ts'
 import type { BlockIndex, BlockRow, StoredRow } from './block-index.ts'
 import { Database } from './database.ts'
 import { DiskCheck } from './disk-check.ts'
@@ -32,6 +32,8 @@ const ALMOST_FULL_BYTES = 1e9
 const ALMOST_FULL_SHARE = 0.05
 /** A collection that needs space frees this share of the store in addition, because each collection reads the whole index. */
 const SPARE_SHARE = 0.01
+/** Compaction moves a whole pack. So a write that does not fit frees at least a tenth of a pack, or of a smaller store. */
+const SPARE_PACK_SHARE = 0.1
 /** After a shorter upload, the times at which its blocks arrived are good enough for their leases. */
 const LONG_TRANSFER_MS = 60_000
 /** These errors of a read say nothing about the block. */
@@ -123,7 +125,7 @@ export class BlockStore {
     mkdirSync(directory, { recursive: true })
     this.diskCheck = new DiskCheck({ directory, onRecovered: onBroken })
     this.db = new Database(directory, onBroken, () => this.diskCheck.suspect())
-    this.disk = new BlockDisk(directory, this.db, logger)
+    this.disk = new BlockDisk(directory, this.db, logger, init.maxBytes)
     this.index = this.disk.index
   }
 
@@ -311,7 +313,9 @@ export class BlockStore {
       batch.blocks = batch.blocks.filter(({ transfer }) => transfer.failure === undefined)
       const lackingBytes = await this.#writeIfItFits(batch)
       if (lackingBytes === 0) return
-      if (await freeUpSpace(lackingBytes + SPARE_SHARE * this.index.usage().bytes)) continue
+      const { bytes } = this.index.usage()
+      const spareBytes = Math.max(SPARE_SHARE * bytes, SPARE_PACK_SHARE * Math.min(bytes, MAX_PACK_BYTES))
+      if (await freeUpSpace(lackingBytes + spareBytes)) continue
       const cause = await this.#noSpace()
       const largest = [...this.#transfers, ...batch.blocks.map(({ transfer }) => transfer)]
         .filter(({ failure }) => failure === undefined)

@@ -103,8 +103,10 @@ export async function* collectGarbage(
       if (lackingBytes <= 0 && countLiveBytes(pack) > FEW_BYTES && pack.deadBytes < pack.bytes * MIN_DEAD_SHARE)
         continue
       hasChanged = true
+      // The last pack that is needed usually has the rest of the oldest leases.
+      const isApart = lackingBytes > 0 && lackingBytes <= pack.deadBytes
       // If one pack cannot be read, the others are still compacted.
-      if (await disk.compact(pack.id, signal).catch((err: unknown) => void failures.push(err))) {
+      if (await disk.compact(pack.id, signal, isApart).catch((err: unknown) => void failures.push(err))) {
         lackingBytes -= pack.deadBytes
         onFreed?.()
       } else stuck.add(pack.id)
