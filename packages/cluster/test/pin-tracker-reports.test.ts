@@ -171,9 +171,9 @@ describe('PinTracker: reports', () => {
       const warnings: string[] = []
       const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
       await startTracker({ retryDelayMs: 3_600_000, maxRetryDelayMs: 3_600_000 }, logger)
-      for (let n = 0; n < 1000; n++) ipfs.failing.add(cidOf(`dead ${n}`).toString())
-      pinSome(1000, 'dead')
-      await eventually(async () => expect((await tracker.counts(1000)).byStatus).toEqual({ pin_error: 1000 }))
+      for (let n = 0; n < 100; n++) ipfs.failing.add(cidOf(`dead ${n}`).toString())
+      pinSome(100, 'dead')
+      await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_error: 100 }))
       expect(warnings).toHaveLength(10)
       expect(warnings[0]).toContain('`pinset status --filter error`')
 

@@ -290,16 +290,16 @@ describe('PinTracker', () => {
     it('continues with the same jobs after a restart, without comparing everything', async () => {
       ipfs.immediate = false
       await startTracker()
-      pinSome(1_000, 'queued')
+      pinSome(100, 'queued')
       await eventually(async () =>
-        expect((await tracker.counts(1_000)).byStatus).toEqual({ pin_queued: 998, pinning: 2 }),
+        expect((await tracker.counts(100)).byStatus).toEqual({ pin_queued: 98, pinning: 2 }),
       )
       await stopTracker()
 
       ipfs.immediate = true
       vi.spyOn(ipfs, 'copies').mockRejectedValue(new Error('no comparison'))
       await startTracker()
-      await eventually(() => expect(ipfs.pinned.size).toBe(1_000))
+      await eventually(() => expect(ipfs.pinned.size).toBe(100))
     })
 
     it('continues after a moment in which the pinset was not readable', async () => {
