@@ -90,6 +90,14 @@ export const garbageMutants: readonly Mutant[] = [
     test: faults,
   },
   {
+    id: 'content-store-trusts-a-member',
+    file: `${node}/dag-transfer/dag-transfer.ts`,
+    find: '!isBlockOf(block.cid, bytes)',
+    replace: 'bytes.length === 0',
+    harm: 'Wrong bytes from a member count as a verified copy.',
+    test: { file: 'packages/ipfs-node/test/block-channel.test.ts', name: 'wrong bytes' },
+  },
+  {
     id: 'content-store-does-not-check-a-read',
     file: `${node}/blockstore/block-store.ts`,
     find: 'return isBlockOf(cid, bytes) ? bytes : undefined',

@@ -16,6 +16,22 @@ export const privacyMutants: readonly Mutant[] = [
     test: access,
   },
   {
+    id: 'content-privacy-channel-serves-everybody',
+    file: `${node}/dag-transfer/dag-server.ts`,
+    find: 'const { isMember, listener, logger } = this.#components',
+    replace: 'const { listener, logger } = this.#components\n    const isMember = (_peer: string): boolean => true',
+    harm: 'Every IPFS node gets a key for a channel, and private blocks.',
+    test: { file: 'packages/ipfs-node/test/dag-transfer.test.ts', name: 'non-member' },
+  },
+  {
+    id: 'content-privacy-origins-are-asked',
+    file: `${node}/bitswap/wants.ts`,
+    find: 'this.#access.isMember(name) || this.#access.mayAskOutsiders(cid, cid)',
+    replace: 'Boolean(cid)',
+    harm: 'An origin learns the CID of a private pin.',
+    test: { file: 'packages/ipfs-node/test/pins.test.ts', name: 'asks an outsider' },
+  },
+  {
     id: 'content-privacy-public-after-a-restart',
     file: `${node}/access.ts`,
     find: '#isCurrent = false\n  readonly',

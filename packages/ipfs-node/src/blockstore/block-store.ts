@@ -141,14 +141,18 @@ export class BlockStore {
     await this.disk.checkPacks()
   }
 
-  /** Undefined if the block is missing or damaged. */
-  async get(cid: CID): Promise<Uint8Array | undefined> {
+  /**
+   * Undefined if the block is missing or damaged.
+   *
+   * @param into - a buffer to read into, if the block fits. The result may then be a part of it.
+   */
+  async get(cid: CID, into?: Uint8Array): Promise<Uint8Array | undefined> {
     const { multihash } = cid
     if (multihash.code === IDENTITY) return multihash.digest
     const waiting = this.#waiting.get(multihashKey(multihash))
     if (waiting !== undefined) return Buffer.from(waiting)
     for (let row = this.index.locate(multihash.bytes); row !== undefined;) {
-      const bytes = await this.#read(cid, row)
+      const bytes = await this.#read(cid, row, into)
       const isDamaged = bytes === undefined
       if (!isDamaged && row.isDamaged === 0) return bytes
       const read: StoredRow = row
@@ -159,11 +163,7 @@ export class BlockStore {
     return undefined
   }
 
-  /**
-   * As `get`, for a reader that checks the hash itself. If the hash is wrong, it calls `get`, which records the damage.
-   *
-   * @param into - a buffer to read into, if the block fits. The result is then a part of it.
-   */
+  /** As `get`, for a reader that checks the hash itself. If the hash is wrong, it calls `get`, which records the damage. */
   async readUnchecked(cid: CID, into?: Uint8Array): Promise<Uint8Array | undefined> {
     const location = this.index.location(cid.multihash.bytes)
     if (location === undefined || cid.multihash.code === IDENTITY) return await this.get(cid)
@@ -255,9 +255,9 @@ export class BlockStore {
     }
   }
 
-  async #read(cid: CID, row: StoredRow): Promise<Uint8Array | undefined> {
+  async #read(cid: CID, row: StoredRow, into: Uint8Array | undefined): Promise<Uint8Array | undefined> {
     try {
-      const bytes = await this.disk.read(row)
+      const bytes = await this.disk.read(row, into)
       return isBlockOf(cid, bytes) ? bytes : undefined
     } catch (err) {
       if (RESOURCE_ERRORS.has(codeOf(err))) throw err
