@@ -7,6 +7,7 @@
 import { shrinkWhenIdle } from '@pinset/dag'
 import type { LogFields, Logger } from '@pinset/interface'
 import { stderr, stdin, stdout } from 'node:process'
+import { setFlagsFromString } from 'node:v8'
 
 import { toError } from './errors.ts'
 import { serve } from './serve.ts'
@@ -35,6 +36,10 @@ const end = (): void => {
   process.removeAllListeners('SIGTERM')
   process.kill(process.pid, 'SIGTERM')
 }
+
+// Bitswap puts each block into new buffers. By default, V8 collects the whole heap after every 64 MB of them, which takes a fifth of the time.
+// Node.js 22 does not have this option and would log a warning.
+if (Number.parseInt(process.versions.node, 10) >= 24) setFlagsFromString('--external-memory-accounted-in-global-limit')
 
 shrinkWhenIdle()
 
