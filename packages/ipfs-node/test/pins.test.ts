@@ -83,7 +83,10 @@ describe('Pins.askOrigins', () => {
     const open = [one, large, two].map(({ cid }) => ({ cid, state: 'public' as const, isRecursive: true }))
     node.access.changeRoots(open, true)
     const pins = [one, large, two, secret].map(({ cid }) => ({ cid, origins: ['nonsense', nodeAddress(origin)] }))
-    await expect.poll(() => node.pins.askOrigins(pins, signal), { timeout: 20_000 }).toEqual([true, true, false, false])
+    // On a busy computer, a call may end before the origin has responded.
+    let answers: boolean[] = []
+    while (answers[0] !== true || answers[1] !== true) answers = await node.pins.askOrigins(pins, signal)
+    expect(answers).toEqual([true, true, false, false])
     expect(packedBlocks(node.directory)).toEqual([])
   })
 })
