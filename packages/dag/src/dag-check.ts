@@ -8,6 +8,7 @@ import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import { CidSet, multihashKey } from './cid-set.ts'
+import { release } from './memory/buffers.ts'
 
 /** A complete DAG. */
 export interface CheckedDag {
@@ -19,7 +20,7 @@ export interface CheckedDag {
 
 /** The blocks of an IPFS node, and its memory of earlier checks. */
 export interface CheckedStore {
-  /** The bytes of a block, with a checked hash. Undefined if the block is missing or damaged. */
+  /** The bytes of a block, with a checked hash. The check may `release` them. Undefined if the block is missing or damaged. */
   read(cid: CID, parent: CID | undefined): Promise<Uint8Array | undefined>
   /** Gets a block from other nodes, and stores it. Undefined if none has sent it in time. */
   repair(cid: CID, timeoutMs: number): Promise<Uint8Array | undefined>
@@ -152,7 +153,10 @@ export class DagCheck {
     if (bytes === undefined) return undefined
     this.#bytes += bytes.byteLength
     this.#init.onProgress?.({ blocks: this.blocks, bytes: this.#bytes })
-    return { cid, bytes: bytes.byteLength, checkedMs, links: await this.#store.links(cid, bytes) }
+    const block = { cid, bytes: bytes.byteLength, checkedMs, links: await this.#store.links(cid, bytes) }
+    // Links share the memory of their block.
+    if (block.links.length === 0) release(bytes)
+    return block
   }
 
   async #repair(cid: CID): Promise<Uint8Array | undefined> {

@@ -56,7 +56,7 @@ describe('Pins.addMany', () => {
     const node = await openTestNode()
     const [result] = await node.pins.addMany([{ ...toPin(one), origins: ['nonsense'] }], { signal, stallMs: 10 })
     expect(result).toBeInstanceOf(NotArrivedError)
-    expect(String(result)).toMatch(/No block of bafk\w+ came for 0.01 s\. Maybe no .*"nonsense"/u)
+    expect((result as Error).message).toMatch(/No block of bafk\w+ came for 0.01 s\. Maybe no .*"nonsense"/u)
   })
 
   it('pins the small pins beside one that does not fit', async ({ signal }) => {
@@ -85,7 +85,7 @@ describe('Pins.askOrigins', () => {
     const pins = [one, large, two, secret].map(({ cid }) => ({ cid, origins: ['nonsense', nodeAddress(origin)] }))
     // On a busy computer, a call may end before the origin has responded.
     let answers: boolean[] = []
-    while (answers[0] !== true || answers[1] !== true) answers = await node.pins.askOrigins(pins, signal)
+    while (answers.filter(Boolean).length < 2) answers = await node.pins.askOrigins(pins, signal)
     expect(answers).toEqual([true, true, false, false])
     expect(packedBlocks(node.directory)).toEqual([])
   })

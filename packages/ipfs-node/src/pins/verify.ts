@@ -1,5 +1,5 @@
 /** Checks the blocks of a pin with `DagCheck`. The index remembers the times of the checks. */
-import { type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
+import { allocate, type CheckedStore, DagCheck, type DagCheckInit, storedLinks } from '@pinset/dag'
 import type { IpfsVerification } from '@pinset/interface'
 
 import type { Bitswap } from '../bitswap/bitswap.ts'
@@ -19,7 +19,7 @@ export async function verifyPin(
   const fetch = { transfer: store.begin(root), session: new Session(root) }
   const checked: CheckedStore = {
     async read(cid, parent) {
-      const bytes = await store.get(cid)
+      const bytes = await store.get(cid, allocate(store.size(cid) ?? 0))
       if (bytes === undefined && parent !== undefined && store.isComplete(parent) && !store.isComplete(cid))
         db.discard(new Error(`the index lacks a link of ${parent.toString()}`))
       return bytes

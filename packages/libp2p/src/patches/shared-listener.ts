@@ -17,9 +17,9 @@ export interface SharedProtocol {
   readonly timeoutMs: number
   /**
    * The listener owns the socket. It is paused, and the bytes after the header are in its read buffer.
-   * Until a returned promise resolves, the time limit and the limit of pending connections still apply.
+   * Until the promise resolves, the time limit and the limit of pending connections still apply.
    */
-  onConnection(socket: Socket, header: Uint8Array): Promise<void> | undefined
+  onConnection(socket: Socket, header: Uint8Array): Promise<void>
 }
 
 export function shareListeners(transport: Transport, protocol: SharedProtocol, pending: PendingConnections): Transport {
@@ -62,7 +62,7 @@ function share(listener: Listener, protocol: SharedProtocol, pending: PendingCon
       } else if (received.length >= end) {
         if (!received.subarray(0, prefix.length).equals(prefix)) return void socket.destroy()
         decide(received.subarray(end))
-        void Promise.resolve(protocol.onConnection(socket, received.subarray(prefix.length, end))).then(passOn)
+        void protocol.onConnection(socket, received.subarray(prefix.length, end)).then(passOn)
       }
     }
     undecided.add(socket.on('data', onData).once('close', forget))

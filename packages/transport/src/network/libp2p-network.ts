@@ -56,7 +56,7 @@ export async function createLibp2pNetwork(init: Libp2pNetworkInit, logger: Logge
       prefix: TUNNEL_PREFIX,
       headerBytes: TICKET_BYTES,
       timeoutMs: init.handshakeMs,
-      onConnection: (socket, ticket) => void network.handler?.onTunnel(socket, ticket),
+      onConnection: async (socket, ticket) => network.handler?.onTunnel(socket, ticket),
     },
     connectionManager: {
       maxConnections: MAX_CONNECTIONS,
