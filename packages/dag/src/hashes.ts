@@ -22,8 +22,6 @@ interface HashFunction {
   readonly digest: (bytes: Uint8Array, length?: number) => Uint8Array
 }
 
-const MAX_BLAKE3_BYTES = 128
-
 const native = (algorithm: string) => (bytes: Uint8Array) => hash(algorithm, bytes, 'buffer')
 
 /** The hash functions that Kubo computes and accepts. Git needs sha1, although it is not safe against collisions. */
@@ -43,7 +41,7 @@ const HASHES = new Map<number, HashFunction>([
   [0x1d, { name: 'keccak-512', digest: (bytes) => keccak_512(bytes) }],
   [
     0x1e,
-    { name: 'blake3', digest: (bytes, length = 32) => blake3(bytes, { dkLen: Math.min(length, MAX_BLAKE3_BYTES) }) },
+    { name: 'blake3', digest: (bytes, length = 32) => blake3(bytes, { dkLen: Math.min(length, MAX_DIGEST_BYTES) }) },
   ],
   ...Array.from({ length: 45 }, (_, index): [number, HashFunction] => {
     const dkLen = 20 + index
@@ -53,10 +51,12 @@ const HASHES = new Map<number, HashFunction>([
 export const IDENTITY = 0x00
 /** The same limit as in Kubo. Anybody could make another block with the same short hash. */
 const MIN_DIGEST_BYTES = 20
+const MAX_DIGEST_BYTES = 128
 
-/** @throws {Error} when this node cannot check the hash of the block, or a Kubo would refuse the CID. */
+/** @throws {Error} when this node cannot check the hash of the block or represent its codec, or a Kubo would refuse the CID. */
 export function checkHash(cid: CID): void {
   const { code, digest } = cid.multihash
+  if (!Number.isSafeInteger(cid.code)) throw new Error('a CID has a codec that is too large; check the CID')
   if (code === IDENTITY && digest.length > MAX_INLINE_BYTES)
     throw new Error(
       `an identity CID has ${digest.length} bytes of data, and the limit is ${MAX_INLINE_BYTES}; store this data as a block with sha2-256`,
@@ -66,6 +66,8 @@ export function checkHash(cid: CID): void {
     throw new Error(
       `block ${cid.toString()} has a hash of ${digest.length} bytes, which is not safe; it must have ${MIN_DIGEST_BYTES} or more`,
     )
+  if (digest.length > MAX_DIGEST_BYTES)
+    throw new Error(`a CID has a hash of ${digest.length} bytes, and the limit is ${MAX_DIGEST_BYTES}; use sha2-256`)
   if (!HASHES.has(code))
     throw new Error(
       `block ${cid.toString()} has the hash function 0x${code.toString(16)}, which this node cannot compute; use sha2-256`,

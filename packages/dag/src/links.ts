@@ -57,6 +57,8 @@ export function storedLinks(cid: CID, bytes: Uint8Array, small?: WeakSet<CID>): 
   const stored: CID[] = []
   const stack = blockLinks(cid, bytes, small).toReversed()
   for (let link = stack.pop(); link !== undefined; link = stack.pop()) {
+    if (!Number.isSafeInteger(link.code))
+      throw new Error(`block ${cid.toString()} links to a codec that is too large; create the content again`)
     if (link.multihash.code !== identity.code || link.multihash.size > MAX_INLINE_BYTES) stored.push(link)
     else for (const inner of blockLinks(link, link.multihash.digest, small).toReversed()) stack.push(inner)
   }

@@ -19,7 +19,10 @@ export function cidFromBytes(bytes: Uint8Array): CID {
 
 /** @throws {Error} when the text is no CID. */
 export function parseCid(text: string): CID {
-  return (text.startsWith(base32.prefix) ? usualCid(base32.decode(text)) : null) ?? CID.parse(text)
+  const cid = (text.startsWith(base32.prefix) ? usualCid(base32.decode(text)) : null) ?? CID.parse(text)
+  // A rounded codec gives another CID, or bytes that cannot be decoded.
+  if (!Number.isSafeInteger(cid.code)) throw new RangeError('the codec of the CID is too large')
+  return cid
 }
 
 /** The same text as `cid.toString()`, which keeps each text in a cache. The cache takes ten times as long as the text. */

@@ -15,7 +15,7 @@ import { NodeError } from '../errors.ts'
 import { syncPath } from './pack-files.ts'
 
 /** An index with another number is rebuilt. */
-const FORMAT = 1
+const FORMAT = 2
 const SETTINGS = `
   PRAGMA locking_mode = EXCLUSIVE;
   PRAGMA auto_vacuum = INCREMENTAL;
@@ -24,6 +24,7 @@ const SETTINGS = `
   PRAGMA cache_size = -8192;
   PRAGMA temp_store = MEMORY;
 `
+/** A codec is REAL, because reading an INTEGER above 2^53 throws. */
 const SCHEMA = `
   BEGIN EXCLUSIVE;
   CREATE TABLE IF NOT EXISTS packs (
@@ -36,7 +37,7 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS blocks (
     id INTEGER PRIMARY KEY,
     multihash BLOB NOT NULL,
-    codec INTEGER NOT NULL,
+    codec REAL NOT NULL,
     pack INTEGER,
     start INTEGER NOT NULL DEFAULT 0,
     length INTEGER NOT NULL DEFAULT 0,
@@ -63,7 +64,7 @@ const SCHEMA = `
     id INTEGER PRIMARY KEY,
     cid BLOB NOT NULL UNIQUE,
     multihash BLOB NOT NULL,
-    codec INTEGER NOT NULL,
+    codec REAL NOT NULL,
     kind TEXT NOT NULL,
     isRecursive INTEGER NOT NULL
   );
