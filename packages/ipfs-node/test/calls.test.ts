@@ -214,6 +214,15 @@ describe('blocks', () => {
     expect(await collect(ipfs.add(streamOf([file('small', 'small')])))).toHaveLength(1)
   })
 
+  it('of a finished upload stay when a later change of the index fails', async () => {
+    const [node, block] = [await nodes.start(), leaf()]
+    const car = file('a.car', carOf([block], [block]))
+    await collect(node.ipfs.add(streamOf([car]), { format: 'car', onLease: () => {} }))
+    const { db } = must(node.running).store
+    expect(() => db.batch(() => db.run('INSERT INTO packs (id) VALUES (1)'))).toThrow(/NOT NULL/u)
+    expect(await node.ipfs.has([block.cid])).toEqual([true])
+  })
+
   it('of an upload that breaks off become garbage', async () => {
     const node = await nodes.start()
     async function* entries(): AsyncGenerator<AddEntry> {

@@ -68,6 +68,8 @@ export function createBlockHandlers(
         do {
           for (const root of roots) await checkComplete(store, transfer, root, call.signal)
           await store.sync()
+          // Until this commit, a failed change of somebody else would undo the rows of this upload.
+          store.db.transaction(() => {})
           call.signal.throwIfAborted()
         } while (!roots.every((root) => store.isComplete(root)))
         return stats
