@@ -106,6 +106,7 @@ export interface IpfsCopies {
    * Every new pin waits for this call. So a Kubo reads only a few megabytes to check a DAG, unless `isThorough` is set.
    *
    * @returns undefined if no verified copy is pinned now. Then `fetch` has to do it.
+   * @throws with `isThorough`, also when an error of the node leaves open whether content is stored.
    */
   pinStored(
     pins: readonly StoredPin[],

@@ -4,7 +4,7 @@
  * Kubo neither deletes nor overwrites a pinned block, except in `repo/verify`. That call reads the whole repository.
  */
 import { checkHash, isBlockOf, storedLinks, writeBlockStream } from '@pinset/dag'
-import { type HasOptions, messageOf, type PinMode } from '@pinset/interface'
+import { type HasOptions, messageOf, type PinMode, type WantedPin } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { buffer } from 'node:stream/consumers'
 import pLimit from 'p-limit'
@@ -19,6 +19,10 @@ export type BlockRead = Uint8Array | 'missing' | 'corrupt'
 const IS_MISSING = /not found locally|could not find/u
 /** Other errors, such as too many open files, say nothing about the block. */
 const IS_CORRUPT = /different hash|input\/output error|is a directory|bad message|structure needs cleaning/u
+/** Kubo will never use this CID, because of its hash or a denylist. */
+export const IS_REFUSED = /digest too (?:small|large)|insecure hash function|is blocked and cannot/u
+/** An error that may pass: it names a file, or Kubo stops. The errors of its decoders have no common words. */
+const MAY_PASS = /\b(?:open|p?read|l?stat) .*[/\\].*: |context (?:canceled|deadline)|closed$/u
 /** If `repo/verify` has left a corrupt block, wait this many times its duration before the next call. */
 const PURGE_PAUSE = 10
 /** Kubo needs one call for each CID. */
@@ -80,6 +84,13 @@ export class KuboBlocks {
     })
   }
 
+  /** Whether the content itself keeps Kubo from pinning it offline. False if Kubo may succeed the next time. */
+  async cannotPin({ cid, mode }: Omit<WantedPin, 'name'>, signal: AbortSignal | undefined): Promise<boolean> {
+    const call = { query: { arg: cid.toString(), offline: true, progress: false }, idleTimeoutMs: READ_DAG_MS, signal }
+    const fault = await this.#rpc.value('dag/stat', call).then(() => undefined, findFault)
+    return fault === 'unusable' || (fault === 'incomplete' && mode === 'recursive')
+  }
+
   /** Gets a block again from other nodes. Undefined if none has sent it in time. The pins stay. */
   async repair(
     cid: CID,
@@ -109,14 +120,14 @@ export class KuboBlocks {
       const call = { query: { arg: cid.toString(), offline: true }, idleTimeoutMs: this.#idleTimeoutMs, signal }
       const links: CID[] = []
       for await (const { Ref, Err } of this.#rpc.values<{ readonly Ref: string; readonly Err: string }>('refs', call)) {
-        if (Err !== '') throw this.#rpc.incomplete('refs', new Error(Err))
+        if (Err !== '') throw new KuboError(`The IPFS node says: ${Err}`)
         links.push(CID.parse(Ref))
       }
       return links
     }
   }
 
-  /** The bytes of a stored block, or of the distinct blocks of its DAG. Undefined if a block is missing or corrupt. */
+  /** The bytes of a stored block, or of the distinct blocks of its DAG. Undefined if a block is missing, corrupt or unusable. */
   async size(cid: CID, mode: PinMode, signal: AbortSignal | undefined): Promise<number | undefined> {
     if (mode === 'direct') {
       const block = await this.read(cid, signal)
@@ -130,7 +141,7 @@ export class KuboBlocks {
     } catch (err) {
       // Kubo divides by the size, and then cannot write the result as JSON.
       if (messageOf(err).includes('unsupported value: NaN')) return 0
-      if (IS_MISSING.test(messageOf(err)) || IS_CORRUPT.test(messageOf(err))) return undefined
+      if (findFault(err) !== undefined) return undefined
       throw err
     }
     // Only the last line has `UniqueBlocks`. A proxy may have dropped an error.
@@ -143,7 +154,7 @@ export class KuboBlocks {
       const bytes = await buffer(this.#rpc.bytes('block/get', call))
       return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
     } catch (err) {
-      if (IS_MISSING.test(messageOf(err))) return 'missing'
+      if (IS_MISSING.test(messageOf(err)) || IS_REFUSED.test(messageOf(err))) return 'missing'
       if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
       throw err
     }
@@ -162,6 +173,13 @@ export class KuboBlocks {
       this.#purgeMs = performance.now() - startMs
     }
   }
+}
+
+/** What an error of `dag/stat` says about the DAG. `unusable`: Kubo refuses a CID, or cannot decode a block. */
+function findFault(err: unknown): 'incomplete' | 'unusable' | undefined {
+  if (!(err instanceof KuboError)) return undefined
+  if (IS_MISSING.test(err.message) || IS_CORRUPT.test(err.message)) return 'incomplete'
+  return MAY_PASS.test(err.message) ? undefined : 'unusable'
 }
 
 function canHash(cid: CID): boolean {

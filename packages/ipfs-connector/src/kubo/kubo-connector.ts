@@ -35,10 +35,10 @@ import { AdoptedPins, type ListDirectory } from './adopted-pins.ts'
 import { KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
 import { KuboCopies, type KuboCopiesComponents } from './kubo-copies.ts'
 import { KuboLeases } from './kubo-leases.ts'
-import { hidesPinNames, KuboPins, tooOldText } from './kubo-pins.ts'
+import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
-import { RpcClient } from './rpc-client.ts'
+import { KuboError, RpcClient } from './rpc-client.ts'
 import { StorageLimit } from './storage-limit.ts'
 
 export interface KuboConnectorInit extends ConnectorInit {
@@ -199,7 +199,10 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
 
   readonly stat: IpfsConnector['stat'] = (cids, options) =>
     pLimit(PARALLEL_CALLS).map(cids, async (cid) => {
-      const block = await this.#parts.blocks.read(cid, options?.signal)
+      const block = await this.#parts.blocks.read(cid, options?.signal).catch((err: unknown) => {
+        if (err instanceof KuboError) return 'missing'
+        throw err
+      })
       return typeof block === 'string' ? undefined : await readDeclaredBytes(cid, block)
     })
 
@@ -252,12 +255,16 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const { pins } = this.#parts
     signal.throwIfAborted()
     const originErrors = this.#swarm.dialOrigins(origins)
+    let before: NamedPin | undefined
     return await this.#limit.pin(
       {
         run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
-        isPinned: async () => (await pins.lookUp([cid], { signal }))[0] !== undefined,
+        isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
         pinStored: () => pins.pin({ cid, mode, name }, { offline: true, signal }),
-        undo: async () => void (await this.unpin([cid], { signal })),
+        undo: async () => {
+          if (before === undefined) await this.unpin([cid], { signal })
+          else await this.pinStored([{ cid, mode: before.mode, name, mayWeaken: true }], { isThorough: true, signal })
+        },
         declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
       },
       { signal },

@@ -85,11 +85,12 @@ export class KuboCopies {
   /** Stored content needs no space, so the storage limit does not apply. */
   async pinStored(...[pins, options = {}]: Parameters<IpfsCopies['pinStored']>): ReturnType<IpfsCopies['pinStored']> {
     const found = await this.#find(pins, options)
-    const init = { budget: options.isThorough === true ? undefined : QUICK_CHECK, signal: options.signal }
+    const { isThorough = false, signal } = options
+    const init = { budget: isThorough ? undefined : QUICK_CHECK, signal }
     return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
-      this.#pinStored(pin, found[at], init).catch((err: unknown) => {
-        // `fetch` reports why Kubo refuses this pin.
-        if (err instanceof KuboError) return undefined
+      this.#pinStored(pin, found[at], init).catch(async (err: unknown) => {
+        // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
+        if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return undefined
         throw err
       }),
     )
@@ -175,12 +176,12 @@ export class KuboCopies {
     { signal }: AbortOptions,
   ): Promise<boolean> {
     if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
-    const [isStored] = await this.#blocks.has([cid], { blocks: true, signal })
+    const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
     const change = async (): Promise<void> => {
       await this.unpin([cid], { signal })
-      if (isStored === true) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
+      if (isStored) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
     }
-    await (isStored === true ? protectBlock(this.#components, cid, change, { signal }) : change())
+    await (isStored ? protectBlock(this.#components, cid, change, { signal }) : change())
     return true
   }
 

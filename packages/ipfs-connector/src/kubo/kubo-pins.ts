@@ -22,7 +22,7 @@ import { raceSignal } from 'race-signal'
 
 import { noCluster } from '../errors.ts'
 import type { AdoptedPins } from './adopted-pins.ts'
-import { PARALLEL_CALLS } from './kubo-blocks.ts'
+import { IS_REFUSED, PARALLEL_CALLS } from './kubo-blocks.ts'
 import type { RpcClient } from './rpc-client.ts'
 
 /** A pin with the name that it has on the Kubo. Empty: no name. */
@@ -236,7 +236,7 @@ export class KuboPins {
     return responses.map(({ pin }) => pin)
   }
 
-  /** The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error. */
+  /** The node lists the pins in the order of the request. At the first CID that is not pinned or is on a denylist, it stops with an error. */
   async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
     let open = responses.filter(({ pin }) => pin === undefined)
     while (open.length > 0) {
@@ -251,7 +251,7 @@ export class KuboPins {
         // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused it.
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
       } catch (err) {
-        if (!/is not pinned/.test(messageOf(err))) throw err
+        if (!/is not pinned/.test(messageOf(err)) && !IS_REFUSED.test(messageOf(err))) throw err
         count += 1
       }
       open = open.slice(count)

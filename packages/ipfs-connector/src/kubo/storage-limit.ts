@@ -19,6 +19,7 @@ export interface LimitedPin<Result> {
   /** Pins the content without fetching. Rejects if blocks are missing. */
   readonly pinStored: () => Promise<unknown>
   readonly isPinned: () => Promise<boolean>
+  /** Restores the state that `isPinned` has found: no pin, or a direct one. */
   readonly undo: () => Promise<void>
   readonly declaredBytes: (signal: AbortSignal) => Promise<number>
 }
@@ -56,7 +57,7 @@ export class StorageLimit {
       throw noSpace(after)
     } catch (error) {
       if (!ended.signal.aborted) throw error
-      // Kubo may have finished the pin. Only near the limit is it known that there was no pin before.
+      // Kubo may have finished the pin. Only near the limit is it known which pin there was before.
       if (isNear) await pin.undo()
       throw ended.signal.reason
     } finally {

@@ -8,6 +8,7 @@ import { describeDamage } from './damage.ts'
 import { describeKeeping } from './keeping.ts'
 import type { NodeKind } from './node.ts'
 import { describePins } from './pins.ts'
+import { describeUnusable } from './unusable.ts'
 
 export function describeConformance(kind: NodeKind): void {
   describePins(
@@ -27,5 +28,6 @@ export function describeConformance(kind: NodeKind): void {
     describeContent(kind)
     describeKeeping(kind)
     describeDamage(kind)
+    describeUnusable(kind)
   })
 }

@@ -1,0 +1,91 @@
+/** Kubo refuses some content for good. Its other errors may pass, and say nothing about the content. */
+import { NoSpaceError, silentLogger } from '@pinset/interface'
+import { mkdirSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+
+import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
+import { KuboConnector } from '../src/index.ts'
+import { blockOf, fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
+import { checkBatches } from './conformance/unusable.ts'
+import { must } from './samples.ts'
+
+describe.skipIf(!hasKubo)('a Kubo @long', () => {
+  const resources = new AsyncDisposableStack()
+  const denied = leaf()
+  let kubo: TestKubo
+  let ipfs: KuboConnector
+
+  function connect({ socket: api }: TestKubo, maxBytes = Infinity): KuboConnector {
+    const connector = new KuboConnector({ api, maxBytes, clusterId: () => '0123456789abcdef', logger: silentLogger })
+    return resources.adopt(connector, () => connector.stop())
+  }
+
+  /** Kubo cannot open the file of this block until the result is disposed. */
+  function hide(bytes: Uint8Array): Disposable {
+    const directory = join(dirname(kubo.socket), 'blocks')
+    const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) => join(directory, name))
+    const file = must(files.find((path) => path.endsWith('.data') && readFileSync(path).equals(bytes)))
+    renameSync(file, `${file}.away`)
+    symlinkSync(file, file)
+    return { [Symbol.dispose]: () => renameSync(`${file}.away`, file) }
+  }
+
+  beforeAll(async () => {
+    kubo = resources.use(await TestKubo.start())
+    ipfs = connect(kubo)
+    await storeAndPin(ipfs, denied)
+    await kubo.stop()
+    mkdirSync(join(dirname(kubo.socket), 'denylists'))
+    writeFileSync(join(dirname(kubo.socket), 'denylists', 'test.deny'), `/ipfs/${denied.cid.toString()}\n`)
+    await kubo.resume()
+  })
+  afterAll(() => resources.disposeAsync())
+
+  it('has a result for each CID, although one is on its denylist', () => checkBatches(ipfs, denied.cid))
+
+  it('does not count a block as stored that only Pinset can read', async () => {
+    const [block, body] = [blockOf(0x51, Uint8Array.of(0xff)), new FormData()]
+    body.append('file', new Blob([Uint8Array.of(0xff)]))
+    await kubo.call('block/put', body)
+    for (const mode of ['recursive', 'direct'] as const)
+      expect(await ipfs.pinStored([pinOf(block, mode)], { isThorough: true })).toEqual([undefined])
+  })
+
+  it('fails a thorough check when it cannot open a file', async () => {
+    const [child, other] = [leaf(), leaf()]
+    const top = parent(child)
+    await store(ipfs, top, child, other)
+    {
+      using _ = hide(child.bytes)
+      for (const pin of [pinOf(top), pinOf(child, 'direct')])
+        await expect(ipfs.pinStored([pin], { isThorough: true })).rejects.toThrow(/symbolic links/u)
+      expect(await ipfs.pinStored([pinOf(top), pinOf(other)])).toMatchObject([undefined, { bytes: 100 }])
+      expect(await ipfs.stat([child.cid, other.cid])).toEqual([undefined, 100])
+    }
+    expect(await ipfs.pinStored([pinOf(top)], { isThorough: true })).not.toEqual([undefined])
+  })
+
+  it('keeps a recursive pin that should become direct when it cannot open a file', async () => {
+    const block = leaf()
+    await storeAndPin(ipfs, block)
+    using _ = hide(block.bytes)
+    await ipfs.pinStored([{ ...pinOf(block, 'direct'), mayWeaken: true }])
+    expect(await ipfs.findPins([block.cid])).toMatchObject([{ mode: 'recursive' }])
+  })
+
+  it('keeps a direct pin when the recursive one exceeds the storage limit', async () => {
+    const source = resources.use(await TestKubo.start())
+    const child = leaf(1_000_000)
+    const top = parent(child)
+    await store(connect(source), top, child)
+    await store(ipfs, top)
+    await fetchPin(ipfs, top.cid, { mode: 'direct' })
+    await kubo.call(`swarm/connect?arg=${await source.address()}`)
+    const { RepoSize } = JSON.parse(await kubo.call('repo/stat')) as { readonly RepoSize: number }
+    for (const maxBytes of [1, RepoSize + 500_000]) {
+      await expect(fetchPin(connect(kubo, maxBytes), top.cid)).rejects.toThrow(NoSpaceError)
+      expect(await ipfs.findPins([top.cid])).toMatchObject([{ mode: 'direct', isOwn: true }])
+    }
+  })
+})
