@@ -69,7 +69,7 @@ export const reconciliationMutants: readonly Mutant[] = [
   {
     id: 'content-reconcile-drops-a-damaged-copy',
     file: `${node}/pins/pins.ts`,
-    find: ' || (keepsIncomplete === true && store.size(cid) !== undefined)',
+    find: ' || (pin.keepsIncomplete === true && mayHaveBlocks(pin))',
     replace: '',
     harm: 'A copy with one damaged block does not get its pin back, and its sound blocks are deleted.',
     test: { file: builtIn, name: 'lost pins' },

@@ -142,7 +142,7 @@ export async function openNode(
     const reprovider = announcePins ? new Reprovider({ libp2p, table: pins.table, access, logger }) : undefined
     closers.push(() => reprovider?.stop())
     const garbage: GarbageCollector = new GarbageCollector(
-      { collect: (options) => collectGarbage(store, options), store, logger },
+      { collect: (options) => collectGarbage(store, options), store, table: pins.table, logger },
       settings.leaseMs,
     )
     if (settings.awaitReconciliation !== true) garbage.allow()

@@ -38,6 +38,7 @@ describe('the garbage collector', () => {
           return { oldestMs: Infinity, lackingBytes: neededBytes }
         },
         store: { lackingBytes: async () => (isAlmostFull ? 1 : 0), db: { nowMs: () => performance.now() } },
+        table: { damaged: () => [] },
         logger: silentLogger,
       },
       LEASE_MS,

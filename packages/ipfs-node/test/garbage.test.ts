@@ -83,6 +83,7 @@ describe('garbage collection', () => {
       const collector = new GarbageCollector({
         collect: (options) => collectGarbage(store, options),
         store,
+        table: { damaged: () => [] },
         logger: silentLogger,
       })
       collector.allow()

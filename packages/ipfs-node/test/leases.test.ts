@@ -9,6 +9,8 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf } from '../../ipfs-connector/test/samples.ts'
+import type { Call } from '../src/calls/call-server.ts'
+import { createChangeHandlers } from '../src/calls/pin-calls.ts'
 import { type IpfsNode, openNode } from '../src/node.ts'
 import type { NodeSettings } from '../src/settings.ts'
 
@@ -38,8 +40,8 @@ function createDag(size: number, shared: readonly Block[] = []): Dag {
   return { ...root, blocks: [...leaves, root] }
 }
 
-async function start(settings: Partial<NodeSettings> = {}): Promise<void> {
-  node = await openNode({ logger: silentLogger }, { directory, listen: [], leaseMs: 7 * DAY_MS, ...settings })
+async function start(settings: Partial<NodeSettings> = {}, logger = silentLogger): Promise<void> {
+  node = await openNode({ logger }, { directory, listen: [], leaseMs: 7 * DAY_MS, ...settings })
 }
 
 async function upload(blocks: readonly Block[], transfer = node.store.begin()): Promise<void> {
@@ -215,5 +217,36 @@ describe('a lease', () => {
     node.garbage.allow()
     await pass(0)
     expect(areComplete(dag)).toEqual([false])
+  })
+})
+
+describe('a damaged pin in a rebuilt index', () => {
+  it.each(['inner', 'root'])('keeps the blocks below its lost %s block until it is repaired', async (kind) => {
+    await start()
+    const inner = await pin(createDag(30 * KB))
+    const root = await pin(createDag(0, [inner]))
+    const removed = remove(await pin(createDag(30 * KB)))
+    const lost = kind === 'root' ? root : inner
+    await node.close()
+    for (const block of packedBlocks(directory)) if (block.cid.equals(lost.cid)) rot(block)
+    rmSync(join(directory, 'blocks', 'index.sqlite'))
+    const warnings: string[] = []
+    await start({ awaitReconciliation: true }, { ...silentLogger, warn: (message) => void warnings.push(message) })
+    const restore = async ({ cid }: Block): Promise<unknown> =>
+      await createChangeHandlers(node).pinStored(
+        { owner: '', pins: [{ cid, mode: 'recursive', keepsIncomplete: true }] },
+        { signal } as Call,
+      )
+    await restore(root)
+    node.garbage.allow()
+    // A hand-over asks for the same, also for content that has never arrived.
+    await restore(createDag(10 * KB))
+    for (const _ of [1, 2]) await pass(8 * DAY_MS)
+    expect(countStored(inner.blocks.slice(0, -1))).toBe(3)
+    expect(warnings).toEqual([expect.stringContaining('damaged')])
+
+    await upload([lost])
+    await pass(MINUTE_MS)
+    expect(areComplete(root, removed)).toEqual([true, false])
   })
 })

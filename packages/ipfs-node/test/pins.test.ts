@@ -2,7 +2,7 @@ import type { Block } from '@pinset/dag'
 import { NoSpaceError, NotArrivedError } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 
 import { packedBlocks, rot } from '../../../test/pack-files.ts'
 import { bytesOf, must } from '../../ipfs-connector/test/samples.ts'
@@ -33,6 +33,16 @@ describe('Pins.addPresent', () => {
 })
 
 describe('Pins.addMany', () => {
+  it('reports garbage only when a recursive pin becomes direct', async ({ signal }) => {
+    const node = await openTestNode()
+    const pinRemoved = vi.spyOn(node.garbage, 'pinRemoved')
+    const pin = { ...toPin(inline(one)), mayWeaken: true }
+    for (const _ of [1, 2]) await node.pins.addMany([pin], { signal })
+    expect(pinRemoved).not.toHaveBeenCalled()
+    await node.pins.addMany([{ ...pin, isRecursive: false }], { signal })
+    expect(pinRemoved).toHaveBeenCalledOnce()
+  })
+
   it('fetches many small pins from a source with one sync, and without Bitswap', async ({ signal }) => {
     const [node, source] = await Promise.all([openTestNode(), openTestNode()])
     await joinNodes([node, source])

@@ -27,7 +27,7 @@ export function createChangeHandlers(node: IpfsNode): Handlers<'pinStored' | 'fe
         await store.check()
         return await pins.addPresent(
           wanted.map((pin) => toPin(pin, owner)),
-          signal,
+          { isRestoring: !node.garbage.isAllowed, signal },
         )
       }),
     unpin: ({ owner, cids }, { signal }) =>

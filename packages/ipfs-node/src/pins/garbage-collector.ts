@@ -6,6 +6,8 @@
  * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
+ * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is damaged,
+ *   leases end only for a write that does not fit, and on request.
  */
 import type { Logger } from '@pinset/interface'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
@@ -14,6 +16,7 @@ import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Collected, CollectOptions } from '../blockstore/collect-garbage.ts'
 import type { Database } from '../blockstore/database.ts'
 import { NodeError } from '../errors.ts'
+import type { PinTable } from './pin-table.ts'
 
 const LOOK_MS = 60_000
 /** After a collection, wait until this many times its duration has passed since its beginning. */
@@ -28,6 +31,7 @@ type Goal = Omit<CollectOptions, 'signal' | 'onFreed'>
 export interface GarbageCollectorComponents {
   readonly collect: (options: CollectOptions) => AsyncGenerator<MultihashDigest, Collected>
   readonly store: Pick<BlockStore, 'lackingBytes'> & { readonly db: Pick<Database, 'nowMs'> }
+  readonly table: Pick<PinTable, 'damaged'>
   readonly logger: Logger
 }
 
@@ -37,6 +41,7 @@ export class GarbageCollector {
   readonly #stopped = new AbortController()
   readonly #timer: NodeJS.Timeout
   #isAllowed = false
+  #isPaused = false
   #collection: Promise<void> | undefined
   #running: Promise<boolean> | undefined
   #freed = Promise.withResolvers<true>()
@@ -56,6 +61,10 @@ export class GarbageCollector {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
     clearInterval(this.#timer)
     await this.#running
+  }
+
+  get isAllowed(): boolean {
+    return this.#isAllowed
   }
 
   /** Call this when the node has all pins that it should have. */
@@ -95,7 +104,7 @@ export class GarbageCollector {
   /** See `BlockStoreInit.freeUpSpace`. @returns true if space was freed. The write may need more, so call this again. */
   async freeUpSpace(neededBytes: number): Promise<boolean> {
     if (neededBytes === Infinity) this.#hasGarbage = 'yes'
-    const goal = { expiredMs: this.#components.store.db.nowMs() - this.#leaseMs, neededBytes }
+    const goal = { expiredMs: -Infinity, neededBytes }
     const isPromising = this.#hasGarbage === 'yes' || (this.#hasGarbage === 'maybe' && this.#isRested)
     const isDue = this.#running !== undefined || isPromising
     if (isDue && (await Promise.race([this.#freed.promise, this.#start(goal)]))) return true
@@ -111,7 +120,8 @@ export class GarbageCollector {
       const neededBytes = await store.lackingBytes()
       const nowMs = store.db.nowMs()
       const ageMs = nowMs - this.#oldestMs
-      if (ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS))
+      const isDue = ageMs >= this.#leaseMs * (1 + LATE_SHARE) || (neededBytes > 0 && ageMs >= MIN_LEASE_MS)
+      if (isDue && !this.#pauseIfDamaged())
         await this.#start({ expiredMs: nowMs - this.#leaseMs, neededBytes, protectedMs: nowMs - MIN_LEASE_MS })
     } catch (err) {
       if (!this.#stopped.signal.aborted) logger.warn('The free space of the disk is unknown', { err })
@@ -120,6 +130,15 @@ export class GarbageCollector {
 
   get #isRested(): boolean {
     return performance.now() >= this.#idleUntilMs
+  }
+
+  /** @returns true while a pin is damaged. */
+  #pauseIfDamaged(): boolean {
+    const { logger, table } = this.#components
+    const [cid] = table.damaged(1)
+    if (cid !== undefined && !this.#isPaused)
+      logger.warn('Unpinned blocks stay while a pin is damaged or incomplete; see `pinset status`', { cid })
+    return (this.#isPaused = cid !== undefined)
   }
 
   #mayHave(garbage: 'yes' | 'maybe' | 'no', leasedMs: number): void {

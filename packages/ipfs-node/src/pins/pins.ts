@@ -4,7 +4,7 @@
  * A pin is written only after all its blocks are synced. If blocks are lost later, the pin stays and keeps the other
  * blocks. Pinning it again fetches the lost blocks.
  */
-import { CidSet, storedLinks } from '@pinset/dag'
+import { CidSet, RAW, storedLinks } from '@pinset/dag'
 import { IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
@@ -131,11 +131,15 @@ export class Pins {
 
   /**
    * Pins the CIDs whose blocks are all stored, in one transaction. An identity CID contains its first block.
-   * With `keepsIncomplete`, the first block is enough: this restores the pin of a damaged copy.
+   * With `keepsIncomplete`, the first block is enough: this keeps a damaged copy or an unfinished download.
    *
+   * @param options.isRestoring - the node may have lost pins. Then `keepsIncomplete` needs no first block if there may be blocks below it.
    * @returns for each pin its copy, or undefined if blocks are missing.
    */
-  async addPresent(pins: readonly PinToAdd[], signal?: AbortSignal): Promise<(Copy | undefined)[]> {
+  async addPresent(
+    pins: readonly PinToAdd[],
+    { isRestoring = false, signal }: { readonly isRestoring?: boolean; readonly signal?: AbortSignal } = {},
+  ): Promise<(Copy | undefined)[]> {
     const { store } = this.#components
     store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
@@ -143,9 +147,10 @@ export class Pins {
     if (werePresent.includes(true)) await store.sync()
     signal?.throwIfAborted()
     const copies = pins.map((pin, at) => (werePresent[at] === true ? this.copy(pin) : undefined))
+    const mayHaveBlocks = ({ cid, isRecursive }: Pin): boolean =>
+      store.size(cid) !== undefined || (isRestoring && isRecursive && cid.code !== RAW)
     const present = pins.filter(
-      ({ cid, keepsIncomplete }, at) =>
-        copies[at] !== undefined || (keepsIncomplete === true && store.size(cid) !== undefined),
+      (pin, at) => copies[at] !== undefined || (pin.keepsIncomplete === true && mayHaveBlocks(pin)),
     )
     store.db.transaction(() => present.forEach((pin) => this.#record(pin)))
     for (const { cid } of present) this.#onPin(cid)
@@ -179,7 +184,7 @@ export class Pins {
     const known = this.table.get(pin.cid)
     if (known?.isRecursive !== true || pin.mayWeaken === true) this.table.put(pin)
     else if (known.owner !== pin.owner) this.table.put({ ...known, owner: pin.owner })
-    if (known?.isRecursive === true && pin.mayWeaken === true) this.#onUnpin()
+    if (known?.isRecursive === true && !pin.isRecursive && pin.mayWeaken === true) this.#onUnpin()
   }
 
   async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(Copy | undefined)[]> {
@@ -190,7 +195,7 @@ export class Pins {
         const roots = group.map(({ cid }) => cid)
         await dagTransfer?.pull(roots, new Set(call.sources), { ...call, transfer, isDirect: !isRecursive })
       }
-      return await this.addPresent(pins, call.signal)
+      return await this.addPresent(pins, call)
     } finally {
       transfer.end()
     }
