@@ -14,11 +14,11 @@ import { IDENTITY, isBlockOf } from './hashes.ts'
 import { isLeaf } from './links.ts'
 import { joinSmall, LARGE_BYTES, share } from './memory/buffers.ts'
 
-/** Resolves only with bytes that have the hash of the CID. The caller may `release` them; a block with links or several readers then stays. */
+/** Resolves only with bytes that have the hash of the CID. The caller may `release` them. This does nothing if the block has links or other readers. */
 export type GetBlock = (cid: CID) => Promise<Uint8Array>
 
 const LENGTH_BYTES = 4
-/** The CIDs of one request are in its URL. This many bytes of CIDs stay below the 8 KiB that proxies accept. */
+/** A client of the REST API sends the CIDs of a request in the URL. With this many bytes of CIDs, the URL stays below the 8 KiB that proxies accept. */
 const MAX_REQUEST_BYTES = 4600
 const MAX_REQUEST_BLOCKS = 128
 const FIRST_GROUP_BLOCKS = 16

@@ -32,9 +32,9 @@ export class BuiltInConnector implements IpfsConnector {
     this.#clusterId = init.clusterId
     this.#client = new CallClient(init)
     const read =
-      (isChecked: boolean): BlockSource =>
+      (checksHashes: boolean): BlockSource =>
       (cids, { waitMs, offline, idleTimeoutMs, signal }) =>
-        this.#client.readBlocks({ cids, waitMs, offline, isChecked }, { idleTimeoutMs, signal })
+        this.#client.readBlocks({ cids, waitMs, offline, checksHashes }, { idleTimeoutMs, signal })
     this.#content = new NodeContent({ checked: read(true), unchecked: read(false) }, this.#limits)
   }
 
@@ -165,7 +165,7 @@ export class BuiltInConnector implements IpfsConnector {
     this.#content.forgetBlocks()
   }
 
-  /** The node collects no garbage before `reconciled`, so an abandoned lease does not have to wait for it. */
+  /** An abandoned lease ends after a fixed time, also before `reconciled`. This is safe, because the node deletes nothing until then. */
   async #import({ sections, roots, signal }: Upload): Promise<Imported> {
     const { stallMs, abandonedMs } = this.#limits
     const request = { lease: randomUUID() }

@@ -85,14 +85,14 @@ export function createBlockHandlers(
 
 /** Fetched blocks are safe from garbage collection until the call ends. */
 async function readBlocks({ store, bitswap }: IpfsNode, request: CallRequest<'readBlocks'>, call: Call): Promise<void> {
-  const { cids, waitMs, offline, isChecked } = request
+  const { cids, waitMs, offline, checksHashes } = request
   const fetch = { transfer: store.begin(), session: new Session() }
   // The signal ends only the wait for other nodes, so a slow disk does not look like a missing block.
   const read = async (cid: CID, signal: AbortSignal): Promise<Uint8Array | undefined> => {
     const size = store.size(cid)
     const bytes =
       size === undefined ? undefined : await store.readUnchecked(cid, size < LARGE_BYTES ? undefined : allocate(size))
-    if (bytes !== undefined && (!isChecked || isBlockOf(cid, bytes))) return bytes
+    if (bytes !== undefined && (!checksHashes || isBlockOf(cid, bytes))) return bytes
     // This read records the damage.
     const stored = await store.get(cid)
     return stored ?? (offline ? undefined : await bitswap.get(cid, { ...fetch, signal }))
