@@ -20,6 +20,7 @@ import {
   NoSpaceError,
   NotArrivedError,
   NotFoundError,
+  type PinMode,
   type PinProgress,
   StoppedError,
 } from '@pinset/interface'
@@ -255,16 +256,15 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const { pins } = this.#parts
     signal.throwIfAborted()
     const originErrors = this.#swarm.dialOrigins(origins)
+    const pinStored = async (as: PinMode): Promise<unknown> =>
+      (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
     return await this.#limit.pin(
       {
         run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
         isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
-        pinStored: () => pins.pin({ cid, mode, name }, { offline: true, signal }),
-        undo: async () => {
-          if (before === undefined) await this.unpin([cid], { signal })
-          else await this.pinStored([{ cid, mode: before.mode, name, mayWeaken: true }], { isThorough: true, signal })
-        },
+        pinStored: () => pinStored(mode),
+        undo: async () => void (await (before === undefined ? this.unpin([cid], { signal }) : pinStored(before.mode))),
         declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
       },
       { signal },

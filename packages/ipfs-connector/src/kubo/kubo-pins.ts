@@ -46,7 +46,7 @@ export interface KuboPinsInit {
 
 /** The options of `KuboPins.pin`. */
 export interface KuboPinOptions extends Pick<FetchOptions, 'onProgress' | 'signal'> {
-  /** Fail if a block is not stored. @default false */
+  /** Fail if the first block is not stored. Kubo still fetches the blocks below it. @default false */
   readonly offline?: boolean
   /** Gets the errors of the connections to the origins, for the message of a pin that does not arrive. */
   readonly originErrors?: readonly string[]
@@ -236,7 +236,7 @@ export class KuboPins {
     return responses.map(({ pin }) => pin)
   }
 
-  /** The node lists the pins in the order of the request. At the first CID that is not pinned or is on a denylist, it stops with an error. */
+  /** The node lists the pins in the order of the request. At the first CID that is not pinned, it stops with an error. */
   async #lookUpPart(mode: PinMode, responses: readonly Lookup[], options: AbortOptions): Promise<void> {
     let open = responses.filter(({ pin }) => pin === undefined)
     while (open.length > 0) {
@@ -251,6 +251,11 @@ export class KuboPins {
         // A proxy may have dropped the error after some pins. Then the next request begins with the CID that has caused it.
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
       } catch (err) {
+        // A CID on a denylist fails the request before its first pin.
+        if (IS_REFUSED.test(messageOf(err)) && open.length > 1) {
+          for (const each of open) await this.#lookUpPart(mode, [each], options)
+          return
+        }
         if (!/is not pinned/.test(messageOf(err)) && !IS_REFUSED.test(messageOf(err))) throw err
         count += 1
       }

@@ -16,7 +16,7 @@ const MAX_VALID_MS = 5_000
 /** One pin that may fetch blocks. */
 export interface LimitedPin<Result> {
   readonly run: (signal: AbortSignal) => Promise<Result>
-  /** Pins the content without fetching. Rejects if blocks are missing. */
+  /** Pins the content without fetching. Undefined if blocks are missing. */
   readonly pinStored: () => Promise<unknown>
   readonly isPinned: () => Promise<boolean>
   /** Restores the state that `isPinned` has found: no pin, or a direct one. */
@@ -42,7 +42,7 @@ export class StorageLimit {
     const isNear = validMs(before) < MAX_VALID_MS
     if (isNear && (await pin.isPinned())) return await pin.run(running)
     if (before.freeBytes === 0) {
-      await pin.pinStored().catch(() => Promise.reject(noSpace(before)))
+      if ((await pin.pinStored()) === undefined) throw noSpace(before)
       return await pin.run(running)
     }
     this.#watch(pin, before, running).then(
