@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
 import { blockOf, fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
-import { checkBatches } from './conformance/unusable.ts'
+import { expectAllResults } from './conformance/unusable.ts'
 import { must } from './samples.ts'
 
 describe.skipIf(!hasKubo)('a Kubo @long', () => {
@@ -42,7 +42,7 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
   })
   afterAll(() => resources.disposeAsync())
 
-  it('has a result for each CID, although one is on its denylist', () => checkBatches(ipfs, denied.cid))
+  it('has a result for each CID, although one is on its denylist', () => expectAllResults(ipfs, denied.cid))
 
   it('does not count a block as stored that only Pinset can read', async () => {
     const [block, body] = [blockOf(0x51, Uint8Array.of(0xff)), new FormData()]

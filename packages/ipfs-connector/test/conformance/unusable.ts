@@ -27,12 +27,12 @@ export function describeUnusable(kind: NodeKind): void {
     let ipfs: IpfsConnector
     useNodes(kind, 1, ({ connector }) => (ipfs = connector))
 
-    it.each(UNUSABLE)('has a result for each CID, although one has %s', (_, cid) => checkBatches(ipfs, cid))
+    it.each(UNUSABLE)('has a result for each CID, although one has %s', (_, cid) => expectAllResults(ipfs, cid))
   })
 }
 
 /** Calls each method with this CID between two good ones. */
-export async function checkBatches(ipfs: IpfsConnector, unusable: CID): Promise<void> {
+export async function expectAllResults(ipfs: IpfsConnector, unusable: CID): Promise<void> {
   const [first, last] = [leaf(), leaf()]
   await store(ipfs, first, last)
   const cids = [first.cid, unusable, last.cid]
