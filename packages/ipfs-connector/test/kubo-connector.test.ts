@@ -69,7 +69,10 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       expect(await countLeases()).toBe(2)
 
       await later.reconciled('')
-      await expect.poll(countLeases, { timeout: 20_000 }).toBe(1)
+      await expect.poll(countLeases, { timeout: 20_000 }).toBeLessThan(2)
+      // A second removal would have begun together with the first one.
+      await later.collectGarbage()
+      expect(await countLeases()).toBe(1)
       expect(await later.findPins([cid])).toMatchObject([{ isOwn: true }])
       await later.stop()
     })
