@@ -150,7 +150,7 @@ describe.skipIf(!canMountLoopDisks('content disks'))('the content disk of a peer
     await disks.mount(folder)
     const { length } = peer.log
     await peer.start()
-    await until('the node has started', async () => peer.log.slice(length).includes('The IPFS node answers'))
+    await until('the node works', async () => stores(disks.outside(folder), await add(peer, 'after the cut')))
     expect(peer.log.slice(length)).not.toContain('check the disk')
   })
 })

@@ -345,7 +345,7 @@ describe('target.ts', () => {
   it('targetOf() returns the default port of this machine if nothing is configured', async () => {
     await writeFile(join(directory, 'run.json'), runFile('http://127.0.0.1:1'))
 
-    expect(await targetOf({}, { HOME: directory })).toEqual({ url: 'http://127.0.0.1:9094' })
+    expect(targetOf({}, { HOME: directory })).toEqual({ url: 'http://127.0.0.1:9094' })
   })
 
   it('--api wins over --data, --data over PINSET_API, and PINSET_API over PINSET_PATH', async () => {

@@ -291,9 +291,7 @@ describe('PinTracker', () => {
       ipfs.immediate = false
       await startTracker()
       pinSome(100, 'queued')
-      await eventually(async () =>
-        expect((await tracker.counts(100)).byStatus).toEqual({ pin_queued: 98, pinning: 2 }),
-      )
+      await eventually(async () => expect((await tracker.counts(100)).byStatus).toEqual({ pin_queued: 98, pinning: 2 }))
       await stopTracker()
 
       ipfs.immediate = true

@@ -115,7 +115,7 @@ export type CamelCase<Name, Separator extends string = '_'> = Name extends `${in
   : Name
 
 /** `total_bytes` and `total-bytes` become `totalBytes`. */
-export function toCamelCase(name: string): string {
+function toCamelCase(name: string): string {
   return name.replaceAll(/[_-]./gu, (part) => part.slice(1).toUpperCase())
 }
 

@@ -61,7 +61,7 @@ export async function isReadable(
 }
 
 /** The error for a CID that is not readable. */
-export function notOwn(cid: CID): NotFoundError {
+function notOwn(cid: CID): NotFoundError {
   return new NotFoundError(
     `you may read only your own pins, and ${cid.toString()} is none; give the CID of your pin with a path, or pin this CID first`,
   )

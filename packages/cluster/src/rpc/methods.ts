@@ -10,7 +10,6 @@ import {
   MAX_GARBAGE_LISTED,
   MAX_NEIGHBOURS_LISTED,
   PIN_STATUSES,
-  type PinStatus,
   type RpcMethod,
 } from '@pinset/interface'
 import { createJsonCodec, field, type ValueOf } from '@pinset/protocol'
@@ -104,7 +103,7 @@ const peerResponse = z.object({
   /** The URL of the public gateway. The page makes a link of it. */
   gateway: onlyIf(text, (url) => /^https?:\/\//u.test(url)),
   pins: z.object({
-    byStatus: byStatus as z.ZodType<{ readonly [Status in PinStatus]?: number }>,
+    byStatus,
     damaged: optional(count),
     missing: optional(count),
     arrivingBytes: count,

@@ -27,9 +27,11 @@ export async function pinAndUnpin(components: BatchComponents, signal: AbortSign
   ])
   const pin: Step = (batch) => pinStored(components, batch, signal)
   // Each run reads the pinset, so an unpin never rests on a pinset from before the pins.
-  await jobs
-    .run(pins, signal, pin)
-    .finally(() => jobs.run(unpins, signal, pin, (rows) => unpin(components, rows, signal)))
+  try {
+    await jobs.run(pins, signal, pin)
+  } finally {
+    await jobs.run(unpins, signal, pin, (rows) => unpin(components, rows, signal))
+  }
 }
 
 async function pinStored(

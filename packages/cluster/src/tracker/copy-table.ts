@@ -23,7 +23,7 @@ import {
   SCHEMA,
   type Search,
 } from './copy-row.ts'
-import { SqliteError, SqliteThread, type Statement } from './sqlite-thread.ts'
+import { type SqliteError, SqliteThread, type Statement } from './sqlite-thread.ts'
 
 /** Begins the work for a CID anew, because the pinset and the IPFS node may differ. */
 export interface NewWork {

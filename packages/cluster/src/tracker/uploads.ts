@@ -107,7 +107,7 @@ export class Uploads {
           : undefined,
       )
       .catch(() => {}) // this peer has stopped or halted
-      .then(() => {
+      .finally(() => {
         count(this.#writes, root, -1)
         this.tableChanged()
       })
