@@ -35,11 +35,8 @@ describe.skipIf(!hasKubo || !hasTools('openssl'))('the IPFS node of the bundle',
 
   async function start(root: string, address: string): Promise<{ child: ChildProcess; node: TestNode }> {
     const node = new TestNode(mkdtempSync(join(folder, 'node-')))
-    const args = [
-      `--directory=${node.directory}`,
-      `--api=${node.api}`,
-      `--routing=${await startRoutingServer([address])}`,
-    ]
+    const routing = [await startRoutingServer([address])]
+    const args = [JSON.stringify({ directory: node.directory, api: node.api, listen: [], routing })]
     const env = { ...process.env, NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem'), NODE_PATH: '' }
     const child = spawn(process.execPath, [join(root, 'bundle', 'main.js'), ...args], {
       env,

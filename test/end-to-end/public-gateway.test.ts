@@ -1,5 +1,5 @@
-import * as dagPb from '@ipld/dag-pb'
 /** What a stranger gets from the public gateway, with both kinds of IPFS node. A connected Kubo records what the node of the peer asks for. */
+import * as dagPb from '@ipld/dag-pb'
 import { createClient } from '@pinset/client'
 import { CID } from 'multiformats/cid'
 import { identity } from 'multiformats/hashes/identity'
@@ -179,7 +179,7 @@ describe.skipIf(!hasKubo).each(['the built-in node', 'Kubo'])('the public gatewa
 
   it('tells clients whether its node is a Kubo, so that the web page does not call its pins secret', async () => {
     const { ipfs } = await createClient({ url: peer.runFile.api }).id()
-    expect(ipfs?.isKubo === true).toBe(isKubo)
+    expect(ipfs?.servesEverybody === true).toBe(isKubo)
   })
 
   it('has no API, and tells its address to the members', async () => {

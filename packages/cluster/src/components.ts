@@ -1,3 +1,4 @@
+/** The parts that the `Cluster` of a peer needs. */
 import type {
   AbortOptions,
   BackupStatus,
@@ -16,7 +17,6 @@ import type { Transport } from '@pinset/transport'
 
 import type { Allocator } from './allocator/allocator.ts'
 import type { AwayCopies } from './members/away-copies.ts'
-/** The parts that the `Cluster` of a peer needs. */
 import type { MemberReports } from './members/member-reports.ts'
 import type { IpfsConnections } from './monitor/ipfs-connections.ts'
 import type { IpfsWatch } from './monitor/ipfs-watch.ts'

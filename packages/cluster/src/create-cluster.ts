@@ -1,17 +1,17 @@
-import type { Cluster, Startable } from '@pinset/interface'
-
-import { clusterPeers } from './cluster-peers.ts'
-import type { ClusterComponents, ClusterInit } from './components.ts'
-import { clusterDomains } from './domains/cluster-domains.ts'
-import { ServedVersions } from './domains/served-versions.ts'
-import { EventFeed } from './events/event-feed.ts'
-import { Alerts } from './monitor/alerts.ts'
 /**
  * The `Cluster` that the HTTP API and other programs call. It checks requests and passes them to consensus, the pin tracker and the IPFS node. While it
  * runs, it also answers the requests of other members.
  */
+import type { Cluster, Startable } from '@pinset/interface'
+
+import { clusterPeers } from './cluster-peers.ts'
 import { clusterPins } from './cluster-pins.ts'
+import type { ClusterComponents, ClusterInit } from './components.ts'
+import { clusterDomains } from './domains/cluster-domains.ts'
+import { ServedVersions } from './domains/served-versions.ts'
+import { EventFeed } from './events/event-feed.ts'
 import { handleMemberRequests } from './member-requests.ts'
+import { Alerts } from './monitor/alerts.ts'
 import { findIpfsProblems, type Problem } from './monitor/ipfs-problems.ts'
 import { withLinks } from './monitor/links.ts'
 import { clusterVisibility, handlePublicParents } from './privacy/content-visibility.ts'

@@ -1,5 +1,5 @@
-import type { AbortOptions } from '@pinset/interface'
 /** Answers the requests of other members. */
+import type { AbortOptions } from '@pinset/interface'
 import { FETCHING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 

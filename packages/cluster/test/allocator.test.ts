@@ -33,21 +33,25 @@ function lead(allocator: Allocator, onTestFinished: TestContext['onTestFinished'
 }
 
 describe('Allocator', () => {
-  it('stops asking the members when its duty has failed, because the duty starts again', async () => {
+  it('warns and goes on after a failure, and stops asking the members when it does not lead any more', async () => {
     const clock = new VirtualClock()
     const consensus = new FakeConsensus()
     consensus.members.push(member)
     consensus.state = () => Promise.reject(new OverloadedError('too many views'))
     const rpc = new FakeRpc()
     rpc.respond(member.peerId, INFO, () => toResponse({}))
-    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger: silentLogger }), {
-      repinAfterMs: 60_000,
-    })
-    const { signal } = new AbortController()
-    const failure = allocator.leaderTask({ term: 1, signal }).catch((error: unknown) => error)
-    await turn()
-    clock.advance(1000)
-    expect(await failure).toBeInstanceOf(OverloadedError)
+    const warnings: string[] = []
+    const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
+    const allocator = new Allocator(withReports({ consensus, rpc, clock, logger }), { repinAfterMs: 60_000 })
+    const leadership = new AbortController()
+    const leading = allocator.leaderTask({ term: 1, signal: leadership.signal })
+    for (let second = 0; second < 3; second++) {
+      await turn()
+      clock.advance(1000)
+    }
+    leadership.abort()
+    await leading
+    expect(warnings).toEqual(Array(2).fill('Cannot reallocate pins; trying again'))
     expect(clock.timerCount).toBe(0)
   })
 

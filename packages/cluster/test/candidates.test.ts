@@ -1,3 +1,4 @@
+import { silentLogger } from '@pinset/interface'
 import { setImmediate as turn } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
@@ -59,7 +60,7 @@ describe('Candidates', () => {
     rpc = new FakeRpc()
     rpc.respond(a.peerId, INFO, () => toResponse())
     responseB(toResponse({ tags: { site: 'berlin' }, storage: { usedBytes: 5, freeBytes: 10 ** 9 } }))
-    candidates = new Candidates(withReports({ consensus, rpc, clock }), { maxIdleMs: 30_000 })
+    candidates = new Candidates(withReports({ consensus, rpc, clock, logger: silentLogger }), { maxIdleMs: 30_000 })
   })
 
   afterEach(async () => {

@@ -1,4 +1,4 @@
-import type { ClusterEvent, ClusterStatus, WatchOptions } from '@pinset/interface'
+import { type ClusterEvent, type ClusterStatus, silentLogger, type WatchOptions } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { EventFeed, type EventFeedInit } from '../src/events/event-feed.ts'
@@ -53,7 +53,7 @@ class Reader {
 
 async function startFeed(init: EventFeedInit = {}): Promise<void> {
   await feed.stop()
-  feed = new EventFeed({ consensus, rpc, tracker }, { pauseMs: 1, ...init })
+  feed = new EventFeed({ consensus, rpc, tracker, logger: silentLogger }, { pauseMs: 1, ...init })
   await feed.start()
 }
 
@@ -62,7 +62,7 @@ beforeEach(async () => {
   consensus.members.push(alice)
   rpc = new FakeRpc()
   readers = []
-  feed = new EventFeed({ consensus, rpc, tracker }, { pauseMs: 1 })
+  feed = new EventFeed({ consensus, rpc, tracker, logger: silentLogger }, { pauseMs: 1 })
   await feed.start()
 })
 

@@ -9,7 +9,7 @@ const ROUND_MS = 10_000
 
 function running(id: string, ...ipfsDisconnected: string[]): PeerResponse {
   const addresses = [`/ip4/192.0.2.1/udp/9/quic-v1/p2p/${id}`, `/ip4/192.0.2.1/tcp/4002/p2p/${id}`]
-  const kind = id === 'kubo' && { isKubo: true as const }
+  const kind = id === 'kubo' && { directAddresses: addresses }
   return toResponse({
     addresses: ['/dns4/office/tcp/19096'],
     ipfs: { id, addresses, ...kind },

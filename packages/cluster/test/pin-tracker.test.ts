@@ -33,6 +33,20 @@ describe('PinTracker', () => {
       expect(ipfs.pinned.size).toBe(0)
     })
 
+    it('shows an error for a pin that the node refuses to remove, until it is removed', async () => {
+      await startTracker()
+      const [denied, other] = [pinOf('denied'), pinOf('other')]
+      for (const pin of [denied, other]) consensus.put(pin)
+      for (const pin of [denied, other]) await becomes(pin, 'pinned')
+      ipfs.denied.add(denied.cid.toString())
+      for (const { cid } of [denied, other]) consensus.remove(cid)
+      await becomes(other, 'unpinned')
+      await becomes(denied, 'unpin_error')
+      ipfs.denied.clear()
+      await becomes(denied, 'unpinned')
+      expect(ipfs.pinned.size).toBe(0)
+    })
+
     it('stops fetching when the pin is removed, and leaves no pin on the node', async () => {
       ipfs.immediate = false
       await startTracker()

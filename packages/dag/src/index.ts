@@ -1,4 +1,4 @@
-/** IPLD blocks: their hashes and links, and CAR files. */
+/** IPLD blocks: their hashes and links, and CAR files. Also the pacer and the worker, which all work on content shares. */
 export { type BlockReaderInit, createBlockReader, type GetBlock, writeBlockStream } from './block-stream.ts'
 export { allocate, freeAfterUse, joinSmall, LARGE_BYTES, release } from './memory/buffers.ts'
 export { type Block, carHeader, carSection, MAX_BLOCK_BYTES, readCar, splitCar, type SplitCar } from './car.ts'
@@ -13,3 +13,4 @@ export { LinkCache, readableLinks } from './link-cache.ts'
 export { blockLinks, type Codec, CODECS, isLeaf, MAX_INLINE_BYTES, storedLinks } from './links.ts'
 export { isSliceOver, pause, takeTurn } from './pacer.ts'
 export { UnlinkedBlocks } from './unlinked-blocks.ts'
+export { Worker } from './worker.ts'

@@ -21,8 +21,8 @@ const PEER_FIELDS = renamed(
       error: '',
     }),
     peername: ['name', text],
-    /** Addition: true if the IPFS node is a Kubo, which keeps nothing private. Otherwise missing. */
-    kubo: optional(z.boolean()),
+    /** Addition: true if the IPFS node keeps nothing private, as a Kubo does. Otherwise missing. */
+    serves_everybody: optional(z.boolean()),
     /** Addition: the storage of the IPFS node. */
     storage: optional(renamed({ used_bytes: integer, free_bytes: integer })),
     /** Addition: properties of this peer. */
@@ -45,9 +45,20 @@ const PEER_FIELDS = renamed(
 export const PEER = format<PeerInfo>(
   convert(
     PEER_FIELDS,
-    ({ ipfs, kubo, storage, pins, damaged, missing, arrivingBytes = 0, arrivingTotalBytes, ...peer }): PeerInfo => ({
+    ({
+      ipfs,
+      servesEverybody,
+      storage,
+      pins,
+      damaged,
+      missing,
+      arrivingBytes = 0,
+      arrivingTotalBytes,
+      ...peer
+    }): PeerInfo => ({
       ...peer,
-      ipfs: ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses, ...(kubo === true && { isKubo: true }) },
+      ipfs:
+        ipfs.id === '' ? null : { id: ipfs.id, addresses: ipfs.addresses, ...(servesEverybody && { servesEverybody }) },
       ipfsError: ipfs.error,
       storage: storage ?? null,
       pins:
@@ -67,7 +78,7 @@ export const PEER = format<PeerInfo>(
     ({ ipfs, ipfsError, storage, pins, ...peer }) => ({
       ...peer,
       ipfs: { id: ipfs?.id ?? '', addresses: ipfs?.addresses ?? [], error: ipfsError },
-      ...(ipfs?.isKubo === true && { kubo: true }),
+      ...(ipfs?.servesEverybody && { servesEverybody: true }),
       ...(storage === null ? {} : { storage }),
       ...(pins !== null && { ...pins, pins: pins.byStatus }),
     }),

@@ -36,7 +36,7 @@ describe.skipIf(!hasKubo)('a Kubo with API.Authorizations', () => {
   })
 
   it('accepts a password in the URL', async () => {
-    expect((await connect(url.replace('//', '//ben:his-password@')).id()).isKubo).toBe(true)
+    expect((await connect(url.replace('//', '//ben:his-password@')).id()).servesEverybody).toBe(true)
   })
 
   it('is explained if it refuses this peer, without the secret', async () => {

@@ -86,7 +86,7 @@ describe.skipIf(!hasKubo)('KuboConnector', () => {
       await expect(askUntilItHangs()).rejects.toThrow(/got no answer for 0.5 s/)
       await impatient.stop()
       kubo.thaw()
-      await expect(ipfs.state()).resolves.toMatchObject({ identity: { isKubo: true } })
+      await expect(ipfs.state()).resolves.toMatchObject({ identity: { servesEverybody: true } })
     })
 
     it('keeps what it knows about the copies when a caller gives up a request for the id', async () => {

@@ -8,11 +8,11 @@ import { hasKubo, TestKubo } from '../../../test/kubo/test-kubo.ts'
 import { KuboConnector } from '../src/index.ts'
 import { blockOf, fetchPin, leaf, parent, pinOf, store, storeAndPin } from './conformance/blocks.ts'
 import { expectAllResults } from './conformance/unusable.ts'
-import { must } from './samples.ts'
+import { collect, must } from './samples.ts'
 
 describe.skipIf(!hasKubo)('a Kubo @long', () => {
   const resources = new AsyncDisposableStack()
-  const denied = leaf()
+  const [denied, pinned] = [leaf(), leaf()]
   let kubo: TestKubo
   let ipfs: KuboConnector
 
@@ -34,15 +34,30 @@ describe.skipIf(!hasKubo)('a Kubo @long', () => {
   beforeAll(async () => {
     kubo = resources.use(await TestKubo.start())
     ipfs = connect(kubo)
-    await storeAndPin(ipfs, denied)
+    await store(ipfs, denied)
+    await storeAndPin(ipfs, pinned)
     await kubo.stop()
     mkdirSync(join(dirname(kubo.socket), 'denylists'))
-    writeFileSync(join(dirname(kubo.socket), 'denylists', 'test.deny'), `/ipfs/${denied.cid.toString()}\n`)
+    writeFileSync(
+      join(dirname(kubo.socket), 'denylists', 'test.deny'),
+      `/ipfs/${denied.cid.toString()}\n/ipfs/${pinned.cid.toString()}\n`,
+    )
     await kubo.resume()
   })
   afterAll(() => resources.disposeAsync())
 
   it('has a result for each CID, although one is on its denylist', () => expectAllResults(ipfs, denied.cid))
+
+  it('reports that it cannot remove a pin from before its denylist, and removes the other pins', async () => {
+    const other = leaf()
+    await storeAndPin(ipfs, other)
+    expect(await ipfs.unpin([pinned.cid, denied.cid, other.cid])).toMatchObject([
+      { code: 'ERR_IPFS', message: expect.stringContaining('denylist') },
+      'unpinned',
+      'unpinned',
+    ])
+    expect((await collect(ipfs.ownPins())).flat().map(String)).toEqual([pinned.cid.toString()])
+  })
 
   it('does not count a block as stored that only Pinset can read', async () => {
     const [block, body] = [blockOf(0x51, Uint8Array.of(0xff)), new FormData()]

@@ -8,7 +8,6 @@ import type { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
-import { settingsToArguments } from './settings.ts'
 import type { NodeSettings } from './settings.ts'
 
 /** The young generation of V8's heap needs three times as much. By default it grows to 128 MB, which makes the node larger, and no faster. */
@@ -92,7 +91,7 @@ export class IpfsNodeProcess implements Startable {
         '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
         ...(isSource ? SOURCE_FLAGS : []),
         main,
-        ...settingsToArguments(this.#settings),
+        JSON.stringify(this.#settings),
       ],
       {
         // The node ends when its standard input closes, so it never runs longer than this process.

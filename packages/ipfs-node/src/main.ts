@@ -1,5 +1,5 @@
 /**
- * The process of the IPFS node: `node main.js --directory=… --listen=… --api=…`.
+ * The process of the IPFS node: `node main.js SETTINGS`, with `NodeSettings` as JSON.
  *
  * When it is ready or cannot start, it prints one line of JSON. It writes its log to stderr, one JSON object per line. It ends on SIGTERM and SIGINT, and when its
  * standard input closes, which happens when its parent ends.
@@ -11,7 +11,7 @@ import { setFlagsFromString } from 'node:v8'
 
 import { toError } from './errors.ts'
 import { serve } from './serve.ts'
-import { argumentsToSettings } from './settings.ts'
+import { parseSettings } from './settings.ts'
 
 /** Time limit for closing the parts. Data on disk is safe in any case. */
 const CLOSE_MS = 5_000
@@ -53,7 +53,7 @@ const onBroken = (err: unknown): void => {
 }
 
 try {
-  const node = await serve({ logger, onBroken }, argumentsToSettings(process.argv.slice(2)))
+  const node = await serve({ logger, onBroken }, parseSettings(process.argv[2]))
   let isClosing = false
   const stop = (): void => {
     if (isClosing) return

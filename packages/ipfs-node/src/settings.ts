@@ -1,5 +1,4 @@
-/** The settings of the node, and the command line of `main.ts`. */
-import { parseArgs } from 'node:util'
+/** The settings of the node. `main.ts` gets them as JSON. */
 
 export interface NodeSettings {
   /** Created if it is missing. Only one process can use it. */
@@ -8,7 +7,7 @@ export interface NodeSettings {
   readonly marker?: string | undefined
   /** Addresses where other IPFS nodes reach this node, such as `/ip4/0.0.0.0/tcp/4001`. Port 0: any free port. */
   readonly listen: readonly string[]
-  /** The path of the socket for the calls of the peer. */
+  /** The socket for the calls of the peer: a path, or a named pipe. */
   readonly api: string
   /** HTTP servers that know which nodes have a block, such as `https://routing.example.org`. @default none */
   readonly routing?: readonly string[]
@@ -26,72 +25,13 @@ export interface NodeSettings {
   readonly isPrivate?: boolean
 }
 
-export function settingsToArguments({
-  directory,
-  marker,
-  listen,
-  api,
-  routing = [],
-  dht = [],
-  announcePins = false,
-  maxBytes,
-  leaseMs,
-  awaitReconciliation = false,
-  isPrivate = false,
-}: NodeSettings): string[] {
-  return [
-    `--directory=${directory}`,
-    ...(marker === undefined ? [] : [`--marker=${marker}`]),
-    ...listen.map((address) => `--listen=${address}`),
-    `--api=${api}`,
-    ...routing.map((url) => `--routing=${url}`),
-    ...dht.map((address) => `--dht=${address}`),
-    ...(announcePins ? ['--announce'] : []),
-    ...(maxBytes === undefined ? [] : [`--max-bytes=${maxBytes}`]),
-    ...(leaseMs === undefined ? [] : [`--lease-ms=${leaseMs}`]),
-    ...(awaitReconciliation ? ['--await-reconciliation'] : []),
-    ...(isPrivate ? ['--private'] : []),
-  ]
-}
-
-/** @throws {Error} when an argument is unknown or missing. */
-export function argumentsToSettings(args: readonly string[]): NodeSettings {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      directory: { type: 'string' },
-      marker: { type: 'string' },
-      listen: { type: 'string', multiple: true },
-      api: { type: 'string' },
-      routing: { type: 'string', multiple: true },
-      dht: { type: 'string', multiple: true },
-      announce: { type: 'boolean' },
-      'max-bytes': { type: 'string' },
-      'lease-ms': { type: 'string' },
-      'await-reconciliation': { type: 'boolean', default: false },
-      private: { type: 'boolean', default: false },
-    },
-  })
-  const { directory, listen = [], api, routing = [], dht = [], announce = false } = values
-  if (directory === undefined || api === undefined) throw new Error('--directory and --api are required')
-  for (const url of routing) if (!URL.canParse(url)) throw new Error(`--routing=${url} is not a URL`)
-  if (announce && dht.length === 0) throw new Error('--announce needs --dht')
-  const maxBytes = values['max-bytes'] === undefined ? undefined : Number(values['max-bytes'])
-  if (Number.isNaN(maxBytes)) throw new Error('--max-bytes needs a number')
-  const leaseMs = values['lease-ms'] === undefined ? undefined : Number(values['lease-ms'])
-  if (Number.isNaN(leaseMs)) throw new Error('--lease-ms needs a number')
-  const awaitReconciliation = values['await-reconciliation']
-  return {
-    directory,
-    marker: values.marker,
-    listen,
-    api,
-    routing,
-    dht,
-    announcePins: announce,
-    maxBytes,
-    leaseMs,
-    isPrivate: values.private,
-    awaitReconciliation,
-  }
+/** @throws {Error} when a setting is missing or wrong. */
+export function parseSettings(json = '{}'): NodeSettings {
+  const settings = JSON.parse(json) as NodeSettings
+  const { directory, api, routing = [], dht = [], announcePins, maxBytes = 0, leaseMs = 0 } = settings
+  if (!directory || !api) throw new Error('the settings directory and api are required')
+  for (const url of routing) if (!URL.canParse(url)) throw new Error(`the routing server ${url} is not a URL`)
+  if (announcePins === true && dht.length === 0) throw new Error('the setting announcePins needs dht')
+  if (![maxBytes, leaseMs].every(Number.isFinite)) throw new Error('the settings maxBytes and leaseMs need numbers')
+  return settings
 }

@@ -135,14 +135,14 @@ describe('calls', () => {
     await expect(ipfs.id()).rejects.toThrow(StoppedError)
   })
 
-  it('make siblings members, and give the node their own addresses only for a Kubo', async () => {
+  it('make siblings members, and give the node only their tunnels and their direct addresses', async () => {
     const [node, builtIn, kubo] = await Promise.all([nodes.start({ isPrivate: true }), nodes.start(), nodes.start()])
     const { access, peering } = must(node.running)
     const add = vi.spyOn(peering, 'add')
     const tunnel = '/ip4/127.0.0.1/tcp/1'
     const siblings = [
       { ...(await builtIn.ipfs.id()), tunnel },
-      { ...(await kubo.ipfs.id()), tunnel, isKubo: true as const },
+      { ...(await kubo.ipfs.id()), tunnel, directAddresses: (await kubo.ipfs.id()).addresses },
     ]
     await node.ipfs.setSiblings(siblings)
     expect(add.mock.calls.map(([, addresses]) => addresses.length)).toEqual([1, 2])

@@ -1,6 +1,7 @@
 /** The IPFS node as a separate process, as a peer starts it. */
 import { type LogFields, type Logger, silentLogger } from '@pinset/interface'
 import { execFileSync, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -40,6 +41,19 @@ describe('the IPFS node process', () => {
     expect(await new TestNode(directory).id()).toMatch(/^12D3/u)
   })
 
+  // Like a named pipe of Windows, an abstract socket of Linux is no file.
+  it.runIf(process.platform === 'linux')('stores and sends content on a socket that is no file', async () => {
+    const [directory, api] = [await nodes.directory(), `\0pinset-${randomUUID()}`]
+    const running = new IpfsNodeProcess({ logger: silentLogger }, { directory, listen: [], api })
+    processes.push(running)
+    await running.start()
+    expect(running.startError).toBeUndefined()
+
+    const node = new TestNode(directory, undefined, api)
+    const content = Buffer.from(bytesOf(3_000_000, 1))
+    expect((await node.cat(await node.add(content))).equals(content)).toBe(true)
+  })
+
   it('logs why it cannot start, and retries with growing pauses', async () => {
     const directory = join(await nodes.directory(), 'not', 'there')
     const told: [string, LogFields?][] = []
@@ -76,9 +90,7 @@ describe('the IPFS node process', () => {
       'pinset-source',
       '--experimental-transform-types',
       main,
-      `--directory=${directory}`,
-      '--listen=/ip4/127.0.0.1/tcp/0',
-      `--api=${join(directory, 'api')}`,
+      JSON.stringify({ directory, listen: ['/ip4/127.0.0.1/tcp/0'], api: join(directory, 'api') }),
     ]
     const child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'ignore'] })
     await once(child.stdout, 'data')

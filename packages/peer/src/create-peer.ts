@@ -22,15 +22,11 @@ import { type Config, OFF } from '@pinset/config'
 import { type Clock, PinsetConsensus } from '@pinset/consensus'
 import { type Cluster, type LeaderTask, type IpfsRpc, type Logger, type PeerId } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
-import { IpfsNodeProcess } from '@pinset/ipfs-node'
-import { isAllocatedTo, parseBytes, parseDuration } from '@pinset/model'
+import { isAllocatedTo, parseDuration } from '@pinset/model'
 import { LevelEnvironment, openStorage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
-import { mkdtempSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 
 import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
 import { ClusterInvitations } from './auth/invitations.ts'
@@ -51,7 +47,8 @@ import { readIpfsSecret } from './repo/ipfs-secret.ts'
 import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { startSteadyClock } from './repo/steady-clock.ts'
-import { stopAll } from './stop-all.ts'
+import { startIpfsNode } from './start-ipfs.ts'
+import { type Owned, stopAll } from './stop-all.ts'
 import { VERSION } from './version.ts'
 
 export interface CreatePeerOptions {
@@ -81,9 +78,6 @@ export interface Peer {
   stop(): Promise<void>
 }
 
-/** macOS allows 103 bytes, Linux 107. */
-const MAX_SOCKET_PATH_BYTES = 103
-
 const clock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
@@ -103,7 +97,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
   const { directory, config, identity, logger, bootstrap } = options
   const { peerId } = identity
   const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
-  const owned: (() => Promise<unknown>)[] = []
+  const owned: Owned = []
   const stop = (): Promise<void> => stopAll(owned, logger)
   const counters = new Counters()
   try {
@@ -211,7 +205,7 @@ export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
 async function openDatabase(
   { directory, logger }: CreatePeerOptions,
   counters: Counters,
-  owned: (() => Promise<unknown>)[],
+  owned: Owned,
 ): ReturnType<typeof openStorage> {
   const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
   const storage = await openStorage(environment)
@@ -235,7 +229,7 @@ async function startAboveConsensus(
     reports,
     allocator,
     counters,
-    ipfsNode: { api: ipfsApi, node },
+    ipfsNode: { api: ipfsApi, maxBytes, node },
   }: {
     readonly transport: Transport
     readonly consensus: PinsetConsensus
@@ -244,16 +238,12 @@ async function startAboveConsensus(
     readonly counters: Counters
     readonly ipfsNode: Awaited<ReturnType<typeof startIpfsNode>>
   },
-  owned: (() => Promise<unknown>)[],
+  owned: Owned,
 ): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
   const { peerId } = identity
   let clusterId: string | null = null
   // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const init = {
-    api: ipfsApi,
-    clusterId: () => (clusterId ??= consensus.status().clusterId),
-    maxBytes: maxBytesOf(config),
-  }
+  const init = { api: ipfsApi, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes }
   const ipfs: BuiltInConnector | KuboConnector =
     node === undefined
       ? new KuboConnector({
@@ -364,46 +354,7 @@ function scrubSettings({
   return every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond }
 }
 
-/** Starts the built-in IPFS node, unless the operator uses another one. @returns the address of the node, even if the node cannot start. */
-async function startIpfsNode(
-  { directory, config, logger }: CreatePeerOptions,
-  owned: (() => Promise<unknown>)[],
-): Promise<{ readonly api: string; readonly node?: IpfsNodeProcess }> {
-  const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter } = config.ipfs
-  if (ownNode !== undefined) return { api: ownNode }
-  let api = resolve(directory.ipfs, 'api')
-  if (Buffer.byteLength(api) > MAX_SOCKET_PATH_BYTES) {
-    const temporary = mkdtempSync(join(tmpdir(), 'pinset-'))
-    owned.push(() => rm(temporary, { recursive: true, force: true }))
-    api = join(temporary, 'api')
-  }
-  const node = new IpfsNodeProcess(
-    { logger },
-    {
-      directory: directory.ipfs,
-      marker: directory.ipfsMarker,
-      api,
-      // Tunnels end at the node, so it must listen at least on loopback.
-      listen: listen.length > 0 ? listen : ['/ip4/127.0.0.1/tcp/0'],
-      routing,
-      dht,
-      announcePins,
-      maxBytes: maxBytesOf(config),
-      leaseMs: deleteRemovedAfter === OFF ? undefined : parseDuration(deleteRemovedAfter),
-      awaitReconciliation: true,
-      isPrivate: true,
-    },
-  )
-  owned.push(() => node.stop())
-  await node.start()
-  return { api, node }
-}
-
-/** @param api - a URL, or the path of a Unix socket. */
+/** @param api - a URL, or a local socket. */
 function hostOf(api: string): string {
   return URL.parse(api)?.hostname.replaceAll(/[[\]]/gu, '') || '127.0.0.1'
-}
-
-function maxBytesOf({ ipfs: { storageMax } }: Config): number | undefined {
-  return storageMax === undefined ? undefined : parseBytes(storageMax)
 }

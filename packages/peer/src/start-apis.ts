@@ -20,6 +20,7 @@ import { resolve } from 'node:path'
 
 import type { CreatePeerOptions, Peer } from './create-peer.ts'
 import { type ApiName, recallPort, rememberPort } from './repo/ports-file.ts'
+import type { Owned } from './stop-all.ts'
 
 /** A missing URL means that the peer does not have this API. */
 export interface ApiUrls {
@@ -45,7 +46,7 @@ const CREATE: Readonly<Record<PrivateApi, (components: Components, init: ApiInit
 /** @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach it. */
 export async function startApis(
   options: StartOptions,
-  owned: (() => Promise<unknown>)[],
+  owned: Owned,
 ): Promise<{ readonly api: string; readonly local: ApiUrls }> {
   const { peer, directory, config, logger } = options
   const { cluster, counters, ipfs } = peer
@@ -100,10 +101,7 @@ export async function startApis(
 }
 
 /** @returns the URL for programs on this machine. */
-async function startGateway(
-  { peer, directory, config, logger }: StartOptions,
-  owned: (() => Promise<unknown>)[],
-): Promise<string> {
+async function startGateway({ peer, directory, config, logger }: StartOptions, owned: Owned): Promise<string> {
   const { cluster, counters, publicContent: content } = peer
   const { gateway: address, gatewayHosts: hosts } = config.api
   const { host, port } = apiAddress(address)

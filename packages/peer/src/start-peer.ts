@@ -15,7 +15,7 @@ import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
 import { type ApiUrls, startApis } from './start-apis.ts'
-import { stopAll } from './stop-all.ts'
+import { type Owned, stopAll } from './stop-all.ts'
 
 /** After so many failed restarts in a row, the peer ends. */
 const MAX_RESTARTS = 12
@@ -85,7 +85,7 @@ export interface RunFile extends ApiUrls {
 export async function startPeer(options: StartPeerOptions): Promise<RunningPeer> {
   const directory = dataDirectory(options.directory)
   const { logger, env = {} } = options
-  const owned: (() => Promise<unknown>)[] = []
+  const owned: Owned = []
   try {
     const bootstrap = options.bootstrap && parseBootstrap(options.bootstrap)
     if (bootstrap !== undefined) {
@@ -159,7 +159,7 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
 interface Parts {
   readonly peer: Peer
   readonly api: string
-  readonly owned: (() => Promise<unknown>)[]
+  readonly owned: Owned
 }
 
 /** A disk that has just failed may fail again while the databases are opened. */
@@ -181,7 +181,7 @@ async function startParts(
   signal: AbortSignal | undefined,
 ): Promise<Parts> {
   const { directory, config, logger, environment } = init
-  const owned: (() => Promise<unknown>)[] = []
+  const owned: Owned = []
   try {
     signal?.throwIfAborted()
     const peer = await createPeer(init)

@@ -78,7 +78,7 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
 async function noteKubo(context: Context): Promise<void> {
   const { client, signal } = context
   for await (const { ipfs } of client.peers({ signal }))
-    if (ipfs?.isKubo === true)
+    if (ipfs?.servesEverybody === true)
       return context.note('warning: a peer with a Kubo gives its content to every IPFS node that can reach this Kubo')
 }
 

@@ -4,6 +4,7 @@
  * The former peers keep the content until the new ones have it (see `hand-over.ts`), so a change of the allocations never costs a copy.
  */
 import { type AllocationRequest, delay, pinsetPages } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
 import {
   CommitOutcomeUnknownError,
   type Consensus,
@@ -120,16 +121,14 @@ export class Allocator {
     this.#stuck = new StuckPins(this.#components)
     this.#recent = NO_CANDIDATES
     this.#leadership = signal
-    const ending = new AbortController()
-    const following = this.#members.follow(AbortSignal.any([signal, ending.signal]))
-    try {
-      await this.#watchAllocatedPeers(signal)
-    } finally {
-      // A leader task that has failed is started again, so nothing of it may go on.
-      this.#leadership = null
-      ending.abort()
-      await following
-    }
+    const { clock, logger } = this.#components
+    const init = { task: 'reallocate pins', clock, logger, logLevel: 'warn', firstAfterMs: CHECK_MS } as const
+    const worker = new Worker(init, async () => {
+      if (this.#members.isReady) await this.#replacePeers(signal)
+      return CHECK_MS
+    })
+    await Promise.all([this.#members.follow(signal), worker.runUntil(signal)])
+    if (this.#leadership === signal) this.#leadership = null
   }
 
   /** Move the pins of this peer to others, because it will be removed. Call this again and again until no pins are left. */
@@ -213,27 +212,21 @@ export class Allocator {
     return this.#members.goneMs(peerId, this.#components.clock.nowMs()) > this.#repinAfterMs
   }
 
-  async #watchAllocatedPeers(signal: AbortSignal): Promise<void> {
+  /** Replaces the peers that are lost or stuck. */
+  async #replacePeers(signal: AbortSignal): Promise<void> {
     const { clock } = this.#components
-    for (;;) {
-      await delay(clock, CHECK_MS, signal)
-      if (!this.#members.isReady) continue
-      const lost = await this.#lostPeers()
-      for (const peerId of this.#attempts.keys()) {
-        if (!lost.some((allocatedPeer) => allocatedPeer.peerId === peerId)) this.#attempts.delete(peerId)
-      }
-      for (const allocatedPeer of lost) {
-        if (clock.nowMs() < (this.#attempts.get(allocatedPeer.peerId)?.againMs ?? 0)) continue
-        const moveOf = (pin: Pin): Move | null => (allocatedPeer.leaves || this.#lacksCopies(pin) ? {} : null)
-        const result = await this.#movePins(allocatedPeer.peerId, moveOf, signal)
-        const againMs = result.failures === 0 && !allocatedPeer.leaves ? Infinity : clock.nowMs() + RETRY_MS
-        this.#attempts.set(allocatedPeer.peerId, { ...result, againMs })
-      }
-      if (clock.nowMs() >= this.#surveyMs) {
-        await this.#replaceStuckPeers(signal)
-        this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
-      }
+    const lost = await this.#lostPeers()
+    for (const known of this.#attempts.keys())
+      if (!lost.some(({ peerId }) => peerId === known)) this.#attempts.delete(known)
+    for (const { peerId, leaves } of lost) {
+      if (clock.nowMs() < (this.#attempts.get(peerId)?.againMs ?? 0)) continue
+      const result = await this.#movePins(peerId, (pin) => (leaves || this.#lacksCopies(pin) ? {} : null), signal)
+      const againMs = result.failures === 0 && !leaves ? Infinity : clock.nowMs() + RETRY_MS
+      this.#attempts.set(peerId, { ...result, againMs })
     }
+    if (clock.nowMs() < this.#surveyMs) return
+    await this.#replaceStuckPeers(signal)
+    this.#surveyMs = clock.nowMs() + Math.min(SURVEY_MS, this.#repinAfterMs / 3)
   }
 
   /** The writes use the signal of the leadership. With any other signal, they would be forwarded to the next leader. */

@@ -1,8 +1,9 @@
-import { type Clock, delay } from '@pinset/consensus'
-import type { Consensus, IpfsStorage, PeerId, PinStatus } from '@pinset/interface'
+/** Runs on the leader: knows at any time which members can hold pins, from their reports. */
+import type { Clock } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
+import type { Consensus, IpfsStorage, Logger, PeerId, PinStatus } from '@pinset/interface'
 import { countNodes } from '@pinset/model'
 
-/** Runs on the leader: knows at any time which members can hold pins, from their reports. */
 import type { MemberReports, Report } from '../members/member-reports.ts'
 import type { Candidate } from './allocate.ts'
 
@@ -18,6 +19,7 @@ export interface CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers'>
   readonly reports: Pick<MemberReports, 'get' | 'refresh'>
   readonly clock: Clock
+  readonly logger: Logger
 }
 
 /** What this leader adds to the report of a member. All times are those of `clock.nowMs()`. */
@@ -42,18 +44,19 @@ export class Candidates {
 
   /** Keeps the reports fresh until this peer stops to lead. */
   async follow(signal: AbortSignal): Promise<void> {
-    const { consensus, clock, reports } = this.#components
+    const { consensus, clock, reports, logger } = this.#components
     const followed = new Map<PeerId, Followed>()
     this.#followed = followed
-    while (!signal.aborted) {
+    const worker = new Worker({ task: 'ask the members for their space', clock, logger }, async () => {
       for (const member of consensus.peers().membership.members) {
         const { peerId } = member
         if (!followed.has(peerId)) followed.set(peerId, { sinceMs: clock.nowMs(), reserved: new Map() })
         const { response, failures = 0 } = this.#report(peerId) ?? {}
         void reports.refresh(member, failures > 0 ? RETRY_MS : response ? this.#maxIdleMs / 3 : 0, { signal })
       }
-      await delay(clock, RETRY_MS, signal).catch(() => {}) // It fails only when the signal is aborted.
-    }
+      return RETRY_MS
+    })
+    await worker.runUntil(signal)
     followed.clear()
   }
 

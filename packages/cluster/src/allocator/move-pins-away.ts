@@ -1,3 +1,4 @@
+/** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
 import {
   type AbortOptions,
   type Consensus,
@@ -13,7 +14,6 @@ import {
 import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, nameOf, UNPINNING_STATUSES } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** Before a peer is removed: waits until other peers have its pins and verified copies of their content. */
 import type { MemberReports } from '../members/member-reports.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { RemovalCheck } from '../release/removal-check.ts'

@@ -7,6 +7,7 @@
 import type { Clock } from '@pinset/consensus'
 import { type Consensus, type PeerId, type PinRecord, type Rpc } from '@pinset/interface'
 import { cidKey, hasCopy } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { askMembers } from '../rpc/ask-members.ts'
@@ -30,30 +31,30 @@ export interface StuckPin {
   readonly stuckMs: number
 }
 
-interface Failures {
-  seenMs: number
-  readonly peers: Map<PeerId, { readonly sinceMs: number; readonly bytes: number }>
-}
+/** Since when each peer has not got beyond these bytes of a pin. */
+type Failures = Map<PeerId, { readonly sinceMs: number; readonly bytes: number }>
 
 export class StuckPins {
   readonly #components: StuckPinsComponents
-  readonly #failures = new Map<string, Failures>()
+  readonly #failures: LRUCache<string, Failures>
   /** Where the next survey continues in the list of each peer. */
   readonly #cursors = new Map<PeerId, CID>()
 
   constructor(components: StuckPinsComponents) {
     this.#components = components
+    const expiry = { ttl: FORGET_MS, ttlResolution: 0, perf: { now: () => components.clock.nowMs() } }
+    this.#failures = new LRUCache({ maxSize: MAX_PINS, sizeCalculation: () => 1, ...expiry })
   }
 
   /** The peers that are stuck on this pin, or were replaced for that reason. */
   failedPeers(cid: CID): readonly PeerId[] {
-    return this.#failures.size === 0 ? [] : [...(this.#failures.get(cidKey(cid))?.peers.keys() ?? [])]
+    return this.#failures.size === 0 ? [] : [...(this.#failures.get(cidKey(cid))?.keys() ?? [])]
   }
 
   /** Looks at the next page of unfinished pins of each of these peers. */
   async survey(peerIds: readonly PeerId[], signal: AbortSignal): Promise<readonly StuckPin[]> {
-    const { clock, consensus, rpc } = this.#components
-    for (const [key, { seenMs }] of this.#failures) if (clock.nowMs() - seenMs > FORGET_MS) this.#failures.delete(key)
+    const { consensus, rpc } = this.#components
+    this.#failures.purgeStale()
     const stuck: StuckPin[] = []
     for (const peerId of peerIds) {
       const request = { statuses: STUCK_STATUSES, after: this.#cursors.get(peerId) ?? null }
@@ -82,20 +83,19 @@ export class StuckPins {
       const info = own?.[at]
       if (info === undefined) return []
       const key = cidKey(record.pin.cid)
-      const failures: Failures = this.#failures.get(key) ?? { seenMs: nowMs, peers: new Map() }
-      const known = failures.peers.get(peerId)
+      const failures: Failures = this.#failures.get(key) ?? new Map()
+      const known = failures.get(peerId)
       const bytes = info.progress?.bytes ?? 0
       const doesNotFit = info.errorCode === 'ERR_NO_SPACE'
       const hasSource = responses.some(({ response }) => response?.[at] !== undefined && hasCopy(response[at]))
       if (info.error === '' || !(doesNotFit || hasSource)) {
-        failures.peers.delete(peerId)
+        failures.delete(peerId)
         return []
       }
       // Each attempt counts its bytes from 0, so only a new maximum is progress.
       const failure = known === undefined || bytes > known.bytes ? { sinceMs: nowMs, bytes } : known
-      failures.peers.set(peerId, failure)
-      failures.seenMs = nowMs
-      if (this.#failures.size < MAX_PINS) this.#failures.set(key, failures)
+      failures.set(peerId, failure)
+      if (this.#failures.size < MAX_PINS || this.#failures.has(key)) this.#failures.set(key, failures)
       return { record, peerId, stuckMs: doesNotFit ? Infinity : nowMs - failure.sinceMs }
     })
   }

@@ -1,3 +1,8 @@
+/**
+ * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
+ *
+ * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
+ */
 import {
   type Consensus,
   DOMAIN_LIMITS,
@@ -10,11 +15,6 @@ import {
 import { cidKey, countNodes, listRequests, SAFE_COPIES, visibilityOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 
-/**
- * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
- *
- * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
- */
 import type { MemberReports } from '../members/member-reports.ts'
 import { COMPLETE, MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'

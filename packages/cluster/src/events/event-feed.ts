@@ -5,13 +5,14 @@
  * - The status of pins is not replicated. This peer asks the members for it, but only while it has readers.
  */
 import {
-  type WatchOptions,
   type ClusterEvent,
   type ClusterStatus,
   type Consensus,
+  type Logger,
   type Rpc,
   type Startable,
   StoppedError,
+  type WatchOptions,
 } from '@pinset/interface'
 
 import { CHANGES, type ChangesResponse } from '../rpc/methods.ts'
@@ -26,6 +27,7 @@ export interface EventFeedComponents {
   readonly consensus: Consensus
   readonly tracker: Pick<PinTracker, 'changesSince' | 'statuses'>
   readonly rpc: Pick<Rpc, 'call' | 'handle'>
+  readonly logger: Logger
 }
 
 export interface EventFeedInit {

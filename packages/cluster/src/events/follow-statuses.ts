@@ -1,7 +1,7 @@
 /** Asks all members for which pins their status has changed. Members do not send this by themselves, so it costs nothing while nobody reads. */
-import type { ClusterEvent, Consensus, PeerId, PinRecord, Rpc } from '@pinset/interface'
+import { Worker } from '@pinset/dag'
+import type { ClusterEvent, Consensus, Logger, PeerId, PinRecord, Rpc } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CHANGES, type PinInfoResponse } from '../rpc/methods.ts'
 
@@ -15,11 +15,14 @@ export interface FollowOptions {
 
 /** Follows all members, also members that are added later, until the signal is aborted. */
 export function followStatuses(
-  { consensus, rpc }: { readonly consensus: Consensus; readonly rpc: Pick<Rpc, 'call'> },
+  {
+    consensus,
+    rpc,
+    logger,
+  }: { readonly consensus: Consensus; readonly rpc: Pick<Rpc, 'call'>; readonly logger: Logger },
   { pauseMs, report, signal }: FollowOptions,
 ): void {
-  const followed = new Set<PeerId>()
-  const members = (): readonly PeerId[] => consensus.peers().membership.members.map(({ peerId }) => peerId)
+  const followed = new Map<PeerId, Worker>()
 
   const ask = async (peerId: PeerId, after: number): Promise<number> => {
     const { last, isComplete, revision, cids, infos } = await rpc.call(peerId, CHANGES, { after }, { signal })
@@ -35,21 +38,21 @@ export function followStatuses(
     )
     return last
   }
-  const follow = async (peerId: PeerId): Promise<void> => {
+  const follow = (peerId: PeerId): void => {
     let after = 0
-    while (!signal.aborted && members().includes(peerId)) {
-      // If the member does not answer, ask the same request again.
-      after = await ask(peerId, after).catch(() => after)
-      await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => {})
-    }
-    followed.delete(peerId)
+    // If the member does not answer, the next round sends the same request again.
+    const worker = new Worker({ task: 'ask a member for its changes', logger, retryMs: pauseMs }, async () => {
+      after = await ask(peerId, after)
+      return pauseMs
+    })
+    followed.set(peerId, worker)
+    void worker.runUntil(signal)
   }
   const followAll = (): void => {
-    for (const peerId of members()) {
-      if (followed.has(peerId)) continue
-      followed.add(peerId)
-      void follow(peerId)
-    }
+    const members = consensus.peers().membership.members.map(({ peerId }) => peerId)
+    for (const [peerId, worker] of followed)
+      if (!members.includes(peerId) && followed.delete(peerId)) void worker.stop()
+    for (const peerId of members) if (!followed.has(peerId)) follow(peerId)
   }
   signal.addEventListener('abort', consensus.events.on('membership:change', followAll))
   followAll()

@@ -4,12 +4,12 @@
  * One entry for each member covers the whole pinset: the member had all of its pins at a revision, except for a few. A pin that has changed since
  * then does not count, because it may have had other peers or another mode.
  */
+import { Worker } from '@pinset/dag'
 import type { AwayPeer, Consensus, Logger, Member, PinRecord, Startable } from '@pinset/interface'
 import { cidText, isAllocatedTo } from '@pinset/model'
 import type { KeyValueEnvironment } from '@pinset/storage'
 import * as z from 'zod'
 
-import { Worker } from '../worker.ts'
 import type { MemberReports, Report } from './member-reports.ts'
 
 const FILE = 'away-copies.json'

@@ -1,9 +1,9 @@
-import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
 /** Keeps the reports of all members fresh on every peer, and lets the members know when this peer has another IPFS node, or goes away. */
+import { Worker } from '@pinset/dag'
+import type { Consensus, Logger, Member, PeerId, Startable } from '@pinset/interface'
 import { countStatuses } from '@pinset/model'
 import type { Transport, Tunnels } from '@pinset/transport'
 
-import { Worker } from '../worker.ts'
 import type { MemberReports } from './member-reports.ts'
 
 /** How old a report may get: while nothing changes, and while this peer waits for a change. */
@@ -29,7 +29,6 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
   const outdated = new Set<PeerId>()
   /** The id of this peer's IPFS node that each member has got, or is getting. */
   const told = new Map<PeerId, string | undefined>()
-  const ends: (() => void)[] = []
 
   const maxAgeMs = ({ peerId, mayBeAway }: Member, hasNews: boolean): number => {
     const { response, failures } = reports.get(peerId)
@@ -42,7 +41,23 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
       response.revision < consensus.status().appliedIndex || countStatuses(response.pins, ['pin_queued', 'pinning']) > 0
     return mayBeAway && gainsCopies() ? MAX_AGE_MS.searching : MAX_AGE_MS.settled
   }
-  const worker = new Worker({ task: 'ask the members for their reports', logger }, async (signal) => {
+  const outdate = (peerId: PeerId): void => {
+    if (others().some((member) => member.peerId === peerId)) outdated.add(peerId)
+    worker.wake()
+  }
+  const subscribe = (): (() => void)[] => {
+    links.onRouteChange(outdate)
+    tunnels.onClose(outdate)
+    return [
+      reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
+      consensus.events.on('membership:change', () => {
+        reports.forgetRemoved()
+        for (const peerId of told.keys()) if (reports.get(peerId).response === null) told.delete(peerId)
+        worker.wake()
+      }),
+    ]
+  }
+  const worker = new Worker({ task: 'ask the members for their reports', logger, subscribe }, async (signal) => {
     const node = (await watch.health()).identity?.id
     for (const member of consensus.peers().membership.members) {
       const askBack = member.peerId !== self && node !== undefined && told.get(member.peerId) !== node
@@ -52,26 +67,9 @@ export function followMembers(components: FollowMembersComponents, self: PeerId)
     }
     return ROUND_MS
   })
-  const outdate = (peerId: PeerId): void => {
-    if (others().some((member) => member.peerId === peerId)) outdated.add(peerId)
-    worker.wake()
-  }
   return {
-    async start() {
-      links.onRouteChange(outdate)
-      tunnels.onClose(outdate)
-      ends.push(
-        reports.onReport(({ peerId }, { failures }) => failures > 0 && told.delete(peerId)),
-        consensus.events.on('membership:change', () => {
-          reports.forgetRemoved()
-          for (const peerId of told.keys()) if (reports.get(peerId).response === null) told.delete(peerId)
-          worker.wake()
-        }),
-      )
-      await worker.start()
-    },
+    start: () => worker.start(),
     async stop() {
-      for (const end of ends.splice(0)) end()
       await worker.stop()
       if (!consensus.peers().membership.members.some(({ peerId, mayBeAway }) => peerId === self && mayBeAway)) return
       const linked = others().filter(({ peerId }) => links.route(peerId) !== null)

@@ -1,3 +1,8 @@
+/**
+ * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the results of the other members.
+ *
+ * A member that does not respond, or whose IPFS node is down, is a different problem and is not reported here.
+ */
 import {
   type Alert,
   type Dialer,
@@ -10,11 +15,6 @@ import {
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
 
-/**
- * Finds pairs of members whose IPFS nodes both run, but cannot connect. Each peer checks its own node, and learns the results of the other members.
- *
- * A member that does not respond, or whose IPFS node is down, is a different problem and is not reported here.
- */
 import type { MemberReports } from '../members/member-reports.ts'
 
 /** After a start or a change of address, two nodes connect within this time. */
@@ -107,7 +107,7 @@ function explain(pair: Pair): string {
   const nodes = pair.toSorted((one, other) => nameOf(one).localeCompare(nameOf(other)))
   const problem = `the IPFS nodes of ${nodes.map(nameOf).join(' and ')} cannot connect, so they cannot exchange content`
   const clusterPorts = nodes.map((node) => portText(node, node.addresses)).join(' or ')
-  if (!nodes.some(({ ipfs }) => ipfs.isKubo))
+  if (nodes.every(({ ipfs }) => ipfs.directAddresses === undefined))
     return `${problem}; allow several connections at a time from the other machine to ${clusterPorts}`
   const ipfsPorts = nodes.map((node) => portText(node, node.ipfs.addresses)).join(' or ')
   return (

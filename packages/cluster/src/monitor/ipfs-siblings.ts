@@ -2,11 +2,11 @@
  * Tells the IPFS node of this peer which nodes belong to members, and where it reaches them. So it can fetch content from them, and send private
  * content to them. Each member has one node, which counts only as long as the member does.
  */
+import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsConnector, IpfsSibling, Logger, PeerId, Startable } from '@pinset/interface'
 import type { Transport, Tunnels } from '@pinset/transport'
 
 import type { MemberReports, Report } from '../members/member-reports.ts'
-import { Worker } from '../worker.ts'
 import type { IpfsConnections } from './ipfs-connections.ts'
 import type { IpfsWatch } from './ipfs-watch.ts'
 
@@ -29,49 +29,35 @@ export interface IpfsSiblingsComponents {
 /** Passes the nodes in the reports of the other members, and the tunnels to them, to the IPFS node of this peer. */
 export function followSiblings(components: IpfsSiblingsComponents, self: PeerId): Startable {
   const { consensus, reports, links, tunnels, watch, ipfsConnections, logger } = components
-  const ends: (() => void)[] = []
   let instance = watch.store?.instance
   let hasChanged = false
-
-  const task = 'tell the IPFS node the nodes of the other members'
-  const worker = new Worker({ task, logger, retryMs: SEARCHING_INTERVAL_MS }, async (signal) => {
-    // After a change, the node may not have noticed yet that an old connection has ended.
-    const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
-    hasChanged = false
-    try {
-      await sendSiblings(components, self, signal)
-    } finally {
-      await ipfsConnections.check(
-        reports.current.filter(({ peerId }) => peerId !== self),
-        signal,
-      )
-    }
-    return pauseMs
-  })
   const onChange = (): void => {
     hasChanged = true
     worker.wake()
   }
-  return {
-    async start() {
-      links.onRouteChange(onChange)
-      tunnels.onClose(onChange)
-      ends.push(
-        consensus.events.on('membership:change', onChange),
-        reports.onReport((_, report, before) => summarize(report) !== summarize(before) && onChange()),
-        // A node that has restarted has forgotten everything.
-        watch.onCheck(() => {
-          if (watch.store?.instance !== instance) onChange()
-          instance = watch.store?.instance
-        }),
-      )
-      await worker.start()
-    },
-    async stop() {
-      for (const end of ends.splice(0)) end()
-      await worker.stop()
-    },
+  const subscribe = (): (() => void)[] => {
+    links.onRouteChange(onChange)
+    tunnels.onClose(onChange)
+    return [
+      consensus.events.on('membership:change', onChange),
+      reports.onReport((_, report, before) => summarize(report) !== summarize(before) && onChange()),
+      // A node that has restarted has forgotten everything.
+      watch.onCheck(() => {
+        if (watch.store?.instance !== instance) onChange()
+        instance = watch.store?.instance
+      }),
+    ]
   }
+  const task = 'tell the IPFS node the nodes of the other members'
+  const worker = new Worker({ task, logger, subscribe, retryMs: SEARCHING_INTERVAL_MS }, async (signal) => {
+    // After a change, the node may not have noticed yet that an old connection has ended.
+    const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
+    hasChanged = false
+    const findOthers = (): MemberReports['current'] => reports.current.filter(({ peerId }) => peerId !== self)
+    await sendSiblings(components, self, signal).finally(() => ipfsConnections.check(findOthers(), signal))
+    return pauseMs
+  })
+  return worker
 }
 
 async function sendSiblings(

@@ -1,4 +1,5 @@
 /** Checks regularly whether the IPFS node of this peer answers, whether it has lost blocks, and how much it stores, so that no caller has to wait to find out. */
+import { Worker } from '@pinset/dag'
 import {
   type AbortOptions,
   type IpfsConnector,
@@ -9,8 +10,6 @@ import {
   messageOf,
   type Startable,
 } from '@pinset/interface'
-
-import { Worker } from '../worker.ts'
 
 export interface IpfsWatchInit {
   /** The pause between two checks. @default 5000 */

@@ -3,13 +3,13 @@
  *
  * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this peer.
  */
+import { Worker } from '@pinset/dag'
 import type { AbortOptions, Consensus, Dialer, Logger, PeerId, Rpc, Startable } from '@pinset/interface'
 import type { KeyValueEnvironment } from '@pinset/storage'
 import * as z from 'zod'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { LAST_SEEN } from '../rpc/methods.ts'
-import { Worker } from '../worker.ts'
 
 const FILE = 'last-seen.json'
 const SAMPLE_PAUSE_MS = 50

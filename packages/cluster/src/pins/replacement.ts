@@ -1,3 +1,4 @@
+/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
 import {
   InvalidRequestError,
   type ListedPin,
@@ -5,7 +6,6 @@ import {
   type PinRequest,
   type StoredRequest,
 } from '@pinset/interface'
-/** Finds the requests that a list with `replace` removes: those that are not in the list, and that nobody has written meanwhile. */
 import { cidKey } from '@pinset/model'
 
 /** Each request of the list needs about 150 bytes of memory. */

@@ -19,6 +19,7 @@ import {
   type Startable,
 } from '@pinset/interface'
 import { bothVersionsOf, cidKey, visibilityOf } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import { CID } from 'multiformats/cid'
 import pLimit from 'p-limit'
 
@@ -42,7 +43,8 @@ interface Search {
   readonly isSearching?: boolean
 }
 
-const MAX_CACHED_CIDS = 10_000
+/** With `max`, each new cache would reserve all its memory. */
+const CACHE_LIMIT = { maxSize: 10_000, sizeCalculation: () => 1 }
 /** Strangers can ask for any number of unknown CIDs. The IPFS node must still respond to its peer. */
 const MAX_NODE_LOOKUPS = 4
 /**
@@ -59,8 +61,8 @@ export class PublicContent implements Startable {
   readonly #stopped = new AbortController()
   #hasCaughtUp = false
   #isAbsent = false
-  /** The grant for each CID. Each change that may take a right away replaces the map, so a lookup that runs meanwhile fills the old one. */
-  #cache = new Map<string, Grant>()
+  /** The grant for each CID. Each change that may take a right away replaces the cache, so a lookup that runs meanwhile fills the old one. */
+  #cache = new LRUCache<string, Grant>(CACHE_LIMIT)
 
   constructor(components: PublicContentComponents, limits?: Partial<WalkLimits>) {
     this.#components = components
@@ -70,7 +72,7 @@ export class PublicContent implements Startable {
   async start(): Promise<void> {
     const { consensus } = this.#components
     const invalidate = (): void => {
-      this.#cache = new Map()
+      this.#cache = new LRUCache(CACHE_LIMIT)
       this.#blocks.outdate()
     }
     const onStatus = ({ relation, isLeftBehind }: ClusterStatus): void => {
@@ -152,7 +154,6 @@ export class PublicContent implements Startable {
     const own = await this.#widest(bothVersionsOf(cid), { signal })
     const { grant = own, isSearching } = own?.mode === 'recursive' ? {} : await this.#pinAbove(cid, before, { signal })
     if (grant === undefined) throw isSearching ? stillSearching() : notPublic()
-    if (cache.size >= MAX_CACHED_CIDS) cache.clear()
     // A direct pin is not cached, because a new recursive pin can widen it, and new pins do not clear the cache.
     if (grant.mode === 'recursive') cache.set(key, grant)
     return grant

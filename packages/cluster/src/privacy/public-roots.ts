@@ -7,13 +7,13 @@
  * A public pin that the node learns late is only private for longer. So new public pins wait while many more arrive, and do not slow down an import.
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, Startable } from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { Worker } from '../worker.ts'
 import type { PrivateContent } from './private-content.ts'
 
 const RETRY_MS = 1_000

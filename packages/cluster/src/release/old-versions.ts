@@ -3,13 +3,12 @@
  *
  * A removal takes effect only if the successor still exists. So two requests never replace each other.
  */
+import { Worker } from '@pinset/dag'
 import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
 import { cidOfRequestId, findRequests, type FoundRequest, requestIdOf, requestWithId } from '@pinset/model'
-import { once } from 'node:events'
 
 import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
 import { setSuccessor } from '../versions/request-store.ts'
-import { Worker } from '../worker.ts'
 import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
 /** The pause between two rounds doubles, and is short again when a request gets a successor. */
@@ -30,20 +29,19 @@ export function releaseOldVersions(components: OldVersionsComponents): LeaderTas
   return async ({ signal: leading }) => {
     let seen: Seen = new Map()
     let rounds = 0
-    const worker = new Worker({ task: 'remove old versions', logger }, async () => {
+    const subscribe = (): (() => void)[] => [
+      consensus.events.on('pin:apply', ({ changes }) => {
+        if (!changes.some((each) => each.kind === 'pin' && each.requests?.some(({ successor }) => successor))) return
+        rounds = 0
+        worker.wake()
+      }),
+    ]
+    const worker = new Worker({ task: 'remove old versions', logger, subscribe }, async () => {
       // Only with the signal of the leadership, a write is not forwarded to the next leader.
       seen = await releaseVerified(components, seen, leading)
       return Math.min(MIN_PAUSE_MS * 2 ** rounds++, MAX_PAUSE_MS)
     })
-    const unsubscribe = consensus.events.on('pin:apply', ({ changes }) => {
-      if (!changes.some((each) => each.kind === 'pin' && each.requests?.some(({ successor }) => successor))) return
-      rounds = 0
-      worker.wake()
-    })
-    await worker.start()
-    if (!leading.aborted) await once(leading, 'abort')
-    unsubscribe()
-    await worker.stop()
+    await worker.runUntil(leading)
   }
 }
 

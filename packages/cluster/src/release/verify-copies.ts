@@ -1,10 +1,10 @@
-import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 /**
  * Nothing is released before its successor is verified. Everything that gives up a copy or a version asks here first.
  *
  * A peer reports `pinned` only if its own log allocates the pin to it. So peers that give up a pin at the same time
  * never count each other, even if one of them lags behind.
  */
+import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 import { countNodes, SAFE_COPIES } from '@pinset/model'
 
 import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, STATUS } from '../rpc/methods.ts'

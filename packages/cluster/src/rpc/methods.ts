@@ -88,12 +88,19 @@ const infoRequest = z.object({
 })
 export type InfoRequest = ValueOf<typeof infoRequest>
 
+const ipfsIdentity = z.object({
+  id: text,
+  addresses,
+  directAddresses: optional(addresses),
+  servesEverybody: optional(z.literal(true)),
+})
+
 const peerResponse = z.object({
   name: text,
   addresses,
   version: text,
   /** Null when the IPFS node does not respond. */
-  ipfs: z.object({ id: text, addresses, isKubo: optional(z.literal(true)) }).nullable(),
+  ipfs: ipfsIdentity.nullable(),
   ipfsError: note,
   /** Members to whose IPFS nodes the node of this peer cannot connect. */
   ipfsDisconnected: list(peerId, MAX_ADDRESSES),

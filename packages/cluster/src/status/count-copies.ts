@@ -1,11 +1,11 @@
-import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pinset/interface'
-import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
-
 /**
  * Counts the pins that lack copies, for summaries. While every pin is complete, and every allocated peer responds with a node of its own, it reads no pin.
  *
  * A pin has no copy in two cases: all its allocated peers that respond are still fetching it, or none of its allocated peers responds.
  */
+import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pinset/interface'
+import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
+
 import type { PeerResponse } from '../rpc/methods.ts'
 import type { PinStatusReader, PinStatusReaderComponents } from './pin-status.ts'
 

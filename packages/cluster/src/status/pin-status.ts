@@ -1,3 +1,12 @@
+/**
+ * The status of pins on every peer.
+ *
+ * - It reads the pinset in pages, so memory does not grow with the pinset.
+ * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
+ * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
+ * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
+ *   is listed in `away` instead, and in both places if the allocations name it.
+ */
 import { pinsetPages } from '@pinset/consensus'
 import type {
   Consensus,
@@ -16,16 +25,6 @@ import { cidKey, countStatuses, isAllocatedTo, UNFINISHED_STATUSES, UNPINNING_ST
 import type { CID } from 'multiformats/cid'
 
 import type { AwayCopies } from '../members/away-copies.ts'
-
-/**
- * The status of pins on every peer.
- *
- * - It reads the pinset in pages, so memory does not grow with the pinset.
- * - Each member lists its unfinished pins. All its other pins are complete, so it is asked only about the unfinished ones.
- * - Members know how many pins have each status. If no pin has a wanted status, nothing else is read.
- * - A member that does not answer gets the status `cluster_error`. The same listing does not ask this member again. A member that may be away
- *   is listed in `away` instead, and in both places if the allocations name it.
- */
 import type { MemberReports } from '../members/member-reports.ts'
 import { askMember } from '../rpc/ask-members.ts'
 import {

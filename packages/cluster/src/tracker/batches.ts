@@ -70,7 +70,7 @@ export async function unpin(
     const results = await ipfs.unpin(cids, { signal })
     for (const cid of cids.filter((_, at) => results[at] === 'kept' && jobs.mayName('kept')))
       logger.warn(`This peer does not need ${cid.toString()} any more, but ${keptByKubo(cid)}`)
-    return rows.map(() => null)
+    return rows.map((row, at) => (results[at] instanceof Error ? jobs.fail(row, results[at]) : null))
   } catch (error) {
     signal.throwIfAborted()
     // The node may have removed some of the pins.

@@ -4,11 +4,11 @@
  * Changes come as events. After a crash, a snapshot or too many events, the cursor searches the pinset for them.
  */
 import { pinsetPages } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
 import type { Consensus, ConsensusEvents, Logger, PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { Worker } from '../worker.ts'
 import type { CopyTable, NewWork } from './copy-table.ts'
 import { BATCH_ROWS, beganIn, type Jobs } from './jobs.ts'
 import type { TrackerSettings } from './tracker-settings.ts'

@@ -5,6 +5,7 @@
  * content again, also that of unapplied entries, and finally allows garbage collection. Other comparisons work at most a tenth of the time.
  */
 import { pinsetPages } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
 import {
   type Consensus,
   type IpfsConnector,
@@ -18,7 +19,6 @@ import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { Worker } from '../worker.ts'
 import type { CopyTable, NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'
 import { beganIn, type Jobs } from './jobs.ts'

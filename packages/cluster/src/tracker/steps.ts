@@ -1,8 +1,8 @@
 /** The workers of the tracker, and when each of them may run. The queues are explained in `copy-row.ts`. */
+import { Worker } from '@pinset/dag'
 import type { Consensus, IpfsConnector, Logger, Rpc, Startable } from '@pinset/interface'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { Worker } from '../worker.ts'
 import type { Attempts } from './attempts.ts'
 import { fetchSmall, pinAndUnpin } from './batches.ts'
 import type { CopyTable } from './copy-table.ts'

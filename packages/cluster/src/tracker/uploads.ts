@@ -4,11 +4,11 @@
  * A lease lasts as long as its request. Then it lasts until the table has a copy of each root that the pinset wants. A pin
  * that the IPFS node has already is not enough, because its removal may be under way.
  */
+import { Worker } from '@pinset/dag'
 import { CommitOutcomeUnknownError, type Consensus, type Lease, type Logger, type PinRecord } from '@pinset/interface'
 import { cidKey } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { Worker } from '../worker.ts'
 import type { Queue, Row } from './copy-row.ts'
 import type { CopyTable, NewWork } from './copy-table.ts'
 import type { Cursor } from './cursor.ts'

@@ -41,6 +41,8 @@ export class FakeIpfs implements IpfsConnector {
   broken: Error | undefined
   /** The next attempt to fetch one of these CIDs fails. */
   readonly failing = new Set<string>()
+  /** The pins of these CIDs cannot be removed. */
+  readonly denied = new Set<string>()
   /** The size of content, by CID. Other content has one byte. */
   readonly bytes = new Map<string, number>()
   siblings: readonly IpfsSibling[] = []
@@ -64,11 +66,12 @@ export class FakeIpfs implements IpfsConnector {
     return pins.map((pin) => (this.#isStored(pin) ? this.#pin(pin) : undefined))
   }
 
-  async unpin(cids: readonly CID[]): Promise<readonly ('unpinned' | 'kept')[]> {
+  async unpin(cids: readonly CID[]): ReturnType<IpfsConnector['unpin']> {
     await new Promise(setImmediate)
     this.#check()
     return cids.map(String).map((key) => {
       this.calls.push(`unpin ${key}`)
+      if (this.denied.has(key)) return new IpfsError(`${key} is on a denylist`)
       if (this.pinned.get(key)?.isOwn === true) this.pinned.delete(key)
       return this.pinned.has(key) ? 'kept' : 'unpinned'
     })

@@ -11,8 +11,10 @@ export interface IpfsIdentity {
   readonly id: string
   /** Addresses where other IPFS nodes reach this node, each with a `/p2p/` part. */
   readonly addresses: readonly MultiaddrText[]
-  /** The node is not the built-in one. People need to know this, because a Kubo keeps nothing private and has its own network settings. */
-  readonly isKubo?: true
+  /** Other nodes also dial these addresses, because a tunnel may be unable to reach this node. Missing: tunnels always reach it. */
+  readonly directAddresses?: readonly MultiaddrText[]
+  /** The node keeps nothing private, as a Kubo does. People need to know this. */
+  readonly servesEverybody?: true
 }
 
 /** The result of a health check of an IPFS node. */

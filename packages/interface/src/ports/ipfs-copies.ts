@@ -119,8 +119,8 @@ export interface IpfsCopies {
    * @throws only when the node fails or the signal is aborted. Some pins may have been made.
    */
   fetch(pins: readonly FetchedPin[], options?: FetchOptions): Promise<readonly Fetched[]>
-  /** Removes the pins that this cluster has made or adopted. @returns `kept` where a Kubo has a pin of somebody else. */
-  unpin(cids: readonly CID[], options?: AbortOptions): Promise<readonly ('unpinned' | 'kept')[]>
+  /** Removes the pins that this cluster has made or adopted. @returns `kept` where a Kubo has a pin of somebody else, and an error where it refuses. */
+  unpin(cids: readonly CID[], options?: AbortOptions): Promise<readonly ('unpinned' | 'kept' | IpfsError)[]>
   /** The CIDs of all pins that this cluster has made or adopted, in pages and in any order. Leases are no pins. */
   ownPins(options?: AbortOptions): AsyncIterable<readonly CID[]>
   /** Takes over the pins of a Kubo that have this mode and no name, durably. @returns true for these, also if they were adopted before. */

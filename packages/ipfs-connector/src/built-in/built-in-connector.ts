@@ -60,7 +60,7 @@ export class BuiltInConnector implements IpfsConnector {
    */
   readonly setSiblings: IpfsConnector['setSiblings'] = async (nodes, options) => {
     const siblings = nodes.map(
-      ({ id, tunnel, addresses, isKubo }) => [id, [`${tunnel}/p2p/${id}`, ...(isKubo ? addresses : [])]] as const,
+      ({ id, tunnel, directAddresses = [] }) => [id, [`${tunnel}/p2p/${id}`, ...directAddresses]] as const,
     )
     await this.#call('setSiblings', { siblings }, options)
   }

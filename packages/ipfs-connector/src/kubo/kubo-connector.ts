@@ -126,7 +126,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     if (ID !== this.#nodeId) this.#copies.reset()
     this.#nodeId = ID
     if (AgentVersion !== this.#agent) this.#greet(AgentVersion)
-    return { id: ID, addresses: (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address)), isKubo: true }
+    const addresses = (Addresses ?? []).filter((address) => !BROWSER_TRANSPORT.test(address))
+    return { id: ID, addresses, directAddresses: addresses, servesEverybody: true }
   }
 
   async state(options: AbortOptions = {}): Promise<IpfsState> {

@@ -9,6 +9,7 @@ import {
   type AbortOptions,
   type FetchedPin,
   type FetchOptions,
+  type IpfsCopies,
   IpfsError,
   type IpfsPin,
   messageOf,
@@ -34,6 +35,13 @@ export interface NamedPin {
 interface Lookup {
   readonly arg: string
   pin?: NamedPin
+  /** Kubo does not respond for this CID. It may still have a pin from the time before its denylist. */
+  isRefused?: true
+}
+
+interface LookUpOptions extends AbortOptions {
+  /** Also find the pins of refused CIDs, in the list of all pins. Otherwise they count as missing, because nobody can read them. */
+  readonly findsRefused?: boolean
 }
 
 export interface KuboPinsInit {
@@ -52,6 +60,7 @@ export interface KuboPinOptions extends Pick<FetchOptions, 'onProgress' | 'signa
   readonly originErrors?: readonly string[]
 }
 
+const MODES = ['recursive', 'direct'] as const
 const CIDS_PER_CALL = 32
 const PAGE_PINS = 256
 /** `pin/update` sends nothing before it has ended. */
@@ -79,7 +88,7 @@ export class KuboPins {
   }
 
   /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
-  async find(cids: readonly CID[], options: AbortOptions): Promise<readonly (IpfsPin | undefined)[]> {
+  async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
     await this.#removed(cids, options)
     const pins = await this.lookUp(cids, options)
     const areAdopted = await this.#adopted.has(
@@ -111,17 +120,25 @@ export class KuboPins {
   }
 
   /** See `IpfsCopies.unpin`. */
-  async unpin(cids: readonly CID[], options: AbortOptions): Promise<readonly ('unpinned' | 'kept')[]> {
-    const pins = await this.find(cids, options)
-    const own = cids.filter((_, at) => pins[at]?.isOwn === true)
-    await pLimit(PARALLEL_CALLS).map(own, async (cid) => {
-      options.signal?.throwIfAborted()
+  async unpin(cids: readonly CID[], { signal }: AbortOptions): ReturnType<IpfsCopies['unpin']> {
+    const pins = await this.find(cids, { findsRefused: true, signal })
+    return await pLimit(PARALLEL_CALLS).map(cids, async (cid, at) => {
+      if (pins[at]?.isOwn !== true) return pins[at] === undefined ? 'unpinned' : 'kept'
+      signal?.throwIfAborted()
       const key = cid.toString()
       const removal = this.#removals.get(key) ?? this.remove(cid).finally(() => this.#removals.delete(key))
       this.#removals.set(key, removal)
-      await raceSignal(removal, options.signal)
+      try {
+        await raceSignal(removal, signal)
+        return 'unpinned'
+      } catch (cause) {
+        if (!IS_REFUSED.test(messageOf(cause))) throw cause
+        return new IpfsError(
+          `Kubo keeps the pin of ${key}, because it refuses this CID; take it off Kubo's denylist until the pin is removed`,
+          { cause },
+        )
+      }
     })
-    return pins.map((pin) => (pin?.isOwn === false ? 'kept' : 'unpinned'))
   }
 
   /** Removes a pin, whoever has made it. */
@@ -151,7 +168,7 @@ export class KuboPins {
     if (this.#clusterId() === null) return
     const leaseName = this.leaseName()
     let page: CID[] = []
-    for (const mode of ['recursive', 'direct'] as const) {
+    for (const mode of MODES) {
       for await (const { Cid, Name = '' } of this.#pinList(mode, options)) {
         if (Name === leaseName) onLease(CID.parse(Cid))
         if (!this.#isOwnName(Name) || page.push(CID.parse(Cid)) < PAGE_PINS) continue
@@ -226,13 +243,16 @@ export class KuboPins {
     await raceSignal(Promise.allSettled(cids.flatMap((cid) => this.#removals.get(cid.toString()) ?? [])), signal)
   }
 
-  async lookUp(cids: readonly CID[], options: AbortOptions): Promise<readonly (NamedPin | undefined)[]> {
+  async lookUp(cids: readonly CID[], options: LookUpOptions): Promise<readonly (NamedPin | undefined)[]> {
     const responses = cids.map((cid): Lookup => ({ arg: cid.toString() }))
     const parts = Array.from({ length: Math.ceil(cids.length / CIDS_PER_CALL) }, (_, part) =>
       responses.slice(part * CIDS_PER_CALL, (part + 1) * CIDS_PER_CALL),
     )
-    for (const mode of ['recursive', 'direct'] as const)
-      await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
+    for (const mode of MODES) await Promise.all(parts.map((part) => this.#lookUpPart(mode, part, options)))
+    const refused = responses.filter(({ isRefused }) => isRefused && options.findsRefused)
+    for (const mode of refused.length > 0 ? MODES : [])
+      for await (const { Cid, Name: name = '' } of this.#pinList(mode, options))
+        for (const response of refused) if (response.arg === Cid) response.pin ??= { mode, name }
     return responses.map(({ pin }) => pin)
   }
 
@@ -252,11 +272,13 @@ export class KuboPins {
         if (count === 0) throw this.#rpc.incomplete('pin/ls')
       } catch (err) {
         // A CID on a denylist fails the request before its first pin.
-        if (IS_REFUSED.test(messageOf(err)) && open.length > 1) {
+        const isRefused = IS_REFUSED.test(messageOf(err))
+        if (isRefused && open.length > 1) {
           for (const each of open) await this.#lookUpPart(mode, [each], options)
           return
         }
-        if (!/is not pinned/.test(messageOf(err)) && !IS_REFUSED.test(messageOf(err))) throw err
+        if (isRefused) (open[0] as Lookup).isRefused = true
+        else if (!/is not pinned/.test(messageOf(err))) throw err
         count += 1
       }
       open = open.slice(count)

@@ -1,6 +1,8 @@
 /** Checks the blocks of a pin on a Kubo with `DagCheck`. Kubo has no index, so this process remembers the results. */
 import { type CheckedStore, DagCheck, type DagCheckInit } from '@pinset/dag'
 import type { CompleteCopy, IpfsVerification, PinMode, WantedPin } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { type KuboBlocks, PARALLEL_CALLS } from './kubo-blocks.ts'
@@ -11,24 +13,21 @@ export interface VerificationInit extends Omit<DagCheckInit, 'batchBlocks'> {
 }
 
 /** Single blocks and DAGs have their own limit, so that the leaves of one large file do not evict all DAGs. */
-const MAX_REMEMBERED = 50_000
+const LIMIT = { maxSize: 50_000, sizeCalculation: () => 1 }
 
 /** The results of the latest checks, in memory. They let a check resume, and skip the blocks that pins share. */
 export class CheckedDags {
-  readonly #blocks = new Map<string, CompleteCopy>()
-  readonly #dags = new Map<string, CompleteCopy>()
+  readonly #blocks = new LRUCache<string, CompleteCopy>(LIMIT)
+  readonly #dags = new LRUCache<string, CompleteCopy>(LIMIT)
 
   get(cid: CID, mode: PinMode): CompleteCopy | undefined {
-    const key = toKey(cid, mode)
+    const key = mode.charAt(0) + cidKey(cid)
     return this.#dags.get(key) ?? this.#blocks.get(key)
   }
 
   set(cid: CID, mode: PinMode, copy: CompleteCopy, hasLinks: boolean): void {
-    const key = toKey(cid, mode)
-    const map = hasLinks ? this.#dags : this.#blocks
-    map.delete(key)
-    map.set(key, copy)
-    if (map.size > MAX_REMEMBERED) map.delete(map.keys().next().value as string)
+    const cache = hasLinks ? this.#dags : this.#blocks
+    cache.set(mode.charAt(0) + cidKey(cid), copy)
   }
 
   clear(): void {
@@ -64,8 +63,4 @@ export async function verifyOnKubo(
   const check = new DagCheck(store, { ...init, batchBlocks: PARALLEL_CALLS })
   const copy = await check.run([root])
   return { blocks: check.blocks, repaired: check.repaired, lost: check.lost, copy }
-}
-
-function toKey({ bytes }: CID, mode: PinMode): string {
-  return mode.charAt(0) + Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 }

@@ -37,6 +37,8 @@ const PROBE = 'bafkqaaa'
 export interface GatewayEvents {
   /** The bytes match the CID. */
   readonly onBlock: (cid: CID, bytes: Uint8Array) => void
+  /** The gateway has sent a block, alone or in a CAR file. */
+  readonly onUse: () => void
   readonly onPresence: (cid: CID, has: boolean) => void
   /** The gateway has sent bytes that do not match their CID. */
   readonly onWrongBlock: (cid: CID) => void
@@ -48,8 +50,6 @@ export class Gateway implements BlockSource {
   lastBlock = { atMs: 0, askedAtMs: 0 }
   /** Each request has its own time limit. */
   readonly unansweredMs = 0
-  /** When the gateway was added, or has last sent a block. */
-  usedAtMs = performance.now()
   readonly #endpoint: Endpoint
   readonly #events: GatewayEvents
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS })
@@ -84,7 +84,8 @@ export class Gateway implements BlockSource {
       if (typeof result === 'boolean') this.#events.onPresence(cid, result)
       else if (!isBlockOf(cid, result)) this.#events.onWrongBlock(cid)
       else {
-        this.heardAtMs = this.usedAtMs = performance.now()
+        this.heardAtMs = performance.now()
+        this.#events.onUse()
         this.#events.onBlock(cid, result)
       }
     })
@@ -130,7 +131,7 @@ export class Gateway implements BlockSource {
           await transfer.put(cid, bytes)
           onBlock(bytes.byteLength)
           recentBytes += bytes.byteLength
-          this.usedAtMs = performance.now()
+          this.#events.onUse()
         }
         if (expected.size === 0) return
       }

@@ -5,6 +5,7 @@
  */
 import type { Logger } from '@pinset/interface'
 import type { Endpoint } from '@pinset/libp2p'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
@@ -31,12 +32,17 @@ export interface GatewaysComponents {
 
 export class Gateways {
   readonly #components: GatewaysComponents
+  /** By URL. Each block of a gateway renews its entry. */
+  readonly #gateways = new LRUCache<string, Gateway>({
+    max: MAX_GATEWAYS,
+    ttl: UNUSED_MS,
+    ttlAutopurge: true,
+    updateAgeOnGet: true,
+    disposeAfter: (gateway, url) => this.#close(gateway, url),
+  })
   /** By URL. */
-  readonly #gateways = new Map<string, Gateway>()
-  /** By URL, when the ban ends. */
-  readonly #bans = new Map<string, number>()
+  readonly #bans = new LRUCache<string, true>({ max: MAX_BANS, ttl: BAN_MS })
   readonly #stopped = new AbortController()
-  readonly #timer = setInterval(() => this.#removeUnused(), UNUSED_MS / 10).unref()
 
   constructor(components: GatewaysComponents) {
     this.#components = components
@@ -50,6 +56,7 @@ export class Gateways {
     const { Gateway } = await import('./gateway.ts')
     const gateway = new Gateway(endpoint, {
       onBlock: (cid, bytes) => wants.receiveBlock(url, blockKey(cid), bytes),
+      onUse: () => this.#gateways.get(url),
       onPresence: (cid, has) => wants.receivePresence(url, cid, has),
       onWrongBlock: (cid) => this.#ban(url, cid),
     })
@@ -60,17 +67,13 @@ export class Gateways {
       gateway.close()
       throw err
     }
-    const known = this.#gateways.get(url)
-    if (known !== undefined) {
-      known.usedAtMs = performance.now()
+    if (this.#gateways.get(url) !== undefined) {
       gateway.close()
       return url
     }
     this.#gateways.set(url, gateway)
     sources.set(url, gateway)
     wants.connected(url)
-    const [[oldest] = ['']] = [...this.#gateways].sort(([, a], [, b]) => a.usedAtMs - b.usedAtMs)
-    if (this.#gateways.size > MAX_GATEWAYS) this.#remove(oldest)
     return url
   }
 
@@ -84,7 +87,7 @@ export class Gateways {
     for (const url of [...sources].filter((source) => this.#gateways.has(source)).slice(0, MAX_PULLS)) {
       if (store.isComplete(root)) return
       await this.#gateways
-        .get(url)
+        .peek(url)
         ?.pull(root, store, options)
         .catch((err: unknown) => logger.debug('A gateway does not send a DAG', { url, err }))
       options.signal.throwIfAborted()
@@ -95,34 +98,22 @@ export class Gateways {
 
   stop(): void {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
-    clearInterval(this.#timer)
-    for (const url of this.#gateways.keys()) this.#remove(url)
+    this.#gateways.clear()
   }
 
   #checkBan(url: string): void {
-    if (performance.now() < (this.#bans.get(url) ?? 0)) throw new Error(`${url} has sent a wrong block`)
+    if (this.#bans.has(url)) throw new Error(`${url} has sent a wrong block`)
   }
 
   #ban(url: string, cid: CID): void {
-    const fields = { url, cid: cid.toString() }
-    this.#components.logger.warn(
-      `A gateway has sent a wrong block; it is ignored for ${BAN_MS / 60_000} minutes`,
-      fields,
-    )
-    this.#bans.delete(url)
-    this.#bans.set(url, performance.now() + BAN_MS)
-    const [oldest = ''] = this.#bans.keys()
-    if (this.#bans.size > MAX_BANS) this.#bans.delete(oldest)
-    this.#remove(url)
-  }
-
-  #removeUnused(): void {
-    for (const [url, { usedAtMs }] of this.#gateways) if (performance.now() - usedAtMs > UNUSED_MS) this.#remove(url)
-  }
-
-  #remove(url: string): void {
-    this.#gateways.get(url)?.close()
+    const message = `A gateway has sent a wrong block; it is ignored for ${BAN_MS / 60_000} minutes`
+    this.#components.logger.warn(message, { url, cid: cid.toString() })
+    this.#bans.set(url, true)
     this.#gateways.delete(url)
+  }
+
+  #close(gateway: Gateway, url: string): void {
+    gateway.close()
     this.#components.sources.delete(url)
     this.#components.wants.disconnected(url)
   }

@@ -55,17 +55,22 @@ export async function listenForCalls({ path, handlers, onDisconnect, logger }: C
     })
   })
   // A killed process may have left the socket. No other process uses it, because this process has the lock.
-  await rm(path, { force: true })
+  if (isFile(path)) await rm(path, { force: true })
   const umask = process.umask(0o177)
   server.listen(path)
   process.umask(umask)
   await once(server, 'listening')
   server.on('error', (err) => logger.warn('The IPFS node cannot accept a connection of its peer', { err }))
-  await chmod(path, 0o600)
+  if (isFile(path)) await chmod(path, 0o600)
   return () => {
     server.close()
     for (const socket of sockets) socket.close(new Error('the IPFS node is stopping'))
   }
+}
+
+/** A named pipe of Windows and an abstract socket of Linux end with their process. Only the user of this process and administrators can write to a pipe. */
+function isFile(path: string): boolean {
+  return !path.startsWith('\\\\.\\pipe\\') && !path.startsWith('\0')
 }
 
 class Connection {

@@ -9,6 +9,7 @@
  * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is damaged,
  *   leases end only for a write that does not fit, and on request.
  */
+import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
 
@@ -39,7 +40,7 @@ export class GarbageCollector {
   readonly #components: GarbageCollectorComponents
   readonly #leaseMs: number
   readonly #stopped = new AbortController()
-  readonly #timer: NodeJS.Timeout
+  readonly #worker: Worker
   #isAllowed = false
   #isPaused = false
   #collection: Promise<void> | undefined
@@ -54,12 +55,14 @@ export class GarbageCollector {
   constructor(components: GarbageCollectorComponents, leaseMs = Infinity) {
     this.#components = components
     this.#leaseMs = leaseMs
-    this.#timer = setInterval(() => void this.collectIfDue(), LOOK_MS).unref()
+    const init = { task: 'end old leases', logger: components.logger, firstAfterMs: LOOK_MS }
+    this.#worker = new Worker(init, () => this.collectIfDue().then(() => LOOK_MS))
+    void this.#worker.start()
   }
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
-    clearInterval(this.#timer)
+    void this.#worker.stop() // A broken disk may never tell its free space.
     await this.#running
   }
 

@@ -3,9 +3,9 @@
  * repeated.
  */
 import type { ContentRouting } from '@libp2p/interface'
+import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
-import { setTimeout as delay } from 'node:timers/promises'
 import pLimit from 'p-limit'
 
 import type { Access } from '../access.ts'
@@ -32,7 +32,13 @@ export class Reprovider {
 
   constructor(components: ReproviderComponents) {
     this.#components = components
-    void this.#repeat().catch(() => {}) // rejects only when the node stops
+    const { table, logger } = components
+    const worker = new Worker({ task: 'announce the pins', logger, firstAfterMs: FIRST_MS }, async () => {
+      // Announce one old pin at a time, so that a new pin does not wait for all of them.
+      for (const { cid } of table.list()) await this.#provide(cid)
+      return REPEAT_MS
+    })
+    void worker.runUntil(this.#stopped.signal)
   }
 
   /** Announces a new pin in the background. If the queue is full, the pin waits for the next round. */
@@ -43,14 +49,6 @@ export class Reprovider {
 
   stop(): void {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
-  }
-
-  async #repeat(): Promise<void> {
-    for (let delayMs = FIRST_MS; ; delayMs = REPEAT_MS) {
-      await delay(delayMs, undefined, { signal: this.#stopped.signal, ref: false })
-      // Announce one old pin at a time, so that a new pin does not wait for all of them.
-      for (const { cid } of this.#components.table.list()) await this.#provide(cid)
-    }
   }
 
   async #provide(cid: CID): Promise<void> {

@@ -6,11 +6,12 @@
  * - Only a source in a private network may name private addresses.
  * - At most `MAX_CONNECTED` connections from searches stay open. The oldest is closed first.
  */
-import type { Libp2p } from '@libp2p/interface'
+import type { Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { type Endpoint, QuicUnavailableError } from '@pinset/libp2p'
+import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 import pLimit, { type LimitFunction } from 'p-limit'
 
@@ -64,7 +65,11 @@ export class Routing {
   readonly #logger: Logger
   readonly #sources: readonly Source[]
   readonly #stopped = new AbortController()
-  readonly #connected = new Set<string>()
+  readonly #connected = new LRUCache<string, PeerId>({
+    max: MAX_CONNECTED,
+    noDisposeOnSet: true,
+    dispose: (id) => void this.#libp2p.hangUp(id).catch(() => {}),
+  })
 
   /**
    * @param init.servers - URLs such as `https://routing.example.org`.
@@ -173,18 +178,8 @@ export class Routing {
     const targets = endpoints.map((endpoint) => multiaddr(`${endpointToText(endpoint)}/p2p/${peer}`))
     const before = new Set(this.#libp2p.getConnections())
     const connection = await this.#libp2p.dial(targets, { signal })
-    if (!before.has(connection)) this.#remember(peer)
+    if (!before.has(connection)) this.#connected.set(peer, connection.remotePeer)
     return 'connected'
-  }
-
-  #remember(peer: string): void {
-    this.#connected.delete(peer)
-    this.#connected.add(peer)
-    const [oldest = ''] = this.#connected
-    if (this.#connected.size <= MAX_CONNECTED) return
-    this.#connected.delete(oldest)
-    for (const connection of this.#libp2p.getConnections())
-      if (connection.remotePeer.toString() === oldest) void connection.close().catch(() => {})
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
-import { Worker } from '@pinset/cluster'
+import { Worker } from '@pinset/dag'
 import { EXPORTED_REQUEST, exportedRequests } from '@pinset/endpoints'
 import {
   type BackupStatus,

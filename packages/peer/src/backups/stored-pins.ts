@@ -1,7 +1,7 @@
+/** Reads the pinset of a peer that does not run. */
 import { decodePinRecord, readWholeLog } from '@pinset/consensus'
 import { exportedRequests } from '@pinset/endpoints'
 import type { AbortOptions, ExportedRequest, Row } from '@pinset/interface'
-/** Reads the pinset of a peer that does not run. */
 import { bytesKey } from '@pinset/model'
 import { LevelEnvironment, lockDirectory, openStorage } from '@pinset/storage'
 

@@ -1,5 +1,5 @@
 /** Watches the disk of the database while the peer runs. */
-import { Worker } from '@pinset/cluster'
+import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import type { Storage } from '@pinset/storage'
 import { randomBytes } from 'node:crypto'

@@ -5,6 +5,7 @@
  * keeps the time and the rest of the wait across restarts.
  */
 import type { Clock } from '@pinset/consensus'
+import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 
 import { tryReadFile, writeFileAtomic } from './data-directory.ts'
@@ -44,27 +45,16 @@ export async function startSteadyClock(
     reading = advance(reading, readAtMs - beforeMs, clock.wallMs())
     return Math.floor(reading.timeMs)
   }
-  let saved = Promise.resolve()
-  const save = (): Promise<void> => {
+  const save = async (): Promise<number> => {
     nowMs()
-    const text = `${JSON.stringify(reading)}\n`
-    return (saved = saved
-      .then(() => writeFileAtomic(file, text))
-      .catch((err: unknown) => logger.debug('The time could not be written down', { err })))
+    await writeFileAtomic(file, `${JSON.stringify(reading)}\n`).catch((err: unknown) =>
+      logger.debug('The time could not be written down', { err }),
+    )
+    return SAVE_PAUSE_MS
   }
-  let cancel: () => void
-  const saveRegularly = (): void => {
-    void save()
-    cancel = clock.setTimer(SAVE_PAUSE_MS, saveRegularly)
-  }
-  saveRegularly()
-  return {
-    nowMs,
-    stop: () => {
-      cancel()
-      return save()
-    },
-  }
+  const worker = new Worker({ task: 'write down the time', clock, logger }, save)
+  await worker.start()
+  return { nowMs, stop: async () => void (await worker.stop().then(save)) }
 }
 
 function advance(before: Reading, elapsedMs: number, wallMs: number): Reading {

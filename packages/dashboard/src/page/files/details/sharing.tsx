@@ -21,7 +21,7 @@ interface Props {
 export function Sharing({ place, shown, newest, content }: Props): JSX.Element {
   const app = useApp()
   const { session, pins, cluster } = app
-  const hasKubo = [...cluster.peers.value.values()].some(({ ipfs }) => ipfs?.isKubo === true)
+  const hasKubo = [...cluster.peers.value.values()].some(({ ipfs }) => ipfs?.servesEverybody === true)
   const cid = shown.cid.toString()
   const domains = pins.domains.value.filter(({ name, owner }) => name === shown.name && owner === shown.owner)
   return (

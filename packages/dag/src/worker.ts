@@ -1,5 +1,5 @@
 /** The one type of background work: rounds with pauses between them. */
-import type { Logger } from '@pinset/interface'
+import { addAbortListener } from 'node:events'
 
 /**
  * One round of a worker. Only one round runs at a time.
@@ -11,7 +11,13 @@ export type Round = (signal: AbortSignal) => Promise<number>
 export interface WorkerInit {
   /** Completes "Cannot …" in the log, such as "record the sizes of pins". */
   readonly task: string
-  readonly logger: Logger
+  readonly logger: Readonly<Record<'debug' | 'warn', (message: string, fields: { readonly err: unknown }) => void>>
+  /** How a round that has thrown is logged. @default 'debug' */
+  readonly logLevel?: 'debug' | 'warn'
+  /** Called at the start, to listen to the events that wake the worker. `stop` calls the functions that it returns. */
+  readonly subscribe?: () => readonly (() => void)[]
+  /** The simulator has its own clock. */
+  readonly clock?: typeof SYSTEM_CLOCK
   /** The pause before the first round. @default 0 */
   readonly firstAfterMs?: number
   /** The pause after a round that has thrown. `wake` ends it early. @default 1000 */
@@ -25,11 +31,20 @@ const MAX_REST_MS = 500
 /** The longest delay of a timer. */
 const MAX_PAUSE_MS = 2 ** 31 - 1
 
+const SYSTEM_CLOCK = {
+  nowMs: (): number => performance.now(),
+  setTimer(delayMs: number, callback: () => void): () => void {
+    const timer = setTimeout(callback, delayMs).unref()
+    return () => clearTimeout(timer)
+  },
+}
+
 /** Runs rounds from `start` until `stop`. Its timers do not keep the process alive. */
 export class Worker {
   readonly #init: WorkerInit
   readonly #round: Round
   readonly #stopped = new AbortController()
+  readonly #unsubscribe: (() => void)[] = []
   #running: Promise<void> | null = null
   #isDue = false
   #sleeping: { readonly end: () => void; readonly canWake: boolean } | null = null
@@ -41,13 +56,23 @@ export class Worker {
 
   /** Begins the first round now, unless it has a pause before it. */
   async start(): Promise<void> {
+    if (this.#running === null) this.#unsubscribe.push(...(this.#init.subscribe?.() ?? []))
     this.#running ??= this.#run()
   }
 
   /** Aborts the signal of the round, and resolves when the round has ended. */
   async stop(): Promise<void> {
+    for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
     this.#stopped.abort(new Error('the peer is stopping'))
     this.#sleeping?.end()
+    await this.#running
+  }
+
+  /** Starts the worker, and stops it when the signal is aborted. */
+  async runUntil(signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return
+    using _ = addAbortListener(signal, () => void this.stop())
+    await this.start()
     await this.#running
   }
 
@@ -58,17 +83,17 @@ export class Worker {
   }
 
   async #run(): Promise<void> {
-    const { task, logger, firstAfterMs = 0, retryMs = 1_000, share } = this.#init
+    const { task, logger, logLevel = 'debug', clock = SYSTEM_CLOCK, firstAfterMs = 0, retryMs = 1_000 } = this.#init
     const { signal } = this.#stopped
     if (firstAfterMs > 0) await this.#sleep(firstAfterMs, { canWake: true })
     while (!signal.aborted) {
       this.#isDue = false
-      const startMs = performance.now()
+      const startMs = clock.nowMs()
       const pauseMs = await this.#round(signal).catch((err: unknown) => {
-        if (!signal.aborted) logger.debug(`Cannot ${task}; trying again`, { err })
+        if (!signal.aborted) logger[logLevel](`Cannot ${task}; trying again`, { err })
         return retryMs
       })
-      const restMs = Math.min((performance.now() - startMs) * (1 / (share?.() ?? 1) - 1), MAX_REST_MS)
+      const restMs = Math.min((clock.nowMs() - startMs) * (1 / (this.#init.share?.() ?? 1) - 1), MAX_REST_MS)
       await this.#sleep(restMs, { canWake: false })
       if (!this.#isDue) await this.#sleep(pauseMs - restMs, { canWake: true })
     }
@@ -77,10 +102,10 @@ export class Worker {
   async #sleep(delayMs: number, { canWake }: { readonly canWake: boolean }): Promise<void> {
     if (delayMs <= 0 || this.#stopped.signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const timer = setTimeout(resolve, Math.min(delayMs, MAX_PAUSE_MS)).unref()
+    const cancel = (this.#init.clock ?? SYSTEM_CLOCK).setTimer(Math.min(delayMs, MAX_PAUSE_MS), resolve)
     this.#sleeping = { end: resolve, canWake }
     await promise
     this.#sleeping = null
-    clearTimeout(timer)
+    cancel()
   }
 }

@@ -1,9 +1,8 @@
-import type { Logger } from '@pinset/interface'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 import { type Round, Worker, type WorkerInit } from '../src/worker.ts'
 
-const logger = { debug() {} } as unknown as Logger
+const logger = { debug() {}, warn() {} }
 
 /** @returns the worker, and the times at which its rounds have begun. */
 async function start(round: Round, init: Partial<WorkerInit> = {}): Promise<{ worker: Worker; starts: number[] }> {
@@ -53,6 +52,17 @@ describe('Worker', () => {
     worker.wake()
     await vi.advanceTimersByTimeAsync(70)
     expect(starts).toEqual([0, 40, 80])
+  })
+
+  it('runs and listens until a signal is aborted', async () => {
+    const [events, ending] = [[] as string[], new AbortController()]
+    const subscribe = () => [() => void events.push('unsubscribed')]
+    const worker = new Worker({ task: 'test', logger, subscribe }, async () => 100 * events.push('round'))
+    const running = worker.runUntil(ending.signal)
+    await vi.advanceTimersByTimeAsync(150)
+    ending.abort()
+    await running
+    expect([events, vi.getTimerCount()]).toEqual([['round', 'round', 'unsubscribed'], 0])
   })
 
   it('aborts its round when it stops, and waits for it', async () => {

@@ -1,0 +1,62 @@
+/** Starts the built-in IPFS node of a peer, unless the operator uses a Kubo. */
+import { type Config, OFF } from '@pinset/config'
+import type { Logger } from '@pinset/interface'
+import { IpfsNodeProcess } from '@pinset/ipfs-node'
+import { parseBytes, parseDuration } from '@pinset/model'
+import { randomUUID } from 'node:crypto'
+import { mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+
+import type { DataDirectory } from './repo/data-directory.ts'
+import type { Owned } from './stop-all.ts'
+
+/** macOS allows 103 bytes, Linux 107. */
+const MAX_SOCKET_PATH_BYTES = 103
+
+/** @returns the address of the node, even if the node cannot start. */
+export async function startIpfsNode(
+  {
+    directory,
+    config,
+    logger,
+  }: { readonly directory: DataDirectory; readonly config: Config; readonly logger: Logger },
+  owned: Owned,
+): Promise<{ readonly api: string; readonly maxBytes: number | undefined; readonly node?: IpfsNodeProcess }> {
+  const { api: ownNode, listen, routing, dht, announcePins, deleteRemovedAfter, storageMax } = config.ipfs
+  const maxBytes = storageMax === undefined ? undefined : parseBytes(storageMax)
+  if (ownNode !== undefined) return { api: ownNode, maxBytes }
+  const api = chooseSocket(directory.ipfs, owned)
+  const node = new IpfsNodeProcess(
+    { logger },
+    {
+      directory: directory.ipfs,
+      marker: directory.ipfsMarker,
+      api,
+      // Tunnels end at the node, so it must listen at least on loopback.
+      listen: listen.length > 0 ? listen : ['/ip4/127.0.0.1/tcp/0'],
+      routing,
+      dht,
+      announcePins,
+      maxBytes,
+      leaseMs: deleteRemovedAfter === OFF ? undefined : parseDuration(deleteRemovedAfter),
+      awaitReconciliation: true,
+      isPrivate: true,
+    },
+  )
+  owned.push(() => node.stop())
+  await node.start()
+  return { api, maxBytes, node }
+}
+
+/** Where the node in this directory listens for the calls of its peer. */
+export function chooseSocket(directory: string, owned: Owned, platform = process.platform): string {
+  // All users of Windows share the names of pipes, so another user must not be able to take this name in advance.
+  if (platform === 'win32') return `\\\\.\\pipe\\pinset-${randomUUID()}`
+  const path = resolve(directory, 'api')
+  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH_BYTES) return path
+  const temporary = mkdtempSync(join(tmpdir(), 'pinset-'))
+  owned.push(() => rm(temporary, { recursive: true, force: true }))
+  return join(temporary, 'api')
+}
