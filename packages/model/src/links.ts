@@ -49,3 +49,8 @@ export function isPrivateAddress(address: MultiaddrText): boolean {
     address,
   )
 }
+
+/** Whether only this machine reaches a URL with this host name. */
+export function isLoopback(hostname: string): boolean {
+  return /^(?:localhost|127\.[\d.]+|\[::1\])$/u.test(hostname)
+}

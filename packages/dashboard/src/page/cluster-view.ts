@@ -1,43 +1,31 @@
 /** What this page knows about the cluster and its machines. */
 import { follow, type PinsetClient } from '@pinset/client'
 import type { ClusterEvent, ClusterStatus, CopyCounts, PeerId, PeerInfo } from '@pinset/interface'
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { computed, signal } from '@preact/signals'
 
-import { together } from './together.ts'
-
-/** `lost`: the peer behind this page does not respond. */
-export type Contact = 'connecting' | 'live' | 'lost'
+import { blocked } from './summary.ts'
+import { repeat, together } from './together.ts'
 
 /** For the disks, which have no events. */
 const REFRESH_MS = 10_000
 
 export class ClusterView {
   readonly #client: PinsetClient
-  readonly #status = signal<ClusterStatus | null>(null)
-  readonly #peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
-  readonly #copies = signal<CopyCounts | null>(null)
-  readonly #contact = signal<Contact>('connecting')
+  readonly status = signal<ClusterStatus | null>(null)
+  /** What each member says about itself. */
+  readonly peers = signal<ReadonlyMap<PeerId, PeerInfo>>(new Map())
+  /** Null: not known yet. */
+  readonly copies = signal<CopyCounts | null>(null)
+  /** `lost`: the peer behind this page does not respond. */
+  readonly contact = signal<'connecting' | 'live' | 'lost'>('connecting')
+  readonly members = computed(() => this.status.value?.members ?? [])
+  /** The machine that serves this page. */
+  readonly here = computed(() => this.members.value.find(({ peerId }) => peerId === this.status.value?.peerId))
+  /** Nothing can be written now. */
+  readonly isBlocked = computed(() => this.status.value === null || blocked(this.status.value) !== null)
 
   constructor(client: PinsetClient) {
     this.#client = client
-  }
-
-  get status(): ReadonlySignal<ClusterStatus | null> {
-    return this.#status
-  }
-
-  /** What each member says about itself. */
-  get peers(): ReadonlySignal<ReadonlyMap<PeerId, PeerInfo>> {
-    return this.#peers
-  }
-
-  /** Null: not known yet. */
-  get copies(): ReadonlySignal<CopyCounts | null> {
-    return this.#copies
-  }
-
-  get contact(): ReadonlySignal<Contact> {
-    return this.#contact
   }
 
   /** Follows the cluster until the signal is aborted. Connects again when the connection is lost. */
@@ -45,10 +33,9 @@ export class ClusterView {
     const readStatus = together(50, (limit) => this.readStatus(AbortSignal.any([signal, limit])))
     // This asks every machine, and events come several times a second while content arrives.
     const readPeers = together(700, (limit) => this.#readPeers(AbortSignal.any([signal, limit])))
-    const timer = setInterval(readPeers, REFRESH_MS)
-    signal.addEventListener('abort', () => clearInterval(timer))
+    repeat(REFRESH_MS, readPeers, signal)
     for await (const event of follow(() => this.#client, { signal })) {
-      this.#contact.value = event.kind === 'lost' ? 'lost' : 'live'
+      this.contact.value = event.kind === 'lost' ? 'lost' : 'live'
       if (event.kind === 'lost') continue
       onEvent(event)
       if (event.kind === 'members' || event.kind === 'leader') readStatus()
@@ -57,7 +44,7 @@ export class ClusterView {
   }
 
   async readStatus(signal: AbortSignal): Promise<void> {
-    this.#status.value = await this.#client.cluster({ signal })
+    this.status.value = await this.#client.cluster({ signal })
   }
 
   async #readPeers(signal: AbortSignal): Promise<void> {
@@ -66,11 +53,11 @@ export class ClusterView {
   }
 
   async #readCopies(signal: AbortSignal): Promise<void> {
-    this.#copies.value = await this.#client.copies({ signal })
+    this.copies.value = await this.#client.copies({ signal })
   }
 
   async #readInfos(signal: AbortSignal): Promise<void> {
     for await (const peer of this.#client.peers({ signal }))
-      this.#peers.value = new Map([...this.#peers.value, [peer.id, peer]])
+      this.peers.value = new Map([...this.peers.value, [peer.id, peer]])
   }
 }

@@ -1,35 +1,38 @@
 /** Short messages about what the person has just done. */
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 
-interface NoticeOptions {
-  readonly isError?: boolean
+import { reasonOf } from './text.ts'
+
+interface Notice {
+  readonly text: string
   readonly action?: { readonly label: string; run(): void }
   /** Called when the message is gone and the person has not chosen the action. */
   readonly onEnd?: () => void
-}
-
-export interface Notice extends NoticeOptions {
-  readonly id: number
-  readonly text: string
 }
 
 /** Long enough to read the message and to undo. */
 const SHOWN_MS = 12_000
 
 export class Notices {
-  readonly #current = signal<Notice | null>(null)
+  readonly current = signal<Notice | null>(null)
   #timer: ReturnType<typeof setTimeout> | undefined
-  #nextId = 0
 
-  get current(): ReadonlySignal<Notice | null> {
-    return this.#current
+  show(text: string, options: Omit<Notice, 'text'> = {}): void {
+    this.close()
+    this.current.value = { ...options, text }
+    this.resume()
   }
 
-  show(text: string, options: NoticeOptions = {}): void {
-    this.close()
-    this.#nextId += 1
-    this.#current.value = { ...options, id: this.#nextId, text }
-    this.resume()
+  /** Shows the message when the work is done, or else the reason of its failure. @returns false if it has failed. */
+  async report(work: Promise<unknown>, message: string): Promise<boolean> {
+    try {
+      await work
+      this.show(message)
+      return true
+    } catch (error) {
+      this.show(reasonOf(error))
+      return false
+    }
   }
 
   /** The message stays while the person points at it. */
@@ -53,8 +56,8 @@ export class Notices {
 
   #take(): Notice | null {
     clearTimeout(this.#timer)
-    const notice = this.#current.value
-    this.#current.value = null
+    const notice = this.current.value
+    this.current.value = null
     return notice
   }
 }

@@ -1,7 +1,8 @@
 /** The connection to the peer that has sent this page, and the credentials of the person who uses it. */
 import { createClient, type PinsetClient } from '@pinset/client'
+import type { Permission, User } from '@pinset/interface'
 import { includesScope } from '@pinset/model'
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 
 export interface Credentials {
   /** Only a password needs a name. Empty: `token` is a token. */
@@ -14,75 +15,28 @@ const STORAGE_KEY = `pinset-credentials ${location.pathname}`
 
 export class Session {
   readonly client: PinsetClient
-  readonly #credentials = signal(saved())
-  readonly #isLocked = signal(false)
-  readonly #refusal = signal('')
-  readonly #mayPin = signal(true)
-  readonly #mayRemove = signal(true)
-  readonly #mayRead = signal(true)
-  readonly #isAdmin = signal(false)
-  readonly #userName = signal('')
-  readonly #owner = signal('')
+  readonly credentials = signal(saved())
+  /** True if the peer has refused a request because it needs other credentials. */
+  readonly isLocked = signal(false)
+  /** The message with which the peer has refused the credentials. Empty: there is none. */
+  readonly refusal = signal('')
+  /** The name is empty until the peer has said who this person is. An empty owner means the administrators. */
+  readonly user = signal<Pick<User, 'name' | 'owner' | 'scope'>>({ name: '', owner: '', scope: 'pin' })
 
   constructor(url: string) {
     this.client = createClient({ url, fetch: (input, init) => this.fetch(input, init) })
   }
 
-  get credentials(): ReadonlySignal<Credentials | null> {
-    return this.#credentials
-  }
-
-  /** True if the peer has refused a request because it needs other credentials. */
-  get isLocked(): ReadonlySignal<boolean> {
-    return this.#isLocked
-  }
-
-  /** The message with which the peer has refused the credentials. Empty: there is none. */
-  get refusal(): ReadonlySignal<string> {
-    return this.#refusal
-  }
-
-  /** Whether this person may add pins. */
-  get mayPin(): ReadonlySignal<boolean> {
-    return this.#mayPin
-  }
-
-  /** Whether this person may remove pins. */
-  get mayRemove(): ReadonlySignal<boolean> {
-    return this.#mayRemove
-  }
-
-  /** Whether this person may open content, and make links to it. */
-  get mayRead(): ReadonlySignal<boolean> {
-    return this.#mayRead
-  }
-
-  /** Whether this person may invite machines and manage users. */
-  get isAdmin(): ReadonlySignal<boolean> {
-    return this.#isAdmin
-  }
-
-  /** Empty: not known yet. */
-  get userName(): ReadonlySignal<string> {
-    return this.#userName
-  }
-
-  /** The owner of this person's pins. Empty: the administrators, or not known yet. */
-  get owner(): ReadonlySignal<string> {
-    return this.#owner
+  /** `read`: open content, and make links to it. `pin`: remove pins. `admin`: invite machines and manage users. */
+  may(permission: Permission): boolean {
+    return includesScope(this.user.value.scope, permission)
   }
 
   /** Asks the peer what this person may do. */
   async askScope(): Promise<void> {
     try {
       await this.#replacePassword()
-      const { name, scope, owner } = await this.client.me()
-      this.#owner.value = owner
-      this.#userName.value = name
-      this.#isAdmin.value = includesScope(scope, 'admin')
-      this.#mayPin.value = includesScope(scope, 'add')
-      this.#mayRemove.value = includesScope(scope, 'pin')
-      this.#mayRead.value = includesScope(scope, 'read')
+      this.user.value = await this.client.me()
     } catch {
       // The peer still refuses what this person may not do.
     }
@@ -90,8 +44,8 @@ export class Session {
 
   signIn(credentials: Credentials): void {
     sessionStorage.setItem(STORAGE_KEY, JSON.stringify(credentials))
-    this.#credentials.value = credentials
-    this.#isLocked.value = false
+    this.credentials.value = credentials
+    this.isLocked.value = false
   }
 
   /** Loads the page again, so that the next person sees nothing of this one. */
@@ -101,7 +55,7 @@ export class Session {
   }
 
   authorization(): Readonly<Record<string, string>> {
-    const credentials = this.#credentials.value
+    const credentials = this.credentials.value
     if (credentials === null) return {}
     // `fetch` throws for a header with characters outside of Latin-1. No token has them.
     if (credentials.name === '') return { authorization: `Bearer ${credentials.token.replaceAll(/[^!-~]/gu, '?')}` }
@@ -111,15 +65,15 @@ export class Session {
 
   /** Call this with the status of every response. */
   responded(status: number): void {
-    if (status === 401) this.#isLocked.value = true
+    if (status === 401) this.isLocked.value = true
   }
 
   /** Links are signed with the token. And the browser need not keep a password. */
   async #replacePassword(): Promise<void> {
-    const given = this.#credentials.value
+    const given = this.credentials.value
     if (given === null || given.token.startsWith('pinset_')) return
     const token = await this.client.token()
-    if (token !== '' && token !== given.token && this.#credentials.value === given) this.signIn({ name: '', token })
+    if (token !== '' && token !== given.token && this.credentials.value === given) this.signIn({ name: '', token })
   }
 
   async fetch(input: RequestInfo | URL, init: RequestInit = {}): Promise<Response> {
@@ -137,7 +91,7 @@ export class Session {
         .clone()
         .json()
         .catch(() => null)) as { readonly message?: string } | null
-      this.#refusal.value = body?.message ?? ''
+      this.refusal.value = body?.message ?? ''
     }
     this.responded(response.status)
     return response

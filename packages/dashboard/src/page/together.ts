@@ -19,3 +19,9 @@ export function together(delayMs: number, task: (signal: AbortSignal) => Promise
     setTimeout(() => (last = last.then(run)), delayMs)
   }
 }
+
+/** Runs the task at this interval while the person can see the page, until the signal is aborted. */
+export function repeat(everyMs: number, task: () => void, signal: AbortSignal): void {
+  const timer = setInterval(() => document.hidden || task(), everyMs)
+  signal.addEventListener('abort', () => clearInterval(timer))
+}

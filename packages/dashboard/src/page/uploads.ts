@@ -1,7 +1,7 @@
 /** Adds files and folders to the cluster, one after the other. */
 import { type AddedRoot, createClient } from '@pinset/client'
 import { numberText } from '@pinset/model'
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 
 import type { Chosen, ChosenFile } from './chosen-files.ts'
 import type { Session } from './session.ts'
@@ -9,107 +9,93 @@ import { reasonOf } from './text.ts'
 
 export interface Upload {
   readonly id: number
-  readonly name: string
+  readonly chosen: Chosen
   readonly totalBytes: number
   readonly sentBytes: number
   /** `storing`: everything was sent, and the peer writes it to its disk. */
   readonly state: 'waiting' | 'sending' | 'storing' | 'failed'
   /** Why it has failed. */
   readonly error: string
-}
-
-interface Job {
-  readonly chosen: Chosen
   /** The browser cannot read these. */
   readonly missing: Set<ChosenFile>
   readonly controller: AbortController
 }
 
+type Connection = Pick<Session, 'client' | 'authorization' | 'responded'>
+
 export class Uploads {
-  readonly #session: Session
-  readonly #all = signal<readonly Upload[]>([])
-  readonly #jobs = new Map<number, Job>()
+  readonly #session: Connection
+  /** Without the finished ones. */
+  readonly all = signal<readonly Upload[]>([])
   readonly #onAdded: (name: string, root: AddedRoot) => void
   #isRunning = false
   #nextId = 0
 
-  constructor(session: Session, onAdded: (name: string, root: AddedRoot) => void) {
+  constructor(session: Connection, onAdded: (name: string, root: AddedRoot) => void) {
     this.#session = session
     this.#onAdded = onAdded
   }
 
-  /** Without the finished ones. */
-  get all(): ReadonlySignal<readonly Upload[]> {
-    return this.#all
-  }
-
-  add(chosen: readonly Chosen[]): void {
-    for (const each of chosen) {
-      this.#nextId += 1
-      const totalBytes = each.files.reduce((sum, { file }) => sum + (file instanceof File ? file.size : 0), 0)
-      const upload: Upload = {
-        id: this.#nextId,
-        name: each.name,
-        totalBytes,
-        sentBytes: 0,
-        state: 'waiting',
-        error: '',
-      }
-      const missing = new Set(each.files.filter(({ file }) => file === 'unreadable'))
-      this.#jobs.set(upload.id, { chosen: each, missing, controller: new AbortController() })
-      this.#all.value = [...this.#all.value, upload]
-    }
+  add(all: readonly Chosen[]): void {
+    const added = all.map((chosen): Upload => ({
+      id: (this.#nextId += 1),
+      chosen,
+      totalBytes: chosen.files.reduce((sum, { file }) => sum + (file instanceof File ? file.size : 0), 0),
+      sentBytes: 0,
+      state: 'waiting',
+      error: '',
+      missing: new Set(chosen.files.filter(({ file }) => file === 'unreadable')),
+      controller: new AbortController(),
+    }))
+    this.all.value = [...this.all.value, ...added]
     void this.#run()
   }
 
-  repeat(id: number): void {
-    const job = this.#jobs.get(id)
-    if (job === undefined) return
-    this.cancel(id)
-    this.add([job.chosen])
+  repeat(upload: Upload): void {
+    if (!this.all.value.includes(upload)) return
+    this.remove(upload)
+    this.add([upload.chosen])
   }
 
-  cancel(id: number): void {
-    this.#jobs.get(id)?.controller.abort()
-    this.#forget(id)
+  /** Also cancels an upload that runs. */
+  remove({ id, controller }: Upload): void {
+    controller.abort()
+    this.all.value = this.all.value.filter((upload) => upload.id !== id)
   }
 
   async #run(): Promise<void> {
     if (this.#isRunning) return
     this.#isRunning = true
-    for (;;) {
-      const next = this.#all.value.find(({ state }) => state === 'waiting')
-      const job = next === undefined ? undefined : this.#jobs.get(next.id)
-      if (next === undefined || job === undefined) break
-      const { chosen, missing, controller } = job
-      if (missing.size === chosen.files.length) {
-        this.#change(next.id, { state: 'failed', error: missingText(missing) })
-        continue
-      }
-      try {
-        const root = await this.#send(next, job)
-        if (missing.size > 0) {
-          const error = missingText(missing, `Everything else is in a partial version of “${next.name}”. `)
-          this.#change(next.id, { state: 'failed', error })
-        } else {
-          this.#forget(next.id)
-          this.#onAdded(next.name, root)
-        }
-      } catch (error) {
-        // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person chose it. Then send the others.
-        const unreadable = await unreadableOf(chosen.files.filter((file) => !missing.has(file)))
-        if (controller.signal.aborted) continue
-        for (const file of unreadable) missing.add(file)
-        this.#change(
-          next.id,
-          unreadable.length > 0 ? { state: 'waiting' } : { state: 'failed', error: reasonOf(error) },
-        )
-      }
-    }
+    const findNext = (): Upload | undefined => this.all.value.find(({ state }) => state === 'waiting')
+    for (let next = findNext(); next !== undefined; next = findNext()) await this.#attempt(next)
     this.#isRunning = false
   }
 
-  async #send({ id, name, totalBytes }: Upload, { chosen, missing, controller }: Job): Promise<AddedRoot> {
+  async #attempt(upload: Upload): Promise<void> {
+    const { id, chosen, missing, controller } = upload
+    const fail = (error: string): void => this.#change(id, { state: 'failed', error })
+    if (missing.size === chosen.files.length) return fail(missingText(missing))
+    const files = chosen.files.filter((file) => !missing.has(file))
+    try {
+      const root = await this.#send(upload, files)
+      if (missing.size > 0)
+        return fail(missingText(missing, `Everything else is in a partial version of “${chosen.name}”. `))
+      this.remove(upload)
+      this.#onAdded(chosen.name, root)
+    } catch (error) {
+      // An upload fails without a reason if the browser cannot read a file, or if a file has changed since the person chose it. Then send the others.
+      const unreadable = await unreadableOf(files)
+      if (controller.signal.aborted) return
+      if (unreadable.length === 0) return fail(reasonOf(error))
+      for (const file of unreadable) missing.add(file)
+      this.#change(id, { state: 'waiting' })
+    }
+  }
+
+  async #send(
+    { id, chosen, totalBytes, missing, controller }: Upload,
+    files: readonly ChosenFile[],
+  ): Promise<AddedRoot> {
     this.#change(id, { state: 'sending' })
     const onProgress = (sentBytes: number): void =>
       this.#change(id, {
@@ -118,13 +104,11 @@ export class Uploads {
       })
     const { client } = this.#session
     const uploader = createClient({ url: client.url, fetch: fetchWithProgress(this.#session, onProgress) })
-    const entries = chosen.files
-      .filter((file) => !missing.has(file))
-      .map(({ path, file }) =>
-        file instanceof File ? { path, content: file, attributes: { mtimeMs: file.lastModified } } : { path },
-      )
+    const entries = files.map(({ path, file }) =>
+      file instanceof File ? { path, content: file, attributes: { mtimeMs: file.lastModified } } : { path },
+    )
     const { signal } = controller
-    const options = { pin: { name, isPartial: missing.size > 0 }, preserveMtime: true, signal }
+    const options = { pin: { name: chosen.name, isPartial: missing.size > 0 }, preserveMtime: true, signal }
     let root: AddedRoot | undefined
     for await (const entry of uploader.add(entries, options)) if (entry.requestId !== undefined) root = entry
     if (root === undefined) throw new Error('the response of the peer ended early; try again')
@@ -132,12 +116,7 @@ export class Uploads {
   }
 
   #change(id: number, change: Partial<Upload>): void {
-    this.#all.value = this.#all.value.map((upload) => (upload.id === id ? { ...upload, ...change } : upload))
-  }
-
-  #forget(id: number): void {
-    this.#jobs.delete(id)
-    this.#all.value = this.#all.value.filter((upload) => upload.id !== id)
+    this.all.value = this.all.value.map((upload) => (upload.id === id ? { ...upload, ...change } : upload))
   }
 }
 
@@ -159,7 +138,7 @@ function missingText(missing: ReadonlySet<ChosenFile>, added = ''): string {
 }
 
 /** A `fetch` that reports how many bytes of the body were sent. Only `XMLHttpRequest` knows this. */
-function fetchWithProgress(session: Session, onProgress: (sentBytes: number) => void): typeof fetch {
+function fetchWithProgress(session: Connection, onProgress: (sentBytes: number) => void): typeof fetch {
   return async (input, init = {}) => {
     return await new Promise<Response>((resolve, reject) => {
       const request = new XMLHttpRequest()

@@ -1,7 +1,9 @@
 /** Small parts that the list of names, the versions and the file browser share. */
 import { numberText } from '@pinset/model'
-import type { JSX } from 'preact'
+import type { ComponentChildren, JSX } from 'preact'
 
+import { Button } from '../parts/elements.tsx'
+import { Icon } from '../parts/icons.tsx'
 import { timeText } from '../text.ts'
 
 interface PagerProps {
@@ -17,40 +19,106 @@ interface PagerProps {
 }
 
 /** Shows nothing if there is only one page. Put it directly after its list, because it scrolls to the top of that element. */
-export function Pager({
-  label,
-  first,
-  count,
-  total,
-  hasNext = first + count < (total ?? 0),
-  onTurn,
-}: PagerProps): JSX.Element | null {
+export function Pager(props: PagerProps): JSX.Element | null {
+  const { label, first, count, total, hasNext = first + count < (total ?? 0), onTurn } = props
   if (first === 0 && !hasNext) return null
+  const turn = ({ target }: MouseEvent, step: 1 | -1): void => {
+    onTurn(step)
+    const list = (target as Element).closest('nav')?.previousElementSibling
+    if (list && list.getBoundingClientRect().top < 0) list.scrollIntoView()
+  }
   // A disabled button would lose the focus.
-  const button = (text: string, step: 1 | -1, isPossible: boolean): JSX.Element => (
-    <button
-      type="button"
-      class="button"
-      aria-disabled={!isPossible}
-      onClick={({ currentTarget }) => {
-        if (!isPossible) return
-        onTurn(step)
-        const list = currentTarget.closest('nav')?.previousElementSibling
-        if (list && list.getBoundingClientRect().top < 0) list.scrollIntoView()
-      }}
-    >
-      {text}
-    </button>
-  )
   return (
-    <nav class="pager" aria-label={`Pages of ${label}`}>
+    <nav class="pager row" aria-label={`Pages of ${label}`}>
       <span class="soft" aria-live="polite">
         {numberText(first + 1)}–{numberText(first + count)}
         {total === null ? ', sorted by name' : ` of ${numberText(total)}`}
       </span>
-      {button('Previous', -1, first > 0)}
-      {button('Next', 1, hasNext)}
+      <Button
+        label="Previous"
+        look="small"
+        aria-disabled={first === 0}
+        onClick={(event) => first > 0 && turn(event, -1)}
+      />
+      <Button label="Next" look="small" aria-disabled={!hasNext} onClick={(event) => hasNext && turn(event, 1)} />
     </nav>
+  )
+}
+
+interface SearchProps {
+  readonly label: string
+  readonly text: string
+  /** The id of the form that the Enter key submits. */
+  readonly form?: string
+  readonly onChange: (text: string) => void
+}
+
+export function SearchField({ label, text, form, onChange }: SearchProps): JSX.Element {
+  return (
+    <label class="search soft">
+      <Icon name="search" />
+      <input
+        type="search"
+        form={form}
+        value={text}
+        placeholder={label}
+        aria-label={label}
+        autocomplete="off"
+        spellcheck={false}
+        onInput={(event) => onChange(event.currentTarget.value)}
+      />
+    </label>
+  )
+}
+
+export interface Column<Row> {
+  readonly title: ComponentChildren
+  readonly class: string
+  /** The column is left out if no row needs it. Missing: all rows need it. */
+  readonly isNeeded?: (row: Row) => boolean
+  readonly cell: (row: Row) => ComponentChildren
+}
+
+interface TableProps<Row> {
+  readonly class: string
+  readonly label: string
+  readonly rows: readonly Row[]
+  /** The first cell of a row. */
+  readonly name: (row: Row) => JSX.Element
+  readonly columns: readonly Column<Row>[]
+}
+
+export function Table<Row extends { readonly key: string | number }>({
+  rows,
+  name,
+  ...props
+}: TableProps<Row>): JSX.Element {
+  const columns = props.columns.filter(({ isNeeded }) => isNeeded === undefined || rows.some(isNeeded))
+  return (
+    <table class={`file-table ${props.class}`} aria-label={props.label} onKeyDown={moveBetweenRows}>
+      <thead>
+        <tr>
+          <th scope="col">Name</th>
+          {columns.map((column, at) => (
+            <th key={at} scope="col" class={column.class}>
+              {column.title}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={row.key}>
+            <td class="row-name">{name(row)}</td>
+            {columns.map((column, at) => (
+              <td key={at} class={column.class}>
+                {column.cell(row)}
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
   )
 }
 
@@ -60,7 +128,7 @@ export function Time({ ms }: { readonly ms: number }): JSX.Element {
 }
 
 /** The arrow keys move between the links of a table. */
-export function moveBetweenRows(event: KeyboardEvent): void {
+function moveBetweenRows(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key]
   const links = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>('.row-link')]
   const at = links.indexOf(event.target as HTMLElement)

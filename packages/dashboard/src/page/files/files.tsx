@@ -3,12 +3,15 @@ import type { JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
 
 import { ipfsAddressIn } from '../address.ts'
-import { useApp } from '../app.ts'
+import { cluster, pins, place, removals, session } from '../app.ts'
 import { AddButtons } from '../parts/add-buttons.tsx'
+import { Alert, Button } from '../parts/elements.tsx'
+import { useTask } from '../parts/hooks.ts'
 import { UploadList } from '../parts/uploads.tsx'
 import { type Filter, MAX_INCOMPLETE, PAGE_ROWS } from '../state/pin-list.ts'
 import { type Place, placeToHash } from '../state/place.ts'
 import { homeText } from '../text.ts'
+import { repeat } from '../together.ts'
 import { Pager } from './controls.tsx'
 import { NamePage } from './details/name-page.tsx'
 import { Finder } from './finder.tsx'
@@ -18,13 +21,9 @@ import { NameTable } from './name-table.tsx'
 const REFRESH_MS = 10_000
 
 export function Files(): JSX.Element {
-  const { pins, place } = useApp()
   const last = useRef<Place | null>(null)
-  useEffect(() => {
-    const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
-    const timer = setInterval(() => document.hidden || refresh(), REFRESH_MS)
-    return () => clearInterval(timer)
-  }, [])
+  const refresh = (): void => (pins.filter.value.kind === 'incomplete' ? pins.refresh() : pins.refreshDomains())
+  useTask((signal) => repeat(REFRESH_MS, refresh, signal))
   if (place.value === null) return <Names closed={last.current} />
   const { name, owner, cid } = (last.current = place.value)
   return <NamePage key={name === '' ? cid : `${owner}/${name}`} place={place.value} />
@@ -32,7 +31,6 @@ export function Files(): JSX.Element {
 
 /** @param closed - the name that was open before. Its row gets the focus. */
 function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
-  const { pins, removals } = useApp()
   useEffect(() => pins.show(), [])
   const page = pins.page.value
   useLayoutEffect(() => {
@@ -49,14 +47,9 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
       {wasEmpty.current && <Nothing />}
       <Finder isFirst={wasEmpty.current} />
       <UploadList />
-      {pins.error.value !== '' && (
-        <p class="error" role="alert">
-          {pins.error.value}{' '}
-          <button type="button" class="link" onClick={() => pins.refresh()}>
-            Try again
-          </button>
-        </p>
-      )}
+      <Alert text={pins.error.value}>
+        <Button label="Try again" look="link" onClick={() => pins.refresh()} />
+      </Alert>
       {page === null && pins.error.value === '' && <p class="soft late">Reading the list…</p>}
       {page !== null && names.length === 0 && <NothingFound filter={page.filter} />}
       {page !== null && names.length > 0 && <NameTable names={names} isByCid={page.isByCid} />}
@@ -80,9 +73,8 @@ function Names({ closed }: { readonly closed: Place | null }): JSX.Element {
 }
 
 function Nothing(): JSX.Element {
-  const { cluster, session } = useApp()
   const status = cluster.status.value
-  if (!session.mayPin.value)
+  if (!session.may('add'))
     return (
       <div class="nothing">
         <h2>Nothing is pinned yet</h2>

@@ -3,18 +3,19 @@ import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
 import { ipfsAddressIn } from '../address.ts'
-import { useApp } from '../app.ts'
+import { client, cluster, notices, pins, session, uploads } from '../app.ts'
 import { chosenFromInput } from '../chosen-files.ts'
 import { AddButtons } from '../parts/add-buttons.tsx'
-import { Close, Search } from '../parts/icons.tsx'
+import { useTask } from '../parts/hooks.ts'
+import { Icon } from '../parts/icons.tsx'
 import { homeText, shortId } from '../text.ts'
+import { SearchField } from './controls.tsx'
 
 /** The list is read after this pause in typing. */
 const TYPING_MS = 200
 
 export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element | null {
-  const { pins, session } = useApp()
-  const mayPin = session.mayPin.value
+  const mayPin = session.may('add')
   const [text, setText] = usePastedText()
   const wanted = text.trim()
   useEffect(() => {
@@ -31,24 +32,12 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
   return (
     <div class="finder">
       <div class="finder-row">
-        <label class="search">
-          <Search />
-          <input
-            type="search"
-            form="pin-address"
-            value={text}
-            placeholder={label}
-            aria-label={label}
-            autocomplete="off"
-            spellcheck={false}
-            onInput={(event) => setText(event.currentTarget.value)}
-          />
-        </label>
+        <SearchField label={label} text={text} form="pin-address" onChange={setText} />
         {!isFirst && mayPin && <AddButtons />}
       </div>
       {pins.filter.value.kind === 'incomplete' && (
         <button type="button" class="button chip" onClick={() => pins.find({ kind: 'everything' })}>
-          Only incomplete pins <Close size={16} />
+          Only incomplete pins <Icon name="close" size={16} />
         </button>
       )}
       <PinAddress address={ipfsAddressIn(text)} onDone={() => setText('')} />
@@ -58,18 +47,16 @@ export function Finder({ isFirst }: { readonly isFirst: boolean }): JSX.Element 
 
 /** The text of the search field. A person can also paste an address or a picture anywhere on the page. */
 function usePastedText(): [string, (text: string) => void] {
-  const { uploads, session, pins } = useApp()
   const filter = pins.filter.value
   const [text, setText] = useState(filter.kind === 'text' ? filter.text : '')
-  useEffect(() => {
+  useTask((signal) => {
     const paste = ({ clipboardData, target }: ClipboardEvent): void => {
       if (clipboardData === null || target instanceof HTMLInputElement) return
-      if (clipboardData.files.length > 0 && session.mayPin.value) uploads.add(chosenFromInput(clipboardData.files))
+      if (clipboardData.files.length > 0 && session.may('add')) uploads.add(chosenFromInput(clipboardData.files))
       else if (ipfsAddressIn(clipboardData.getData('text')) !== null) setText(clipboardData.getData('text'))
     }
-    addEventListener('paste', paste)
-    return () => removeEventListener('paste', paste)
-  }, [])
+    addEventListener('paste', paste, { signal })
+  })
   return [text, setText]
 }
 
@@ -79,24 +66,21 @@ interface PinAddressProps {
 }
 
 function PinAddress({ address, onDone }: PinAddressProps): JSX.Element | null {
-  const app = useApp()
   const [name, setName] = useState('')
-  const page = app.pins.page.value
+  const page = pins.page.value
   const isNew = page?.filter.kind === 'text' && ipfsAddressIn(page.filter.text) === address && page.rows.length === 0
   if (address === null || !isNew) return null
-  if (!app.session.mayPin.value) return <p class="soft">{shortId(address)} is not pinned.</p>
-  const status = app.cluster.status.value
+  if (!session.may('add')) return <p class="soft">{shortId(address)} is not pinned.</p>
+  const status = cluster.status.value
+  const pin = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault()
+    const message = `${name.trim() || shortId(address)} is pinned`
+    if (await notices.report(client.pin(address, { name: name.trim() }), message)) onDone()
+  }
   return (
-    <form
-      id="pin-address"
-      class="pin-address"
-      onSubmit={(event) => {
-        event.preventDefault()
-        void app.pin(address, name.trim()).then((isPinned) => isPinned && onDone())
-      }}
-    >
+    <form id="pin-address" class="pin-address row wraps" onSubmit={(event) => void pin(event)}>
       <p>
-        <strong>{shortId(address)}</strong> is not pinned yet.
+        <b>{shortId(address)}</b> is not pinned yet.
       </p>
       <input
         value={name}

@@ -2,7 +2,7 @@
 import { createClient } from '@pinset/client'
 import type { Pin } from '@pinset/interface'
 
-import type { Session } from '../session.ts'
+import { client, session } from '../app.ts'
 import { DAY_MS } from '../text.ts'
 
 /** A file or a folder in a pin. */
@@ -15,39 +15,46 @@ export interface Content {
   readonly name: string
 }
 
+export function inFolder({ cid, path }: Content, { name }: { readonly name: string }): Content {
+  return { cid, name, path: path === '' ? name : `${path}/${name}` }
+}
+
 /** A URL that opens only this file or folder. */
-export function linkTo(session: Session, { cid, path, name }: Content, expireAtMs = endOfTomorrow()): string {
-  const url = signed(session, cid, path, expireAtMs)
+export function linkTo({ cid, path, name }: Content, expireAtMs = endOfTomorrow()): string {
+  const url = signed(cid, path, expireAtMs)
   return path === '' ? `${url}?filename=${encodeURIComponent(name)}` : url
 }
 
 /** A URL for a web page. Its relative links may lead anywhere in the pin, so the signature is for the whole pin. */
-export function pageLinkTo(session: Session, content: Content): string {
+export function pageLinkTo(content: Content): string {
   const { cid, path } = content
-  if (path === '') return linkTo(session, content)
-  return `${signed(session, cid, '', endOfTomorrow())}/${path.split('/').map(encodeURIComponent).join('/')}`
+  if (path === '') return linkTo(content)
+  return `${signed(cid, '', endOfTomorrow())}/${path.split('/').map(encodeURIComponent).join('/')}`
 }
 
 /**
  * A URL at which a folder is the root of its own origin, so that absolute paths such as `/assets/app.js` work. Only `localhost` has such origins.
  * Undefined: the page has another address, or needs a token.
  */
-export function siteLinkTo(session: Session, content: Content): string | undefined {
-  const url = new URL(pageLinkTo(session, content))
+export function siteLinkTo(content: Content): string | undefined {
+  const url = new URL(pageLinkTo(content))
   if (content.path !== '' || !url.pathname.startsWith('/ipfs/') || url.protocol !== 'http:') return undefined
   if (url.hostname !== 'localhost' && url.hostname !== '127.0.0.1') return undefined
   return `http://localhost:${url.port || 80}${url.pathname}`
 }
 
 /** A URL that the browser saves. @param format - of an archive. */
-export function downloadLinkTo(session: Session, { cid, path, name }: Content, format?: 'tar' | 'car'): string {
+export function downloadLinkTo({ cid, path, name }: Content, format?: 'tar' | 'car'): string {
   const query = format === undefined ? 'download=true' : `format=${format}`
   const filename = encodeURIComponent(format === undefined ? name : `${name}.${format}`)
-  return `${signed(session, cid, path, endOfTomorrow())}?${query}&filename=${filename}`
+  return `${signed(cid, path, endOfTomorrow())}?${query}&filename=${filename}`
 }
 
-function signed({ client, credentials }: Session, cid: Pin['cid'], path: string, expireAtMs: number): string {
-  return createClient({ url: client.url, token: credentials.value?.token ?? '' }).link(cid, { expireAtMs, path })
+function signed(cid: Pin['cid'], path: string, expireAtMs: number): string {
+  return createClient({ url: client.url, token: session.credentials.value?.token ?? '' }).link(cid, {
+    expireAtMs,
+    path,
+  })
 }
 
 /** The same for a whole day, so that the browser can keep what it has loaded. */

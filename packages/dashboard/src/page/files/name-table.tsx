@@ -2,28 +2,23 @@
 import type { ListedName } from '@pinset/client'
 import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
-import { useEffect } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
+import { cluster, pins, session, statuses } from '../app.ts'
 import { type Copies, copiesOf } from '../copies.ts'
+import { useTask } from '../parts/hooks.ts'
 import { StateMark } from '../parts/icons.tsx'
 import { placeOf, placeToHash } from '../state/place.ts'
 import { titleOf } from '../text.ts'
-import { moveBetweenRows, Time } from './controls.tsx'
+import { type Column, Table, Time } from './controls.tsx'
 
 interface Row extends ListedName {
+  /** The fragment of its address. */
+  readonly key: string
   readonly copies: Copies
 }
 
-interface Column {
-  readonly title: string
-  readonly class: string
-  readonly isNeeded: (row: Row) => boolean
-  readonly cell: (row: Row) => JSX.Element | string | false
-}
-
 /** The header is hidden on a phone, so some cells have more words there. */
-const COLUMNS: readonly Column[] = [
+const COLUMNS: readonly Column<Row>[] = [
   {
     title: 'Versions',
     class: 'number versions',
@@ -45,10 +40,9 @@ const COLUMNS: readonly Column[] = [
   {
     title: 'Copies',
     class: 'copy-count',
-    isNeeded: () => true,
     cell: ({ copies: { mark, share, text } }) => (
       <span class={`is-${mark}`}>
-        <StateMark mark={mark} share={share} size={18} /> {text}
+        <StateMark mark={mark} share={share} /> {text}
       </span>
     ),
   },
@@ -66,7 +60,7 @@ const COLUMNS: readonly Column[] = [
   },
 ]
 
-const OWNER: Column = { title: 'Owner', class: '', isNeeded: () => true, cell: ({ owner }) => ownerToName(owner) }
+const OWNER: Column<Row> = { title: 'Owner', class: '', cell: ({ owner }) => ownerToName(owner) }
 
 interface Props {
   readonly names: readonly ListedName[]
@@ -74,68 +68,39 @@ interface Props {
 }
 
 export function NameTable({ names, isByCid }: Props): JSX.Element {
-  const { cluster, statuses, session } = useApp()
   const cids = names.map(({ cid }) => cid.toString())
-  useEffect(() => statuses.show(cids), [cids.join()])
-  const members = cluster.status.value?.members ?? []
+  useTask((signal) => statuses.show(cids, signal), [cids.join()])
   const rows = names.map((name): Row => {
     const info = statuses.all.value.get(name.cid.toString())
-    return { ...name, bytes: name.bytes ?? info?.bytes ?? null, copies: copiesOf(members, name, info) }
+    const key = placeToHash(placeOf(name, !isByCid))
+    return {
+      ...name,
+      key,
+      bytes: name.bytes ?? info?.bytes ?? null,
+      copies: copiesOf(cluster.members.value, name, info),
+    }
   })
-  const hasOwners = ['', session.owner.value].every((usual) => rows.some(({ owner }) => owner !== usual))
-  const columns = [...(hasOwners ? [OWNER] : []), ...COLUMNS.filter(({ isNeeded }) => rows.some(isNeeded))]
-  return (
-    <table class="file-table names" aria-label="Pins" onKeyDown={moveBetweenRows}>
-      <thead>
-        <tr>
-          <th scope="col">Name</th>
-          {columns.map((column) => (
-            <th key={column.title} scope="col" class={column.class}>
-              {column.title}
-            </th>
-          ))}
-        </tr>
-      </thead>
-      <tbody>
-        {rows.map((row) => {
-          const hash = placeToHash(placeOf(row, !isByCid))
-          return (
-            <tr key={hash}>
-              <td class="row-name">
-                <div>
-                  <a class="row-link" href={hash} dir="auto" title={row.name || row.cid.toString()}>
-                    {titleOf(row)}
-                  </a>
-                  <Badges row={row} />
-                </div>
-              </td>
-              {columns.map((column) => (
-                <td key={column.title} class={column.class}>
-                  {column.cell(row)}
-                </td>
-              ))}
-            </tr>
-          )
-        })}
-      </tbody>
-    </table>
-  )
+  const hasOwners = ['', session.user.value.owner].every((usual) => rows.some(({ owner }) => owner !== usual))
+  const columns = hasOwners ? [OWNER, ...COLUMNS] : COLUMNS
+  return <Table class="names" label="Pins" rows={rows} name={nameCell} columns={columns} />
 }
 
-function Badges({ row }: { readonly row: Row }): JSX.Element {
-  const { pins } = useApp()
-  const [first, ...others] = pins.domains.value.filter(({ name, owner }) => name === row.name && owner === row.owner)
+function nameCell(row: Row): JSX.Element {
+  const [first, ...others] = pins.findDomains(row)
   return (
-    <>
+    <div class="row">
+      <a class="row-link" href={row.key} dir="auto" title={row.name || row.cid.toString()}>
+        {titleOf(row)}
+      </a>
       {row.visibility === 'public' && <span class="tag">Public</span>}
-      {row.isPartial && <span class="tag tag-warning">Partial</span>}
+      {row.isPartial && <span class="tag is-warning">Partial</span>}
       {first !== undefined && (
-        <span class={`tag ${first.served === null ? 'tag-warning' : 'tag-good'}`} title={first.problem}>
+        <span class={`tag ${first.served === null ? 'is-warning' : 'tag-good'}`} title={first.problem}>
           {first.domain}
           {others.length > 0 && ` and ${countText(others.length, 'other')}`}
           {first.served === null && ` ${others.length > 0 ? 'are' : 'is'} not served`}
         </span>
       )}
-    </>
+    </div>
   )
 }

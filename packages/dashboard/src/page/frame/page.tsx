@@ -3,41 +3,43 @@ import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
+import { cluster, notices, pins, place, session, tab, uploads } from '../app.ts'
 import { chosenFromDrop, droppedItems } from '../chosen-files.ts'
 import type { Mark } from '../copies.ts'
 import { Files } from '../files/files.tsx'
 import { MachineBar } from '../machines/machine-bar.tsx'
 import { Machines } from '../machines/machines.tsx'
-import { Logo, StateMark } from '../parts/icons.tsx'
+import { Dialog } from '../parts/dialog.tsx'
+import { Button, withCode } from '../parts/elements.tsx'
+import { useTask } from '../parts/hooks.ts'
+import { Icon, StateMark } from '../parts/icons.tsx'
 import { Toast } from '../parts/toast.tsx'
-import { withCode } from '../parts/with-code.tsx'
 import { CONNECTING, othersText, summaryOf, type Summary, type Tone } from '../summary.ts'
 import { homeText } from '../text.ts'
 import { Login } from '../users/login.tsx'
 import { Users } from '../users/users.tsx'
-import { showFiles, Tabs, useTab } from './tabs.tsx'
+import { showFiles, Tabs } from './tabs.tsx'
 
 export function Page(): JSX.Element {
-  const { cluster, session, place } = useApp()
-  const tab = useTab()
+  const status = cluster.status.value
   return (
     <>
-      <header class="top">
-        <a class="brand" href="./">
-          <Logo /> Pinset
+      <header class="top row">
+        <a class="brand row" href="./">
+          <Icon name="logo" size={26} /> Pinset
         </a>
         <Tabs />
         <Connection />
       </header>
       <main class={cluster.contact.value === 'lost' ? 'is-old' : ''}>
         {(place.value === null || cluster.contact.value !== 'live') && <Headline />}
-        {tab === 'machines' && <Machines />}
-        {tab === 'users' && <Users />}
-        {tab === 'files' && cluster.status.value !== null && place.value === null && <MachineBar />}
-        {tab === 'files' && cluster.status.value !== null && <Files />}
+        {tab.value === 'machines' && status !== null && <Machines status={status} />}
+        {tab.value === 'users' && <Users />}
+        {tab.value === 'files' && status !== null && place.value === null && <MachineBar status={status} />}
+        {tab.value === 'files' && status !== null && <Files />}
       </main>
       <DropArea />
+      <Dialog />
       <Toast />
       {cluster.contact.value !== 'lost' && session.isLocked.value && <Login />}
     </>
@@ -46,14 +48,15 @@ export function Page(): JSX.Element {
 
 /** The machine that serves this page, and the person who has signed in. */
 function Connection(): JSX.Element {
-  const { cluster, session, notices } = useApp()
-  const status = cluster.status.value
-  const here = status?.members.find(({ peerId }) => peerId === status.peerId)
-  const credentials = session.credentials.value
+  const here = cluster.here.value
+  const signOut = (): void => {
+    notices.close()
+    session.signOut()
+  }
   return (
-    <p class="connection">
+    <p class="connection row soft">
       {here !== undefined && <span>Connected to {nameOf(here)}</span>}
-      {status?.visibility === 'public' && session.mayPin.value && (
+      {cluster.status.value?.visibility === 'public' && session.may('add') && (
         <span
           class="badge"
           title="Every IPFS node that knows the CID can get them. To change that: pinset cluster set visibility private"
@@ -61,7 +64,7 @@ function Connection(): JSX.Element {
           New files are public
         </span>
       )}
-      {!session.mayPin.value && (
+      {!session.may('add') && (
         <span
           class="badge"
           title="You can look at everything, but not change it. An administrator can give you more rights."
@@ -69,17 +72,8 @@ function Connection(): JSX.Element {
           Read only
         </span>
       )}
-      {credentials !== null && (
-        <button
-          type="button"
-          class="plain"
-          onClick={() => {
-            notices.close()
-            session.signOut()
-          }}
-        >
-          Sign out {session.userName.value}
-        </button>
+      {session.credentials.value !== null && (
+        <Button label={`Sign out ${session.user.value.name}`} look="plain" onClick={signOut} />
       )}
     </p>
   )
@@ -93,29 +87,23 @@ const TONE_MARKS: Readonly<Record<Tone, Mark>> = {
 }
 
 function Headline(): JSX.Element {
-  const { pins } = useApp()
-  const summary = useSummary()
+  const summary = summarize()
   useEffect(() => {
     document.title = `${summary.title} – Pinset`
   }, [summary.title])
+  const showWhich = (): void => {
+    showFiles()
+    pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })
+  }
   return (
     <section class={`headline tone-${summary.tone}`} aria-live="polite">
       <StateMark mark={TONE_MARKS[summary.tone]} size={44} />
       <div>
         <h1>{summary.title}</h1>
-        <p>
+        <p class="soft">
           {withCode(summary.detail)}{' '}
           {summary.isAboutPins === true && pins.filter.value.kind !== 'incomplete' && (
-            <button
-              type="button"
-              class="link"
-              onClick={() => {
-                showFiles()
-                pins.find({ kind: 'incomplete', onlyWithoutCopy: summary.tone === 'problem' })
-              }}
-            >
-              Show which
-            </button>
+            <Button label="Show which" look="link" onClick={showWhich} />
           )}
         </p>
       </div>
@@ -123,11 +111,10 @@ function Headline(): JSX.Element {
   )
 }
 
-function useSummary(): Summary {
-  const { cluster } = useApp()
+function summarize(): Summary {
   const status = cluster.status.value
   if (cluster.contact.value === 'lost') {
-    const here = status?.members.find(({ peerId }) => peerId === status.peerId)
+    const here = cluster.here.value
     return {
       tone: 'problem',
       title: `${here === undefined ? 'This machine' : nameOf(here)} does not answer`,
@@ -139,13 +126,12 @@ function useSummary(): Summary {
 }
 
 function DropArea(): JSX.Element | null {
-  const { uploads, session, cluster } = useApp()
   const [isOver, setIsOver] = useState(false)
-  useEffect(() => {
+  useTask((signal) => {
     const over = (event: DragEvent): void => {
       if (event.dataTransfer?.types.includes('Files') !== true) return
       event.preventDefault()
-      if (session.mayPin.value) setIsOver(true)
+      if (session.may('add')) setIsOver(true)
       else event.dataTransfer.dropEffect = 'none'
     }
     const leave = (event: DragEvent): void => {
@@ -154,20 +140,15 @@ function DropArea(): JSX.Element | null {
     const drop = (event: DragEvent): void => {
       event.preventDefault()
       setIsOver(false)
-      if (event.dataTransfer === null || !session.mayPin.value) return
+      if (event.dataTransfer === null || !session.may('add')) return
       const items = droppedItems(event.dataTransfer)
       if (items.length > 0) showFiles()
       void chosenFromDrop(items).then((chosen) => uploads.add(chosen))
     }
-    addEventListener('dragover', over)
-    addEventListener('dragleave', leave)
-    addEventListener('drop', drop)
-    return () => {
-      removeEventListener('dragover', over)
-      removeEventListener('dragleave', leave)
-      removeEventListener('drop', drop)
-    }
-  }, [])
+    addEventListener('dragover', over, { signal })
+    addEventListener('dragleave', leave, { signal })
+    addEventListener('drop', drop, { signal })
+  })
   const status = cluster.status.value
   return isOver ? <div class="drop-area">Drop to keep it{status !== null && ` on ${homeText(status)}`}</div> : null
 }

@@ -1,37 +1,23 @@
-/** The views of the page. The fragment of the address names the view, so the buttons "back" and "reload" work. */
-import { signal } from '@preact/signals'
+/** The views of the page. */
 import type { JSX } from 'preact'
 
-import { useApp } from '../app.ts'
+import { cluster, session, tab } from '../app.ts'
 import { conditionsOf } from '../machines/conditions.ts'
 
 const TITLES = { files: 'Files', machines: 'Machines', users: 'Users' } as const
-
-type Tab = keyof typeof TITLES
-
-const fragment = signal(location.hash)
-addEventListener('hashchange', () => (fragment.value = location.hash))
-
-export function useTab(): Tab {
-  const { session } = useApp()
-  if (fragment.value === '#machines') return 'machines'
-  return fragment.value === '#users' && session.isAdmin.value ? 'users' : 'files'
-}
 
 export function showFiles(): void {
   if (location.hash !== '') location.hash = ''
 }
 
 export function Tabs(): JSX.Element {
-  const { session } = useApp()
-  const current = useTab()
-  const tabs: readonly Tab[] = session.isAdmin.value ? ['files', 'machines', 'users'] : ['files', 'machines']
+  const names = ['files', 'machines', ...(session.may('admin') ? (['users'] as const) : [])] as const
   return (
     <nav class="tabs" aria-label="Views">
-      {tabs.map((tab) => (
-        <a key={tab} href={tab === 'files' ? '#' : `#${tab}`} aria-current={tab === current ? 'page' : undefined}>
-          {TITLES[tab]}
-          {tab === 'machines' && <FailedCount />}
+      {names.map((name) => (
+        <a key={name} href={name === 'files' ? '#' : `#${name}`} aria-current={name === tab.value ? 'page' : undefined}>
+          {TITLES[name]}
+          {name === 'machines' && <FailedCount />}
         </a>
       ))}
     </nav>
@@ -40,7 +26,6 @@ export function Tabs(): JSX.Element {
 
 /** The page of a name shows nothing else about the machines. */
 function FailedCount(): JSX.Element | null {
-  const { cluster } = useApp()
   const status = cluster.status.value
   const conditions = status === null ? [] : conditionsOf({ status, peers: cluster.peers.value })
   const failed = conditions.filter(({ level }) => level === 'failed').length

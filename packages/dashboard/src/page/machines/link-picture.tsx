@@ -8,7 +8,7 @@ import { linkSentences, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
-import { withCode } from '../parts/with-code.tsx'
+import { withCode } from '../parts/elements.tsx'
 import { byName, sentence } from '../text.ts'
 import type { Condition } from './conditions.ts'
 import { type Edge, edgesOf } from './link-graph.ts'
@@ -96,7 +96,7 @@ function Graph({ status, edges, kinds }: GraphProps): JSX.Element {
   const top = Math.min(...heights) - margin
   return (
     <svg
-      class="graph"
+      class="graph card"
       role="img"
       aria-label="The links between the machines"
       aria-describedby="link-sentences"
@@ -159,15 +159,13 @@ function Line({ kind, from, to, control }: LineProps): JSX.Element {
   )
 }
 
-function Shape({
-  kind,
-  at,
-  radius,
-}: {
+interface ShapeProps {
   readonly kind: NodeKind
   readonly at: Point
   readonly radius: number
-}): JSX.Element {
+}
+
+function Shape({ kind, at, radius }: ShapeProps): JSX.Element {
   return (
     <g transform={`translate(${at.x} ${at.y}) scale(${radius / 12})`}>
       {kind === 'failed' ? <rect x="-13" y="-13" width="26" height="26" rx="5" /> : <circle r="11" />}
@@ -217,9 +215,9 @@ function Legend({ edgeKinds, nodeKinds }: LegendProps): JSX.Element {
   const present = <Kind extends string>(names: Readonly<Record<Kind, string>>, kinds: readonly Kind[]): Kind[] =>
     (Object.keys(names) as Kind[]).filter((kind) => kinds.includes(kind))
   return (
-    <ul class="legend" aria-hidden="true">
+    <ul class="legend soft" aria-hidden="true">
       {present(NODE_NAMES, nodeKinds).map((kind) => (
-        <li key={kind}>
+        <li key={kind} class="row">
           <svg class={`node node-${kind}`} width="18" height="18">
             <Shape kind={kind} at={{ x: 9, y: 9 }} radius={8} />
           </svg>
@@ -227,7 +225,7 @@ function Legend({ edgeKinds, nodeKinds }: LegendProps): JSX.Element {
         </li>
       ))}
       {present(EDGE_NAMES, edgeKinds).map((kind) => (
-        <li key={kind}>
+        <li key={kind} class="row">
           <svg width="36" height="18">
             <Line kind={kind} from={{ x: 2, y: 9 }} to={{ x: 34, y: 9 }} control={{ x: 18, y: 9 }} />
           </svg>

@@ -1,19 +1,17 @@
 /** The machines in one line above the files. Problems come first. Many healthy machines become one number. */
+import type { ClusterStatus } from '@pinset/interface'
 import { countText, nameOf } from '@pinset/model'
 import type { JSX, RenderableProps } from 'preact'
 
-import { useApp } from '../app.ts'
-import { Crown, StateMark } from '../parts/icons.tsx'
+import { cluster } from '../app.ts'
+import { Icon, StateMark } from '../parts/icons.tsx'
 import { type Condition, conditionsOf, needsAttention } from './conditions.ts'
 import { linkProblems } from './link-graph.ts'
 
 const MAX_PROBLEMS = 3
 const MAX_NAMES = 7
 
-export function MachineBar(): JSX.Element | null {
-  const { cluster } = useApp()
-  const status = cluster.status.value
-  if (status === null) return null
+export function MachineBar({ status }: { readonly status: ClusterStatus }): JSX.Element {
   const all = conditionsOf({ status, peers: cluster.peers.value })
   const problems = all.filter(needsAttention)
   const shown = problems.length > MAX_PROBLEMS ? problems.slice(0, MAX_PROBLEMS - 1) : problems
@@ -39,9 +37,9 @@ export function MachineBar(): JSX.Element | null {
     return (
       <Pill key={member.peerId} {...condition}>
         <b dir="auto">{nameOf(member)}</b>
-        {member.peerId === status?.leader && (
+        {member.peerId === status.leader && (
           <span class="pill-leader" title="Leader">
-            <Crown /> <span class="hidden">Leader</span>
+            <Icon name="crown" size={14} /> <span class="hidden">Leader</span>
           </span>
         )}
         <span class={level === 'running' ? 'hidden' : ''}> {text}</span>
@@ -72,8 +70,8 @@ function Counts({ conditions }: { readonly conditions: readonly Condition[] }): 
 function Pill({ level, mark, children }: RenderableProps<Pick<Condition, 'level' | 'mark'>>): JSX.Element {
   return (
     <li>
-      <a class={`pill level-${level}`} href="#machines">
-        <StateMark mark={mark} size={18} />
+      <a class={`pill row level-${level}`} href="#machines">
+        <StateMark mark={mark} />
         {children}
       </a>
     </li>

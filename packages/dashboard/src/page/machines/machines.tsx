@@ -1,76 +1,65 @@
 /** The view "Machines": the state and the disk of each machine, the links between them, and invitations. */
-import type { IpfsStorage } from '@pinset/interface'
+import type { ClusterStatus, IpfsStorage } from '@pinset/interface'
 import { bytesText, countText, nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
-import { useApp } from '../app.ts'
-import { Crown, StateMark } from '../parts/icons.tsx'
-import { usePolling } from '../parts/polling.ts'
-import { withCode } from '../parts/with-code.tsx'
+import { cluster, session } from '../app.ts'
+import { openDialog } from '../parts/dialog.tsx'
+import { Button, withCode } from '../parts/elements.tsx'
+import { useReading } from '../parts/hooks.ts'
+import { Icon, StateMark } from '../parts/icons.tsx'
 import { isAlmostFull } from '../summary.ts'
 import { type Condition, conditionsOf } from './conditions.ts'
-import { InviteButton, OpenInvitations } from './invitations.tsx'
+import { Invite, OpenInvitations } from './invitations.tsx'
 import { LinkPicture } from './link-picture.tsx'
 
-export function Machines(): JSX.Element | null {
-  const { cluster, session } = useApp()
-  // Changes of the links have no events.
-  usePolling((signal) => cluster.readStatus(signal))
-  const status = cluster.status.value
-  if (status === null) return null
+/** Changes of the links have no events. */
+const REFRESH_MS = 3000
+
+export function Machines({ status }: { readonly status: ClusterStatus }): JSX.Element {
+  useReading((signal) => cluster.readStatus(signal), { everyMs: REFRESH_MS })
+  const invite = (): void => openDialog(<Invite />)
   const conditions = conditionsOf({ status, peers: cluster.peers.value })
   return (
     <div class="view machines">
       <section aria-label="Machines">
-        <div class="view-top">
+        <div class="view-top row wraps">
           <h2>{countText(conditions.length, 'machine')}</h2>
-          {session.isAdmin.value && <InviteButton status={status} />}
+          {session.may('admin') && (
+            <Button label="Invite a machine" icon="plus" disabled={cluster.isBlocked.value} onClick={invite} />
+          )}
         </div>
-        <ul class="rows">
+        <ul class="rows card">
           {conditions.map((condition) => (
-            <Machine
-              key={condition.member.peerId}
-              {...condition}
-              isLeader={condition.member.peerId === status.leader}
-            />
+            <Machine key={condition.member.peerId} {...condition} />
           ))}
         </ul>
-        {session.isAdmin.value && <OpenInvitations />}
+        {session.may('admin') && <OpenInvitations />}
       </section>
       {conditions.length > 1 && <LinkPicture status={status} conditions={conditions} />}
     </div>
   )
 }
 
-function Machine({
-  member,
-  level,
-  mark,
-  text,
-  advice,
-  isLeader,
-}: Condition & { readonly isLeader: boolean }): JSX.Element {
-  const { cluster } = useApp()
+function Machine({ member, level, mark, text, advice }: Condition): JSX.Element {
   const storage = member.reachable ? (cluster.peers.value.get(member.peerId)?.storage ?? null) : null
-  const notes = [member.site, member.wanted === 'learner' && 'no vote', member.mayBeAway && 'may be away'].filter(
-    Boolean,
-  )
+  const notes = [member.site, member.wanted === 'learner' && 'no vote', member.mayBeAway && 'may be away']
   return (
     <li class={`machine level-${level}`}>
       <div class="machine-name">
         <h3 dir="auto">{nameOf(member)}</h3>
-        {isLeader && (
+        {member.peerId === cluster.status.value?.leader && (
           <span
             class="leads"
             title="This machine puts all changes in order. If it stops, the others choose a new leader."
           >
-            <Crown /> Leader
+            <Icon name="crown" size={14} /> Leader
           </span>
         )}
-        {notes.length > 0 && <span class="machine-notes">{notes.join(', ')}</span>}
+        {notes.some(Boolean) && <span class="machine-notes">{notes.filter(Boolean).join(', ')}</span>}
       </div>
-      <p class="machine-state">
-        <StateMark mark={mark} size={18} /> {text}
+      <p class="machine-state row">
+        <StateMark mark={mark} /> {text}
       </p>
       {storage !== null && <Disk {...storage} />}
       {advice !== '' && <p class="machine-advice">{withCode(advice)}</p>}

@@ -1,139 +1,73 @@
-/** Pictures of the page. Each has its own shape, so nobody needs to tell colours apart. */
+/** Pictures of the page. Each has its own shape, so nobody needs to tell colours apart. `base.css` has their colours and lines. */
 import type { JSX } from 'preact'
 
 import type { Mark } from '../copies.ts'
 
-type Props = { readonly size?: number }
+/** The paths of the lines of an icon, and of its filled areas. */
+const ICONS = {
+  back: { line: 'm14 6-6 6 6 6' },
+  close: { line: 'm6 6 12 12M18 6 6 18' },
+  crown: { area: 'M4 18h16l1.2-10-5.2 3.6L12 5l-4 6.6L2.8 8z' },
+  download: { line: 'M12 4.5V15m-4.5-4 4.5 4.5 4.5-4.5M5 19.5h14' },
+  file: { line: 'M13.5 3.5h-6A1.5 1.5 0 0 0 6 5v14a1.5 1.5 0 0 0 1.5 1.5h9A1.5 1.5 0 0 0 18 19V8zM13 4v4.5h4.5' },
+  folder: {
+    line: 'M3.5 6.5A1.5 1.5 0 0 1 5 5h4.5l2 2.5H19A1.5 1.5 0 0 1 20.5 9v8.5A1.5 1.5 0 0 1 19 19H5a1.5 1.5 0 0 1-1.5-1.5z',
+  },
+  logo: { line: 'M12 7 6 17h12z', area: circle(12, 6, 4) + circle(5.5, 17.5, 4) + circle(18.5, 17.5, 4) },
+  open: {
+    line: 'M13.5 5H19v5.5M19 5l-8 8M10 6H6.5A1.5 1.5 0 0 0 5 7.5v10A1.5 1.5 0 0 0 6.5 19h10a1.5 1.5 0 0 0 1.5-1.5V14',
+  },
+  plus: { line: 'M12 5v14M5 12h14' },
+  search: { line: `${circle(11, 11, 6.5)}M16 16l4.5 4.5` },
+}
 
-function icon(size: number, paths: JSX.Element | readonly JSX.Element[]): JSX.Element {
+export type IconName = keyof typeof ICONS
+
+export function Icon({ name, size = 18 }: { readonly name: IconName; readonly size?: number }): JSX.Element {
+  const { line, area }: { readonly line?: string; readonly area?: string } = ICONS[name]
   return (
     <svg class="icon" width={size} height={size} viewBox="0 0 24 24" aria-hidden="true">
-      {paths}
+      <path d={line} />
+      <path d={area} class="area" />
     </svg>
   )
 }
 
-const line = {
-  fill: 'none',
-  stroke: 'currentColor',
-  'stroke-width': 2,
-  'stroke-linecap': 'round',
-  'stroke-linejoin': 'round',
-} as const
-
-export const Logo = ({ size = 26 }: Props): JSX.Element =>
-  icon(size, [
-    <path key="lines" d="M12 7 6 17h12z" {...line} />,
-    <circle key="a" cx="12" cy="6" r="4" fill="currentColor" />,
-    <circle key="b" cx="5.5" cy="17.5" r="4" fill="currentColor" />,
-    <circle key="c" cx="18.5" cy="17.5" r="4" fill="currentColor" />,
-  ])
-
-export const Search = ({ size = 18 }: Props): JSX.Element =>
-  icon(size, [<circle key="c" cx="11" cy="11" r="6.5" {...line} />, <path key="p" d="m16 16 4.5 4.5" {...line} />])
-
-export const Plus = ({ size = 18 }: Props): JSX.Element => icon(size, <path d="M12 5v14M5 12h14" {...line} />)
-
-export const Folder = ({ size = 18 }: Props): JSX.Element =>
-  icon(
-    size,
-    <path
-      d="M3.5 6.5A1.5 1.5 0 0 1 5 5h4.5l2 2.5H19A1.5 1.5 0 0 1 20.5 9v8.5A1.5 1.5 0 0 1 19 19H5a1.5 1.5 0 0 1-1.5-1.5z"
-      {...line}
-    />,
-  )
-
-export const File = ({ size = 18 }: Props): JSX.Element =>
-  icon(
-    size,
-    <path
-      d="M13.5 3.5h-6A1.5 1.5 0 0 0 6 5v14a1.5 1.5 0 0 0 1.5 1.5h9A1.5 1.5 0 0 0 18 19V8zM13 4v4.5h4.5"
-      {...line}
-    />,
-  )
-
-export const Download = ({ size = 18 }: Props): JSX.Element =>
-  icon(size, <path d="M12 4.5V15m-4.5-4 4.5 4.5 4.5-4.5M5 19.5h14" {...line} />)
-
-export const Back = ({ size = 16 }: Props): JSX.Element => icon(size, <path d="m14 6-6 6 6 6" {...line} />)
-
-export const Open = ({ size = 18 }: Props): JSX.Element =>
-  icon(
-    size,
-    <path
-      d="M13.5 5H19v5.5M19 5l-8 8M10 6H6.5A1.5 1.5 0 0 0 5 7.5v10A1.5 1.5 0 0 0 6.5 19h10a1.5 1.5 0 0 0 1.5-1.5V14"
-      {...line}
-    />,
-  )
-
-export const Close = ({ size = 20 }: Props): JSX.Element => icon(size, <path d="m6 6 12 12M18 6 6 18" {...line} />)
-
-export const Crown = ({ size = 14 }: Props): JSX.Element =>
-  icon(size, <path d="M4 18h16l1.2-10-5.2 3.6L12 5l-4 6.6L2.8 8z" fill="currentColor" />)
-
-/** The state of something as a small picture. @param share - how much has arrived, from 0 to 1, if this is known. */
-export function StateMark({
-  mark,
-  share = null,
-  size = 22,
-}: {
+interface MarkProps {
   readonly mark: Mark
+  /** How much has arrived, from 0 to 1, if this is known. */
   readonly share?: number | null
   readonly size?: number
-}): JSX.Element {
+}
+
+/** The state of something as a small picture. */
+export function StateMark({ mark, share = null, size = 18 }: MarkProps): JSX.Element {
+  const turning = mark === 'arriving' && share === null ? ' mark-turning' : ''
   return (
-    <svg
-      class={`mark mark-${mark}${mark === 'arriving' && share === null ? ' mark-turning' : ''}`}
-      width={size}
-      height={size}
-      viewBox="0 0 24 24"
-      aria-hidden="true"
-    >
-      {SHAPES[mark](share)}
+    <svg class={`mark mark-${mark}${turning}`} width={size} height={size} viewBox="0 0 24 24" aria-hidden="true">
+      {mark === 'done' && <path d={circle(12, 12, 10)} class="area" />}
+      {mark === 'done' && <path d="m7.5 12.4 3 3 6-6.4" class="mark-inside" />}
+      {mark === 'failed' && <path d="M12 2.8 22.4 21H1.6z" fill="currentColor" stroke-width="1.6" />}
+      {mark === 'failed' && <path d="M12 9v5.4M12 17.8v.1" class="mark-inside" />}
+      {mark === 'arriving' && <path d={RING} stroke-width="3" opacity=".25" />}
+      {mark === 'arriving' && <path d={RING} class="mark-arc" stroke-dasharray={arcDashes(share ?? 0.3)} />}
+      {mark === 'waiting' && <path d={RING} stroke-width="2.4" stroke-linecap="butt" stroke-dasharray="2.2 4.475" />}
+      {mark === 'off' && <path d={`${RING}M6.2 6.2l11.6 11.6`} />}
+      {mark === 'elsewhere' && <path d="M8 12h8" />}
+      {mark === 'unknown' && <path d={circle(12, 12, 3)} class="area" />}
     </svg>
   )
 }
 
-const CIRCUMFERENCE = 2 * Math.PI * 8.5
+const RING = circle(12, 12, 8.5)
+const RING_LENGTH = 2 * Math.PI * 8.5
 
-const SHAPES: Readonly<Record<Mark, (share: number | null) => JSX.Element | readonly JSX.Element[]>> = {
-  done: () => [
-    <circle key="disc" cx="12" cy="12" r="10" fill="currentColor" />,
-    <path key="check" class="mark-inside" d="m7.5 12.4 3 3 6-6.4" {...line} stroke-width="2.4" />,
-  ],
-  arriving: (share) => [
-    <circle key="track" cx="12" cy="12" r="8.5" fill="none" stroke="currentColor" stroke-width="3" opacity=".25" />,
-    <circle
-      key="arc"
-      class="mark-arc"
-      cx="12"
-      cy="12"
-      r="8.5"
-      fill="none"
-      stroke="currentColor"
-      stroke-width="3"
-      transform="rotate(-90 12 12)"
-      stroke-dasharray={`${CIRCUMFERENCE * Math.max(0.04, share ?? 0.3)} ${CIRCUMFERENCE}`}
-    />,
-  ],
-  waiting: () => (
-    <circle cx="12" cy="12" r="8.5" fill="none" stroke="currentColor" stroke-width="2.4" stroke-dasharray="2.2 4.475" />
-  ),
-  failed: () => [
-    <path
-      key="triangle"
-      d="M12 2.8 22.4 21H1.6z"
-      fill="currentColor"
-      stroke="currentColor"
-      stroke-width="1.6"
-      stroke-linejoin="round"
-    />,
-    <path key="sign" class="mark-inside" d="M12 9v5.4M12 17.8v.1" {...line} stroke-width="2.4" />,
-  ],
-  off: () => [
-    <circle key="ring" cx="12" cy="12" r="8.5" fill="none" stroke="currentColor" stroke-width="2" />,
-    <path key="bar" d="m6.2 6.2 11.6 11.6" {...line} />,
-  ],
-  elsewhere: () => <path d="M8 12h8" {...line} />,
-  unknown: () => <circle cx="12" cy="12" r="3" fill="currentColor" />,
+function arcDashes(share: number): string {
+  return `${RING_LENGTH * Math.max(0.04, share)} ${RING_LENGTH}`
+}
+
+/** A path that begins at the top, and runs clockwise. */
+function circle(x: number, y: number, radius: number): string {
+  const arc = `a${radius} ${radius} 0 0 1`
+  return `M${x} ${y - radius}${arc} 0 ${2 * radius}${arc} 0 ${-2 * radius}z`
 }

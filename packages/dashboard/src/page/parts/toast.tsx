@@ -2,12 +2,11 @@
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
-import { Close } from './icons.tsx'
-import { withCode } from './with-code.tsx'
+import { notices } from '../app.ts'
+import { withCode } from './elements.tsx'
+import { Icon } from './icons.tsx'
 
 export function Toast(): JSX.Element {
-  const { notices } = useApp()
   const notice = notices.current.value
   const popover = useRef<HTMLDivElement>(null)
   // As a popover, the message is also above an open dialog.
@@ -15,29 +14,25 @@ export function Toast(): JSX.Element {
     if (notice === null) return
     popover.current?.showPopover()
     return () => popover.current?.hidePopover()
-  }, [notice?.id])
+  }, [notice])
   return (
     <div role="status">
       <div
         ref={popover}
         popover="manual"
-        class={notice?.isError === true ? 'toast toast-error' : 'toast'}
+        class="toast"
         onMouseEnter={() => notices.hold()}
         onMouseLeave={() => notices.resume()}
       >
         <span>{withCode(notice?.text ?? '')}</span>
         {notice?.action && (
-          <button
-            type="button"
-            // Without this, a keyboard user would have to pass the whole list to get here in time.
-            autofocus
-            onClick={() => notices.act()}
-          >
+          // Without `autofocus`, a keyboard user would have to pass the whole list to get here in time.
+          <button type="button" autofocus onClick={() => notices.act()}>
             {notice.action.label}
           </button>
         )}
         <button type="button" aria-label="Close the message" onClick={() => notices.close()}>
-          <Close size={16} />
+          <Icon name="close" size={16} />
         </button>
       </div>
     </div>

@@ -2,16 +2,15 @@
 import { bytesText, numberText } from '@pinset/model'
 import type { JSX } from 'preact'
 
-import { useApp } from '../app.ts'
+import { uploads } from '../app.ts'
 import type { Upload } from '../uploads.ts'
+import { Button, withCode } from './elements.tsx'
 import { StateMark } from './icons.tsx'
-import { withCode } from './with-code.tsx'
 
 /** A person may add hundreds of photos at once. */
 const MAX_WAITING = 3
 
 export function UploadList(): JSX.Element | null {
-  const { uploads } = useApp()
   const all = uploads.all.value
   if (all.length === 0) return null
   const later = all.filter(({ state }) => state === 'waiting').slice(MAX_WAITING)
@@ -19,29 +18,22 @@ export function UploadList(): JSX.Element | null {
   return (
     <ul class="uploads" aria-label="Being added">
       {shown.map((upload) => (
-        <li key={upload.id} class={upload.state === 'failed' ? 'upload upload-failed' : 'upload'}>
+        <li key={upload.id} class={upload.state === 'failed' ? 'upload row wraps is-warning' : 'upload row wraps'}>
           <StateMark
             mark={upload.state === 'failed' ? 'failed' : upload.state === 'waiting' ? 'waiting' : 'arriving'}
             share={upload.state === 'sending' ? upload.sentBytes / Math.max(1, upload.totalBytes) : null}
+            size={22}
           />
-          <span class="upload-name">{upload.name}</span>
-          <span class="upload-text">{withCode(textOf(upload))}</span>
-          {upload.state === 'failed' && (
-            <button type="button" class="button" onClick={() => uploads.repeat(upload.id)}>
-              Try again
-            </button>
-          )}
-          <button type="button" class="button" onClick={() => uploads.cancel(upload.id)}>
-            {upload.state === 'failed' ? 'Dismiss' : 'Cancel'}
-          </button>
+          <strong>{upload.chosen.name}</strong>
+          <span class="upload-text soft">{withCode(textOf(upload))}</span>
+          {upload.state === 'failed' && <Button label="Try again" onClick={() => uploads.repeat(upload)} />}
+          <Button label={upload.state === 'failed' ? 'Dismiss' : 'Cancel'} onClick={() => uploads.remove(upload)} />
         </li>
       ))}
       {later.length > 0 && (
-        <li class="upload">
-          <span class="upload-text">{numberText(later.length)} more</span>
-          <button type="button" class="button" onClick={() => later.forEach(({ id }) => uploads.cancel(id))}>
-            Cancel these
-          </button>
+        <li class="upload row wraps">
+          <span class="upload-text soft">{numberText(later.length)} more</span>
+          <Button label="Cancel these" onClick={() => later.forEach((upload) => uploads.remove(upload))} />
         </li>
       )}
     </ul>

@@ -1,12 +1,12 @@
-import type { ListedName, PinsetClient } from '@pinset/client'
-import type { ClusterEvent, DomainStatus } from '@pinset/interface'
 /**
  * The page of names that the person sees. It is read again after each change of the pinset, so the work does not grow with the pinset.
  *
  * A short list begins with the newest pin. A long list has the order of the API, which is by name.
  */
+import type { ListedName, PinsetClient } from '@pinset/client'
+import type { ClusterEvent, DomainStatus, OwnedName } from '@pinset/interface'
 import { countCopies } from '@pinset/model'
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 
 import { ipfsAddressIn } from '../address.ts'
 import { reasonOf } from '../text.ts'
@@ -40,11 +40,13 @@ const MAX_PAUSE_MS = 5000
 
 export class PinList {
   readonly #client: PinsetClient
-  readonly #filter = signal<Filter>({ kind: 'everything' })
-  readonly #page = signal<NamePage | null>(null)
-  readonly #error = signal('')
+  readonly filter = signal<Filter>({ kind: 'everything' })
+  /** Null: not read yet. After `find`, the old page stays until the new one has arrived. */
+  readonly page = signal<NamePage | null>(null)
+  readonly error = signal('')
+  /** Grows when the pinset may have changed. */
+  readonly changes = signal(0)
   readonly #domains = signal<readonly DomainStatus[]>([])
-  readonly #changes = signal(0)
   /** The last row of each page before the wanted one. */
   #before: readonly ListedName[] = []
   #isLong = false
@@ -68,37 +70,19 @@ export class PinList {
     this.#client = client
   }
 
-  get filter(): ReadonlySignal<Filter> {
-    return this.#filter
-  }
-
-  /** Null: not read yet. After `find`, the old page stays until the new one has arrived. */
-  get page(): ReadonlySignal<NamePage | null> {
-    return this.#page
-  }
-
-  get error(): ReadonlySignal<string> {
-    return this.#error
-  }
-
-  get domains(): ReadonlySignal<readonly DomainStatus[]> {
-    return this.#domains
-  }
-
-  /** Grows when the pinset may have changed. */
-  get changes(): ReadonlySignal<number> {
-    return this.#changes
+  findDomains({ name, owner }: OwnedName): readonly DomainStatus[] {
+    return this.#domains.value.filter((domain) => domain.name === name && domain.owner === owner)
   }
 
   find(filter: Filter): void {
-    this.#filter.value = filter
+    this.filter.value = filter
     this.#isLong = false
     this.#begin([])
   }
 
   turn(step: 1 | -1): void {
-    const page = this.#page.value
-    if (page === null || page.filter !== this.#filter.value) return
+    const page = this.page.value
+    if (page === null || page.filter !== this.filter.value) return
     const before = this.#before.slice(0, page.number)
     this.#begin(step === -1 ? before.slice(0, -1) : [...before, ...page.rows.slice(-1)])
   }
@@ -111,7 +95,7 @@ export class PinList {
   }
 
   refresh(): void {
-    this.#changes.value += 1
+    this.changes.value += 1
     this.refreshDomains()
     if (this.#isShown) this.#readSoon()
   }
@@ -136,15 +120,15 @@ export class PinList {
       this.#readMs = performance.now() - startMs
       if (page.rows.length === 0 && page.number > 0) return this.#begin(this.#before.slice(0, -1))
       this.#isLong = page.total === null && (page.hasNext || page.number > 0)
-      this.#page.value = page
-      this.#error.value = ''
+      this.page.value = page
+      this.error.value = ''
     } catch (error) {
-      if (!wanted.aborted) this.#error.value = reasonOf(error)
+      if (!wanted.aborted) this.error.value = reasonOf(error)
     }
   }
 
   async #readPage(signal: AbortSignal): Promise<NamePage> {
-    const filter = this.#filter.value
+    const filter = this.filter.value
     const number = this.#before.length
     const cids = await this.#cidsOf(filter, signal)
     const search = filter.kind === 'text' ? filter.text : undefined

@@ -16,11 +16,11 @@ interface Removal {
 
 export class Removals {
   readonly #client: PinsetClient
-  readonly #notices: Notices
+  readonly #notices: Pick<Notices, 'show'>
   /** By request id. A removed request stays here, because a list may be older than its removal. */
   readonly #all = signal<ReadonlyMap<string, Removal>>(new Map())
 
-  constructor(client: PinsetClient, notices: Notices) {
+  constructor(client: PinsetClient, notices: Pick<Notices, 'show'>) {
     this.#client = client
     this.#notices = notices
   }
@@ -65,7 +65,7 @@ export class Removals {
       removal.revision = (await this.#client.rmRequest(id)).revision
     } catch (error) {
       this.cancel(id)
-      this.#notices.show(`${title} was not removed. ${reasonOf(error)}`, { isError: true })
+      this.#notices.show(`${title} was not removed. ${reasonOf(error)}`)
     }
   }
 }

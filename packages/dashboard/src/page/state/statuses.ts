@@ -1,9 +1,9 @@
 /** The status of the pins that are on the screen. */
 import type { PinsetClient } from '@pinset/client'
 import type { ClusterEvent, GlobalPinInfo } from '@pinset/interface'
-import { type ReadonlySignal, signal } from '@preact/signals'
+import { signal } from '@preact/signals'
 
-import { together } from '../together.ts'
+import { repeat, together } from '../together.ts'
 
 const ASK_MS = 100
 /** Sizes, checks and "nothing has come yet" have no events. */
@@ -11,7 +11,8 @@ const REFRESH_MS = 5000
 
 export class Statuses {
   readonly #client: PinsetClient
-  readonly #all = signal<ReadonlyMap<string, GlobalPinInfo>>(new Map())
+  /** By CID. */
+  readonly all = signal<ReadonlyMap<string, GlobalPinInfo>>(new Map())
   #cids: readonly string[] = []
   readonly #askSoon = together(ASK_MS, (signal) => this.#ask(signal))
 
@@ -19,38 +20,28 @@ export class Statuses {
     this.#client = client
   }
 
-  /** By CID. */
-  get all(): ReadonlySignal<ReadonlyMap<string, GlobalPinInfo>> {
-    return this.#all
-  }
-
-  /** Follows only these CIDs, until the returned function is called. */
-  show(cids: readonly string[]): () => void {
+  /** Follows only these CIDs, until the signal is aborted. */
+  show(cids: readonly string[], signal: AbortSignal): void {
     this.#cids = [...new Set(cids)]
     this.#askSoon()
-    const timer = setInterval(() => document.hidden || this.#askSoon(), REFRESH_MS)
-    return () => {
-      this.#cids = []
-      clearInterval(timer)
-    }
+    repeat(REFRESH_MS, this.#askSoon, signal)
+    signal.addEventListener('abort', () => (this.#cids = []))
   }
 
   handle(event: ClusterEvent): void {
     if (event.kind === 'missed' || event.kind === 'members') this.#askSoon()
     if (event.kind !== 'status' || !this.#cids.includes(event.cid.toString())) return
     const { cid, peerId, ...change } = event
-    const info = this.#all.value.get(cid.toString())
+    const info = this.all.value.get(cid.toString())
     if (info === undefined || change.status !== 'pinning') return this.#askSoon()
     // Progress comes twice a second from each machine.
     const peers = info.peers.map((peer) => (peer.peerId === peerId ? { ...peer, ...change } : peer))
-    this.#all.value = new Map([...this.#all.value, [cid.toString(), { ...info, peers }]])
+    this.all.value = new Map([...this.all.value, [cid.toString(), { ...info, peers }]])
   }
 
   async #ask(signal: AbortSignal): Promise<void> {
     if (this.#cids.length === 0) return
-    const statuses = new Map<string, GlobalPinInfo>()
-    for await (const info of this.#client.statusAll({ cids: this.#cids, signal }))
-      statuses.set(info.cid.toString(), info)
-    this.#all.value = statuses
+    const infos = await Array.fromAsync(this.#client.statusAll({ cids: this.#cids, signal }))
+    this.all.value = new Map(infos.map((info) => [info.cid.toString(), info]))
   }
 }

@@ -4,8 +4,9 @@ import { parseBytes } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
-import { Copyable, FormDialog } from '../parts/forms.tsx'
+import { client } from '../app.ts'
+import { Copyable } from '../parts/copy.tsx'
+import { type Field, Form, openDialog } from '../parts/dialog.tsx'
 import { DAY_MS } from '../text.ts'
 
 export const SCOPE_NAMES: Readonly<Record<Scope, { readonly name: string; readonly detail: string }>> = {
@@ -15,42 +16,19 @@ export const SCOPE_NAMES: Readonly<Record<Scope, { readonly name: string; readon
   admin: { name: 'Administrator', detail: 'Changes all files, machines and users.' },
 }
 
-export function AddUser({ onClose }: { readonly onClose: () => void }): JSX.Element {
-  const { session } = useApp()
-  const [added, setAdded] = useState<AddedUser | null>(null)
-  const run = async (field: (name: string) => string): Promise<void> => {
+export function AddUser({ onAdded }: { readonly onAdded: () => void }): JSX.Element {
+  const [scope, setScope] = useState('pin')
+  const run = async (field: Field): Promise<void> => {
     const maxBytes = field('maxBytes') === '' ? undefined : parseBytes(field('maxBytes'))
     if (maxBytes !== undefined && !Number.isSafeInteger(maxBytes))
       throw new Error('write the quota like 10 GB or 500 MB, or leave it empty')
     const expireAtMs = field('days') === '' ? null : Date.now() + Number(field('days')) * DAY_MS
-    setAdded(
-      await session.client.addUser({ name: field('name'), scope: field('scope') as Scope, maxBytes, expireAtMs }),
-    )
+    const added = await client.addUser({ name: field('name'), scope: scope as Scope, maxBytes, expireAtMs })
+    openDialog(<Token {...added} />)
+    onAdded()
   }
-  if (added === null)
-    return (
-      <FormDialog title="Add a user" action={{ label: 'Add the user', run }} onClose={onClose}>
-        <UserFields />
-      </FormDialog>
-    )
   return (
-    <FormDialog title={`The token of ${added.user.name}`} onClose={onClose}>
-      <p>
-        <b>Copy the token now.</b> Nobody can see it again.
-      </p>
-      <Copyable noun="token" text={added.token} />
-      <p class="soft">
-        With it, {added.user.name} can sign in to this page from another computer, if the API is open to it. The command{' '}
-        <code>pinset</code> takes it from <code>PINSET_TOKEN</code>.
-      </p>
-    </FormDialog>
-  )
-}
-
-function UserFields(): JSX.Element {
-  const [scope, setScope] = useState('pin')
-  return (
-    <>
+    <Form title="Add a user" action="Add the user" run={run}>
       <label>
         Name of the person or program
         <input name="name" required maxLength={64} autocomplete="off" autocapitalize="off" />
@@ -82,6 +60,21 @@ function UserFields(): JSX.Element {
           </label>
         )}
       </div>
-    </>
+    </Form>
+  )
+}
+
+function Token({ user: { name }, token }: AddedUser): JSX.Element {
+  return (
+    <Form title={`The token of ${name}`}>
+      <p>
+        <b>Copy the token now.</b> Nobody can see it again.
+      </p>
+      <Copyable noun="token" text={token} />
+      <p class="soft">
+        With it, {name} can sign in to this page from another computer, if the API is open to it. The command{' '}
+        <code>pinset</code> takes it from <code>PINSET_TOKEN</code>.
+      </p>
+    </Form>
   )
 }

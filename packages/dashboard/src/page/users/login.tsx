@@ -2,11 +2,11 @@
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
-import { Logo } from '../parts/icons.tsx'
+import { session } from '../app.ts'
+import { Alert, Button } from '../parts/elements.tsx'
+import { Icon } from '../parts/icons.tsx'
 
 export function Login(): JSX.Element {
-  const { session } = useApp()
   const refused = session.credentials.value
   const dialog = useRef<HTMLDialogElement>(null)
   const [hasPassword, setHasPassword] = useState(refused !== null && refused.name !== '')
@@ -22,15 +22,15 @@ export function Login(): JSX.Element {
           session.signIn({ name: text('name').trim(), token: hasPassword ? text('password') : text('token').trim() })
         }}
       >
-        <Logo size={36} />
+        <Icon name="logo" size={36} />
         <h1 id="login-title">Sign in to this cluster</h1>
         <p class="soft">
           Ask an administrator for a token. On a machine of the cluster, <code>pinset users add NAME</code> creates one.
         </p>
         {refused !== null && (
-          <p class="error" role="alert">
-            {refused.name === '' ? 'This token is wrong' : 'This name or password is wrong'}, or it is no longer valid.
-          </p>
+          <Alert
+            text={`This ${refused.name === '' ? 'token' : 'name or password'} is wrong, or it is no longer valid.`}
+          />
         )}
         {refused !== null && session.refusal.value !== '' && <p class="soft">The peer says: {session.refusal.value}</p>}
         {hasPassword && (
@@ -46,9 +46,11 @@ export function Login(): JSX.Element {
         <button type="submit" class="button primary">
           Sign in
         </button>
-        <button type="button" class="link" onClick={() => setHasPassword(!hasPassword)}>
-          {hasPassword ? 'I have a token' : 'I have a password'}
-        </button>
+        <Button
+          label={`I have a ${hasPassword ? 'token' : 'password'}`}
+          look="link"
+          onClick={() => setHasPassword(!hasPassword)}
+        />
         <p class="soft">The page forgets you when you close this tab.</p>
       </form>
     </dialog>

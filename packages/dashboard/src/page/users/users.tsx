@@ -2,14 +2,12 @@
 import type { UserWithUsage } from '@pinset/interface'
 import { numberText, usageText } from '@pinset/model'
 import type { JSX } from 'preact'
-import { useState } from 'preact/hooks'
 
-import { useApp } from '../app.ts'
-import { FormDialog } from '../parts/forms.tsx'
-import { Plus } from '../parts/icons.tsx'
-import { usePolling } from '../parts/polling.ts'
-import { blocked } from '../summary.ts'
-import { reasonOf, timeText } from '../text.ts'
+import { client, cluster, notices, session } from '../app.ts'
+import { Form, openDialog } from '../parts/dialog.tsx'
+import { Alert, Button } from '../parts/elements.tsx'
+import { useReading } from '../parts/hooks.ts'
+import { timeText } from '../text.ts'
 import { AddUser, SCOPE_NAMES } from './add-user.tsx'
 
 /** A cluster can have 100,000 users. */
@@ -17,67 +15,43 @@ const MAX_USERS = 500
 const REFRESH_MS = 15_000
 
 export function Users(): JSX.Element {
-  const { session, cluster } = useApp()
-  const [users, setUsers] = useState<readonly UserWithUsage[] | null>(null)
-  const [error, setError] = useState('')
-  const [dialog, setDialog] = useState<'add' | UserWithUsage | null>(null)
-  const refresh = usePolling(async (signal) => {
-    try {
-      const found = []
-      for await (const user of session.client.users({ signal })) if (found.push(user) > MAX_USERS) break
-      setUsers(found)
-      setError('')
-    } catch (cause) {
-      setError(reasonOf(cause))
-    }
-  }, REFRESH_MS)
-  const status = cluster.status.value
-  const isBlocked = status === null || blocked(status) !== null
-  const close = (): void => {
-    setDialog(null)
-    refresh()
-  }
+  const { value: users, error, refresh } = useReading(readUsers, { everyMs: REFRESH_MS })
+  const add = (): void => openDialog(<AddUser onAdded={refresh} />)
+  const remove = (user: UserWithUsage): void =>
+    openDialog(<RemoveUser user={user} users={users ?? []} onRemoved={refresh} />)
   return (
     <section class="view" aria-labelledby="users-title">
-      <div class="view-top">
+      <div class="view-top row wraps">
         <h2 id="users-title">Users</h2>
-        <button type="button" class="button" disabled={isBlocked} onClick={() => setDialog('add')}>
-          <Plus /> Add a user
-        </button>
+        <Button label="Add a user" icon="plus" disabled={cluster.isBlocked.value} onClick={add} />
       </div>
-      {error !== '' && (
-        <p class="error" role="alert">
-          {error}
-        </p>
-      )}
+      <Alert text={error} />
       {users?.length === 0 && (
         <p class="soft">There are no users yet. People and programs on other computers need the token of a user.</p>
       )}
-      {users !== null && users.length > 0 && (
-        <ul class="rows">
+      {users !== undefined && users.length > 0 && (
+        <ul class="rows card">
           {users.slice(0, MAX_USERS).map((user) => (
-            <User key={user.name} user={user} isBlocked={isBlocked} onRemove={() => setDialog(user)} />
+            <User key={user.name} user={user} onRemove={() => remove(user)} />
           ))}
         </ul>
       )}
-      {users !== null && users.length > MAX_USERS && (
+      {users !== undefined && users.length > MAX_USERS && (
         <p class="soft">
           These are the first {numberText(MAX_USERS)} users. <code>pinset users ls</code> lists all.
         </p>
       )}
-      {dialog === 'add' && <AddUser onClose={close} />}
-      {dialog !== 'add' && dialog !== null && <RemoveUser user={dialog} users={users ?? []} onClose={close} />}
     </section>
   )
 }
 
-interface UserProps {
-  readonly user: UserWithUsage
-  readonly isBlocked: boolean
-  readonly onRemove: () => void
+async function readUsers(signal: AbortSignal): Promise<readonly UserWithUsage[]> {
+  const found = []
+  for await (const user of client.users({ signal })) if (found.push(user) > MAX_USERS) break
+  return found
 }
 
-function User({ user, isBlocked, onRemove }: UserProps): JSX.Element {
+function User({ user, onRemove }: { readonly user: UserWithUsage; readonly onRemove: () => void }): JSX.Element {
   const { name, scope, owner, expireAtMs } = user
   const hasOwnPins = scope === 'pin' || scope === 'add'
   const facts = [
@@ -90,9 +64,13 @@ function User({ user, isBlocked, onRemove }: UserProps): JSX.Element {
       <h3 dir="auto">{name}</h3>
       <p>{SCOPE_NAMES[scope].name}</p>
       <p class="soft">{facts.filter(Boolean).join(' · ')}</p>
-      <button type="button" class="button danger" aria-label={`Remove ${name}`} disabled={isBlocked} onClick={onRemove}>
-        Remove
-      </button>
+      <Button
+        label="Remove"
+        look="danger"
+        aria-label={`Remove ${name}`}
+        disabled={cluster.isBlocked.value}
+        onClick={onRemove}
+      />
     </li>
   )
 }
@@ -100,29 +78,26 @@ function User({ user, isBlocked, onRemove }: UserProps): JSX.Element {
 interface RemoveProps {
   readonly user: UserWithUsage
   readonly users: readonly UserWithUsage[]
-  readonly onClose: () => void
+  readonly onRemoved: () => void
 }
 
-function RemoveUser({ user: { name, owner, pins }, users, onClose }: RemoveProps): JSX.Element {
-  const { session, notices } = useApp()
+function RemoveUser({ user: { name, owner, pins }, users, onRemoved }: RemoveProps): JSX.Element {
   const others = users.filter((other) => other.owner === name && other.name !== name).map((other) => other.name)
   const run = async (): Promise<void> => {
-    await session.client.rmUser(name)
+    await client.rmUser(name)
     notices.show(`${name} was removed`)
-    onClose()
+    onRemoved()
   }
   return (
-    <FormDialog
-      title={`Remove ${name}?`}
-      action={{ label: 'Remove the user', isDangerous: true, run }}
-      onClose={onClose}
-    >
+    <Form title={`Remove ${name}?`} action="Remove the user" isDangerous run={run}>
       <p>
         The token of {name} stops working at once, and so do the links that {name} has shared.
       </p>
       {owner === name && pins > 0 && <p>The files stay. A new user with this name gets them.</p>}
       {others.length > 0 && <p>These users keep their access to the files: {others.join(', ')}.</p>}
-      {name === session.userName.value && <p class="error">You are signed in as this user, so you lose your access.</p>}
-    </FormDialog>
+      {name === session.user.value.name && (
+        <p class="error">You are signed in as this user, so you lose your access.</p>
+      )}
+    </Form>
   )
 }

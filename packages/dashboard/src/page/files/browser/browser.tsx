@@ -2,15 +2,16 @@
 import type { ListedRequest } from '@pinset/client'
 import { type IpfsLink, NotFoundError } from '@pinset/interface'
 import { bytesText } from '@pinset/model'
-import type { ComponentChildren, JSX } from 'preact'
+import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
+import { session } from '../../app.ts'
 import type { Copies } from '../../copies.ts'
-import { Download, Open } from '../../parts/icons.tsx'
+import { useTask } from '../../parts/hooks.ts'
+import { Icon } from '../../parts/icons.tsx'
 import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable, titleOf } from '../../text.ts'
-import { type Content, downloadLinkTo, pageLinkTo, siteLinkTo } from '../links.ts'
+import { type Content, downloadLinkTo, inFolder, pageLinkTo, siteLinkTo } from '../links.ts'
 import { FolderTable } from './folder-table.tsx'
 import { type Listing, useListing } from './listing.ts'
 import { Preview } from './preview.tsx'
@@ -28,12 +29,11 @@ interface Props {
 
 /** @param isDirect - the cluster keeps only the first block. */
 export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boolean }): JSX.Element {
-  const { session } = useApp()
   const { cid, name } = props.pin
   const root = { cid, path: '', name: name || cid.toString() }
   return (
-    <section class="browser" aria-label="Content">
-      {!session.mayRead.value ? (
+    <section class="browser card" aria-label="Content">
+      {!session.may('read') ? (
         <Message title="You cannot open files">
           Your token can only add. Ask an administrator for the scope “pin”.
         </Message>
@@ -53,7 +53,6 @@ export function Browser({ isDirect, ...props }: Props & { readonly isDirect: boo
 }
 
 function Tree({ place, pin, copies }: Props): JSX.Element {
-  const { session } = useApp()
   const { cid } = pin
   const [clicks, setClicks] = useState(0)
   const attempt = `${clicks} ${copies.complete}`
@@ -69,26 +68,20 @@ function Tree({ place, pin, copies }: Props): JSX.Element {
   )
   const isFolder = !isFilePin && place.file === '' && (entries.length > 0 || state === 'complete')
   const isSite = isFolder && entries.some(({ name }) => name === 'index.html')
-  const siteLink = siteLinkTo(session, folder)
+  const siteLink = siteLinkTo(folder)
   return (
     <>
-      <div class="browser-bar">
+      <div class="browser-bar row wraps">
         <Breadcrumbs place={isFilePin ? { ...place, file: '' } : place} title={titleOf(pin)} />
         {file !== undefined && <span class="soft">{bytesText(file.contentBytes)}</span>}
-        <div class="actions">
+        <div class="actions row wraps">
           {isSite && (
-            <a
-              class="button small"
-              href={siteLink ?? pageLinkTo(session, folder)}
-              target="_blank"
-              rel="noopener noreferrer"
-            >
-              <Open /> Open the site
+            <a class="button small" href={siteLink ?? pageLinkTo(folder)} target="_blank" rel="noopener noreferrer">
+              <Icon name="open" /> Open the site
             </a>
           )}
-          {(isFolder || file !== undefined) && (
-            <DownloadButton content={content} format={isFolder ? 'tar' : undefined} />
-          )}
+          {isFolder && <DownloadButton content={content} format="tar" />}
+          {!isFolder && file !== undefined && <DownloadButton content={content} />}
         </div>
       </div>
       {isSite && siteLink === undefined && (
@@ -138,10 +131,6 @@ function isFile({ kind, name }: IpfsLink): boolean {
   return kind === 'file' && isAddressable(name)
 }
 
-function inFolder({ cid, path }: Content, { name }: IpfsLink): Content {
-  return { cid, name, path: path === '' ? name : `${path}/${name}` }
-}
-
 function Breadcrumbs({ place, title }: { readonly place: Place; readonly title: string }): JSX.Element {
   const folders = place.path.split('/').filter((name) => name !== '')
   const names = [title, ...folders, ...(place.file === '' ? [] : [place.file])]
@@ -177,12 +166,11 @@ function DownloadButton({
   format,
 }: {
   readonly content: Content
-  readonly format: 'tar' | 'car' | undefined
+  readonly format?: 'tar' | 'car'
 }): JSX.Element {
-  const { session } = useApp()
   return (
-    <a class="button small primary" href={downloadLinkTo(session, content, format)} download="">
-      <Download /> Download{format !== undefined && ` as .${format}`}
+    <a class="button small primary" href={downloadLinkTo(content, format)} download="">
+      <Icon name="download" /> Download{format !== undefined && ` as .${format}`}
     </a>
   )
 }
@@ -202,24 +190,21 @@ function Neighbours({ place, entries, file }: NeighboursProps): JSX.Element | nu
     return name === undefined ? name : placeToHash({ ...place, file: name })
   }
   const [previous, next] = [hashAt(-1), hashAt(1)]
-  useEffect(() => {
-    const press = ({ key, target, altKey, metaKey, ctrlKey, shiftKey }: KeyboardEvent): void => {
-      const hash = { ArrowLeft: previous, ArrowRight: next }[key]
-      const isTaken = (target as Element).closest('input, select, audio, video, dialog, pre') !== null
-      if (hash !== undefined && !isTaken && !(altKey || metaKey || ctrlKey || shiftKey)) location.assign(hash)
-    }
-    addEventListener('keydown', press)
-    return () => removeEventListener('keydown', press)
-  }, [previous, next])
+  const press = ({ key, target, altKey, metaKey, ctrlKey, shiftKey }: KeyboardEvent): void => {
+    const hash = { ArrowLeft: previous, ArrowRight: next }[key]
+    const isTaken = (target as Element).closest('input, select, audio, video, dialog, pre') !== null
+    if (hash !== undefined && !isTaken && !(altKey || metaKey || ctrlKey || shiftKey)) location.assign(hash)
+  }
+  useTask((signal) => addEventListener('keydown', press, { signal }), [previous, next])
   if (files.length < 2) return null
-  const link = (hash: string | undefined, children: ComponentChildren): JSX.Element | false =>
+  const link = (hash: string | undefined, text: string): JSX.Element | false =>
     hash !== undefined && (
       <a class="button small" href={hash}>
-        {children}
+        {text}
       </a>
     )
   return (
-    <nav class="pager" aria-label="Files of this folder">
+    <nav class="pager row" aria-label="Files of this folder">
       <span class="soft">
         {at + 1} of {files.length}
       </span>

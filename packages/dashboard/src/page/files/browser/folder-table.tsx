@@ -4,18 +4,36 @@ import { bytesText, countText, numberText } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
-import { Download, File, Folder, Search } from '../../parts/icons.tsx'
+import { Icon } from '../../parts/icons.tsx'
 import { isAddressable, type Place, placeToHash } from '../../state/place.ts'
 import { readable } from '../../text.ts'
-import { moveBetweenRows, Pager } from '../controls.tsx'
-import { type Content, downloadLinkTo } from '../links.ts'
+import { type Column, Pager, SearchField, Table } from '../controls.tsx'
+import { type Content, downloadLinkTo, inFolder } from '../links.ts'
 import { type Listing, MAX_ENTRIES } from './listing.ts'
 import { Message } from './unreadable.tsx'
 
 const PAGE_ENTRIES = 100
 /** A smaller folder needs no filter. */
 const MIN_FILTERED = 10
+
+const OTHER_KINDS = { directory: '', symlink: 'Symbolic link', unknown: 'Not a file' }
+
+interface Row extends IpfsLink {
+  readonly key: number
+  readonly content: Content
+  /** Opens the entry. Undefined: a browser cannot open it. */
+  readonly hash: string | undefined
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  {
+    title: 'Size',
+    class: 'number',
+    isNeeded: ({ kind }) => kind !== 'directory',
+    cell: ({ kind, contentBytes }) => (kind === 'file' ? bytesText(contentBytes) : OTHER_KINDS[kind]),
+  },
+  { title: <span class="hidden">Download</span>, class: 'row-action', cell: downloadCell },
+]
 
 interface Props {
   readonly place: Place
@@ -32,24 +50,18 @@ export function FolderTable({ place, folder, listing: { entries, state }, isHidd
   if (entries.length === 0) return <Message title="This folder is empty" />
   // Another version may have fewer entries.
   const first = page * PAGE_ENTRIES < found.length ? page * PAGE_ENTRIES : 0
-  const rows = found.slice(first, first + PAGE_ENTRIES)
-  const hasSizes = rows.some(({ kind }) => kind !== 'directory')
+  const rows = found.slice(first, first + PAGE_ENTRIES).map((entry, at): Row => {
+    const { name, kind } = entry
+    const content = inFolder(folder, entry)
+    const opens = (kind === 'directory' || kind === 'file') && isAddressable(name)
+    const target = kind === 'directory' ? { ...place, path: content.path } : { ...place, file: name }
+    return { ...entry, key: first + at, content, hash: opens ? placeToHash(target) : undefined }
+  })
   return (
     <>
       {(entries.length >= MIN_FILTERED || text !== '') && (
-        <div class="folder-filter">
-          <label class="search">
-            <Search />
-            <input
-              type="search"
-              value={text}
-              placeholder="Filter this folder"
-              aria-label="Filter this folder"
-              autocomplete="off"
-              spellcheck={false}
-              onInput={({ currentTarget }) => setView({ text: currentTarget.value, page: 0 })}
-            />
-          </label>
+        <div class="folder-filter row">
+          <SearchField label="Filter this folder" text={text} onChange={(typed) => setView({ text: typed, page: 0 })} />
           <span class="soft">
             {countText(entries.length, 'entry', 'entries')}
             {state === 'reading' && ' so far…'}
@@ -62,26 +74,7 @@ export function FolderTable({ place, folder, listing: { entries, state }, isHidd
       {rows.length === 0 ? (
         <p class="soft">Nothing in this folder has “{text.trim()}” in its name.</p>
       ) : (
-        <table class="file-table entries" aria-label="Files in this folder" onKeyDown={moveBetweenRows}>
-          <thead>
-            <tr>
-              <th scope="col">Name</th>
-              {hasSizes && (
-                <th scope="col" class="number">
-                  Size
-                </th>
-              )}
-              <th scope="col">
-                <span class="hidden">Download</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {rows.map((entry, at) => (
-              <Entry key={first + at} place={place} folder={folder} entry={entry} hasSizes={hasSizes} />
-            ))}
-          </tbody>
-        </table>
+        <Table class="entries" label="Files in this folder" rows={rows} name={nameCell} columns={COLUMNS} />
       )}
       <Pager
         label="this folder"
@@ -99,52 +92,28 @@ export function FolderTable({ place, folder, listing: { entries, state }, isHidd
   )
 }
 
-const OTHER_KINDS = { directory: '', symlink: 'Symbolic link', unknown: 'Not a file' }
-
-function Entry(
-  props: Pick<Props, 'place' | 'folder'> & { readonly entry: IpfsLink; readonly hasSizes: boolean },
-): JSX.Element {
-  const { place, folder, entry, hasSizes } = props
-  const { session } = useApp()
-  const { name, kind, contentBytes } = entry
-  const isFolder = kind === 'directory'
-  const opens = (isFolder || kind === 'file') && isAddressable(name)
-  const path = folder.path === '' ? name : `${folder.path}/${name}`
+function nameCell({ name, kind, hash }: Row): JSX.Element {
   const title = readable(name)
   return (
-    <tr>
-      <td class="row-name">
-        <div>
-          {isFolder ? <Folder /> : <File />}
-          {opens ? (
-            <a
-              class="row-link"
-              href={placeToHash(isFolder ? { ...place, path } : { ...place, file: name })}
-              dir="auto"
-              title={title}
-            >
-              {title}
-            </a>
-          ) : (
-            <span class="soft" dir="auto">
-              {title}
-            </span>
-          )}
-        </div>
-      </td>
-      {hasSizes && <td class="number">{kind === 'file' ? bytesText(contentBytes) : OTHER_KINDS[kind]}</td>}
-      <td class="row-action">
-        {opens && (
-          <a
-            href={downloadLinkTo(session, { cid: folder.cid, path, name }, isFolder ? 'tar' : undefined)}
-            download=""
-            aria-label={`Download ${title}`}
-            title="Download"
-          >
-            <Download />
-          </a>
-        )}
-      </td>
-    </tr>
+    <div class="row">
+      <Icon name={kind === 'directory' ? 'folder' : 'file'} />
+      {hash === undefined ? (
+        <span dir="auto">{title}</span>
+      ) : (
+        <a class="row-link" href={hash} dir="auto" title={title}>
+          {title}
+        </a>
+      )}
+    </div>
+  )
+}
+
+function downloadCell({ name, kind, content, hash }: Row): JSX.Element | null {
+  if (hash === undefined) return null
+  const href = downloadLinkTo(content, kind === 'directory' ? 'tar' : undefined)
+  return (
+    <a href={href} download="" aria-label={`Download ${readable(name)}`} title="Download">
+      <Icon name="download" />
+    </a>
   )
 }

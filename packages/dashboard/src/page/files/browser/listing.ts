@@ -1,9 +1,9 @@
 /** Reads the entries of a folder. A large folder is shown while it arrives. */
-import type { PinsetClient } from '@pinset/client'
 import type { IpfsLink, Pin } from '@pinset/interface'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
+import { client } from '../../app.ts'
+import { useTask } from '../../parts/hooks.ts'
 import { compareNames } from '../../text.ts'
 
 /** Each entry needs about 1 kB of memory, and the peer reads one block for it. */
@@ -22,7 +22,6 @@ const READING: Listing = { entries: [], state: 'reading' }
 
 /** @param attempt - a listing that has failed, or still waits for its first entry, is read again when this changes. */
 export function useListing(cid: Pin['cid'], path: string, attempt: string): Listing {
-  const { client } = useApp().session
   const key = `${cid.toString()}/${path}`
   const [found, setFound] = useState({ key, listing: READING })
   const [repeats, setRepeats] = useState(0)
@@ -33,29 +32,26 @@ export function useListing(cid: Pin['cid'], path: string, attempt: string): List
     if (isStuck && attempt !== last.current) setRepeats(repeats + 1)
     last.current = attempt
   }, [attempt])
-  useEffect(() => {
-    const wanted = new AbortController()
+  const start = (signal: AbortSignal): void => {
     const show = (listing: Listing): void => {
-      if (!wanted.signal.aborted) setFound({ key, listing })
+      if (!signal.aborted) setFound({ key, listing })
     }
     show(READING)
-    void read(client, cid, { path, signal: wanted.signal }, show)
-    return () => wanted.abort()
-  }, [key, repeats])
+    void read(cid, { path, signal }, show)
+  }
+  useTask(start, [key, repeats])
   return found.key === key ? found.listing : READING
 }
 
 async function read(
-  client: PinsetClient,
   cid: Pin['cid'],
   options: { readonly path: string; readonly signal: AbortSignal },
   show: (listing: Listing) => void,
 ): Promise<void> {
   const entries: IpfsLink[] = []
+  const isFolder = ({ kind }: IpfsLink): number => Number(kind === 'directory')
   const sorted = (): IpfsLink[] => [
-    ...entries.sort(
-      (a, b) => Number(b.kind === 'directory') - Number(a.kind === 'directory') || compareNames(a.name, b.name),
-    ),
+    ...entries.sort((a, b) => isFolder(b) - isFolder(a) || compareNames(a.name, b.name)),
   ]
   const timer = setInterval(() => entries.length > 0 && show({ entries: sorted(), state: 'reading' }), SHOW_MS)
   try {

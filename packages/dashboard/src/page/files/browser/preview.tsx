@@ -5,10 +5,10 @@
  */
 import { bytesText } from '@pinset/model'
 import type { JSX } from 'preact'
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
-import { Open } from '../../parts/icons.tsx'
+import { useTask } from '../../parts/hooks.ts'
+import { Icon } from '../../parts/icons.tsx'
 import { readable } from '../../text.ts'
 import { type Content, linkTo, pageLinkTo } from '../links.ts'
 import { Message } from './unreadable.tsx'
@@ -34,27 +34,25 @@ interface Props {
 }
 
 export function Preview({ content, bytes, attempt, unreadable }: Props): JSX.Element {
-  const { session } = useApp()
-  const url = linkTo(session, content)
+  const url = linkTo(content)
   const [{ sample, error }, setFound] = useState<{ readonly sample?: Sample; readonly error?: unknown }>({})
-  useEffect(() => {
+  const start = (signal: AbortSignal): void => {
     if (bytes === 0 || sample !== undefined) return
-    const wanted = new AbortController()
     setFound({})
-    readSample(url, wanted.signal).then(
+    readSample(url, signal).then(
       (read) => setFound({ sample: read }),
-      (cause: unknown) => wanted.signal.aborted || setFound({ error: cause }),
+      (cause: unknown) => signal.aborted || setFound({ error: cause }),
     )
-    return () => wanted.abort()
-  }, [attempt])
+  }
+  useTask(start, [attempt])
   if (bytes === 0) return <Message title="This file is empty" />
   if (sample === undefined) return unreadable(error)
-  const href = sample.type.startsWith('text/html') ? pageLinkTo(session, content) : url
+  const href = sample.type.startsWith('text/html') ? pageLinkTo(content) : url
   return (
     <div class="preview">
       <Shown url={url} name={readable(content.name)} bytes={bytes} sample={sample} />
       <a href={href} target="_blank" rel="noopener noreferrer">
-        <Open size={16} /> Open in a new tab
+        <Icon name="open" size={16} /> Open in a new tab
       </a>
     </div>
   )

@@ -2,7 +2,7 @@
 import type { ComponentChildren, JSX } from 'preact'
 
 import type { Copies } from '../../copies.ts'
-import { withCode } from '../../parts/with-code.tsx'
+import { Button, withCode } from '../../parts/elements.tsx'
 import { reasonOf } from '../../text.ts'
 
 interface MessageProps {
@@ -15,7 +15,7 @@ export function Message({ title, children, action }: MessageProps): JSX.Element 
   return (
     <div class="browser-message" role="status">
       <h2>{title}</h2>
-      {children !== undefined && <p>{children}</p>}
+      {children !== undefined && <p class="soft">{children}</p>}
       {action}
     </div>
   )
@@ -30,11 +30,7 @@ interface Props {
 
 /** A read waits half a minute for missing content. The copies tell the reason at once. */
 export function Unreadable({ error, copies: { complete, mark, isDamaged }, onRetry }: Props): JSX.Element {
-  const retry = error !== undefined && (
-    <button type="button" class="button small" onClick={onRetry}>
-      Read again
-    </button>
-  )
+  const retry = error !== undefined && <Button label="Read again" look="small" onClick={onRetry} />
   const isNowhere = complete === 0 && mark !== 'unknown'
   if (isDamaged && (isNowhere || error !== undefined))
     return (

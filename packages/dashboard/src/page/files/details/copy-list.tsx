@@ -3,31 +3,30 @@ import type { ListedRequest } from '@pinset/client'
 import { nameOf } from '@pinset/model'
 import type { JSX } from 'preact'
 
-import { useApp } from '../../app.ts'
+import { client, cluster, notices, session, statuses } from '../../app.ts'
 import { copyOn } from '../../copies.ts'
+import { Button, withCode } from '../../parts/elements.tsx'
 import { StateMark } from '../../parts/icons.tsx'
-import { withCode } from '../../parts/with-code.tsx'
-import { byName, sentence } from '../../text.ts'
+import { byName, sentence, titleOf } from '../../text.ts'
 import { Time } from '../controls.tsx'
 
 export function CopyList({ pin }: { readonly pin: ListedRequest }): JSX.Element {
-  const app = useApp()
-  const { statuses, cluster, session } = app
   const info = statuses.all.value.get(pin.cid.toString())
-  const copies = byName(cluster.status.value?.members ?? [])
+  const copies = byName(cluster.members.value)
     .map((member) => ({ member, ...copyOn(member, pin, info) }))
     .filter(({ mark }) => mark !== 'elsewhere')
     .sort((a, b) => Number(a.mark === 'done') - Number(b.mark === 'done'))
   const reasons = copies.flatMap(({ reason }) => (reason === '' ? [] : sentence(reason)))
   const [first = ''] = reasons
   const isShared = reasons.length > 1 && reasons.every((reason) => reason === first)
+  const recover = (): void => void notices.report(client.recover(pin.cid), `Trying ${titleOf(pin)} again`)
   return (
-    <section class="panel" aria-labelledby="copies-title">
+    <section class="panel card" aria-labelledby="copies-title">
       <h2 id="copies-title">Copies</h2>
       <ul class="copy-list">
         {copies.map(({ member, mark, share, text, reason, checkedMs }) => (
           <li key={member.peerId}>
-            <StateMark mark={mark} share={share} size={18} />
+            <StateMark mark={mark} share={share} />
             <strong dir="auto">{nameOf(member)}</strong>
             <span class="soft">
               {text}
@@ -42,11 +41,9 @@ export function CopyList({ pin }: { readonly pin: ListedRequest }): JSX.Element 
         ))}
       </ul>
       {isShared && <p class="reason">{withCode(first)}</p>}
-      {first !== '' && session.mayRemove.value && (
-        <div class="actions">
-          <button type="button" class="button small" onClick={() => void app.recover(pin)}>
-            Try again now
-          </button>
+      {first !== '' && session.may('pin') && (
+        <div class="actions row wraps">
+          <Button label="Try again now" look="small" onClick={recover} />
         </div>
       )}
     </section>

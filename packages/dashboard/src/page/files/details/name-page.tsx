@@ -1,31 +1,32 @@
 /** One name: the files of one version, all versions, the copies, and who gets the content. */
 import type { ListedRequest } from '@pinset/client'
+import type { Pin } from '@pinset/interface'
 import { bytesText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useRef } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
+import { client, cluster, removals, session, statuses } from '../../app.ts'
 import { copiesOf } from '../../copies.ts'
-import { Back } from '../../parts/icons.tsx'
+import { Alert } from '../../parts/elements.tsx'
+import { useReading, useTask } from '../../parts/hooks.ts'
+import { Icon } from '../../parts/icons.tsx'
 import { UploadList } from '../../parts/uploads.tsx'
 import { type Place, placeToHash } from '../../state/place.ts'
-import { reasonOf, titleOf } from '../../text.ts'
-import { together } from '../../together.ts'
+import { titleOf } from '../../text.ts'
 import { Browser } from '../browser/browser.tsx'
 import { Time } from '../controls.tsx'
 import { CopyList } from './copy-list.tsx'
 import { Sharing } from './sharing.tsx'
-import { MAX_VERSIONS, OldVersion, Versions } from './versions.tsx'
+import { MAX_VERSIONS, OldVersion, type VersionProps, Versions } from './versions.tsx'
 
 /** A CID may have the requests of thousands of owners. */
 const MAX_OTHERS = 20
 
 export function NamePage({ place }: { readonly place: Place }): JSX.Element {
-  const { session, removals } = useApp()
   const { name, owner, cid } = place
-  const { value, error } = useLive('', async (signal) => {
+  const { value, error } = useReading(async (signal) => {
     const selection = name === '' ? { cid } : { name, owner }
-    const requests = await Array.fromAsync(session.client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
+    const requests = await Array.fromAsync(client.requests({ ...selection, limit: MAX_VERSIONS, signal }))
     return requests.filter((request) => request.name === name)
   })
   const versions = value?.filter(({ id }) => !removals.has(id)) ?? []
@@ -41,7 +42,7 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
     <div class="name-page">
       <header>
         <a class="back" href="#">
-          <Back /> All files
+          <Icon name="back" size={16} /> All files
         </a>
         <h1 ref={heading} tabIndex={-1}>
           <bdi>{title}</bdi>
@@ -49,11 +50,7 @@ export function NamePage({ place }: { readonly place: Place }): JSX.Element {
         {shown !== undefined && <Facts shown={shown} />}
       </header>
       <UploadList />
-      {error !== '' && (
-        <p class="error" role="alert">
-          {error}
-        </p>
-      )}
+      <Alert text={error} />
       {value !== undefined && shown === undefined && <Missing place={place} hasVersions={versions.length > 0} />}
       {shown !== undefined && <Version place={place} shown={shown} versions={versions} />}
     </div>
@@ -65,49 +62,40 @@ function isAt(place: Place, { cid, version, owner, name }: ListedRequest): boole
   return (place.version || version) === version && (place.cid || cid.toString()) === cid.toString()
 }
 
-interface VersionProps {
-  readonly place: Place
-  readonly shown: ListedRequest
-  /** The newest first. */
-  readonly versions: readonly ListedRequest[]
-}
-
 function Version({ place, shown, versions }: VersionProps): JSX.Element {
-  const { session, statuses, cluster, removals } = useApp()
   const cid = shown.cid.toString()
-  useEffect(() => statuses.show([cid]), [cid])
-  const { value: content } = useLive(cid, async (signal) => ({
-    pin: (await session.client.get(cid, { signal })).pin,
-    requests: await Array.fromAsync(session.client.requests({ cid, limit: MAX_OTHERS, signal })),
-  }))
-  const { value: visibility } = useLive(cid, (signal) => session.client.visibility(cid, { signal }))
+  useTask((signal) => statuses.show([cid], signal), [cid])
+  const readContent = async (signal: AbortSignal): Promise<{ pin: Pin; requests: ListedRequest[] }> => ({
+    pin: (await client.get(cid, { signal })).pin,
+    requests: await Array.fromAsync(client.requests({ cid, limit: MAX_OTHERS, signal })),
+  })
+  const { value: content } = useReading(readContent, { key: cid })
   const others = content?.requests.filter(({ id }) => id !== shown.id && !removals.has(id)) ?? []
-  const copies = copiesOf(cluster.status.value?.members ?? [], shown, statuses.all.value.get(cid))
+  const copies = copiesOf(cluster.members.value, shown, statuses.all.value.get(cid))
   const isDirect = shown.mode === 'direct' && content?.pin.mode !== 'recursive'
   return (
     <div class="name-columns">
       <div class="name-main">
         <OldVersion place={place} shown={shown} versions={versions} />
         {shown.isPartial && (
-          <p class="note note-warning">This version is partial. Some files could not be read when it was added.</p>
+          <p class="note is-warning">This version is partial. Some files could not be read when it was added.</p>
         )}
         <Browser place={place} pin={shown} copies={copies} isDirect={isDirect} />
       </div>
       <div class="name-side">
         <Versions place={place} shown={shown} versions={versions} others={others} />
         <CopyList pin={shown} />
-        <Sharing place={place} shown={shown} newest={versions[0] ?? shown} content={visibility} />
+        <Sharing place={place} shown={shown} />
       </div>
     </div>
   )
 }
 
 function Facts({ shown }: { readonly shown: ListedRequest }): JSX.Element {
-  const { session, statuses } = useApp()
   const { version, createdMs, owner, expireAtMs } = shown
   const bytes = shown.bytes ?? statuses.all.value.get(shown.cid.toString())?.bytes
   return (
-    <p class="facts">
+    <p class="facts soft">
       {version > 0 && <span>Version {version}</span>}
       {bytes !== undefined && <span>{bytesText(bytes)}</span>}
       {createdMs > 0 && (
@@ -115,7 +103,7 @@ function Facts({ shown }: { readonly shown: ListedRequest }): JSX.Element {
           Added <Time ms={createdMs} />
         </span>
       )}
-      {owner !== '' && owner !== session.owner.value && <span>Owner: {ownerToName(owner)}</span>}
+      {owner !== '' && owner !== session.user.value.owner && <span>Owner: {ownerToName(owner)}</span>}
       {expireAtMs !== null && (
         <span>
           Kept until <Time ms={expireAtMs} />
@@ -132,32 +120,4 @@ function Missing({ place, hasVersions }: { readonly place: Place; readonly hasVe
       There is no such version. <a href={placeToHash({ ...place, cid: '', version: 0 })}>Show the newest version</a>
     </p>
   )
-}
-
-/** Reads a value now, and again after each change of the pinset. Undefined: not read yet for this key. */
-function useLive<Value>(
-  key: string,
-  read: (signal: AbortSignal) => Promise<Value>,
-): { readonly value: Value | undefined; readonly error: string } {
-  const { pins } = useApp()
-  const [state, setState] = useState({ key, value: undefined as Value | undefined, error: '' })
-  useEffect(() => {
-    const wanted = new AbortController()
-    let value: Value | undefined
-    const readSoon = together(0, async (limit) => {
-      let error = ''
-      try {
-        value = await read(AbortSignal.any([wanted.signal, limit]))
-      } catch (cause) {
-        error = reasonOf(cause)
-      }
-      if (!wanted.signal.aborted) setState({ key, value, error })
-    })
-    const stop = pins.changes.subscribe(readSoon)
-    return () => {
-      stop()
-      wanted.abort()
-    }
-  }, [key])
-  return state.key === key ? state : { value: undefined, error: '' }
 }

@@ -5,8 +5,9 @@ import { bytesText, countText, numberText, ownerToName } from '@pinset/model'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
-import { useApp } from '../../app.ts'
-import { FormDialog } from '../../parts/forms.tsx'
+import { client, notices, pins, removals, session } from '../../app.ts'
+import { Form, openDialog } from '../../parts/dialog.tsx'
+import { Button } from '../../parts/elements.tsx'
 import { type Place, placeToHash } from '../../state/place.ts'
 import { allOf, titleOf } from '../../text.ts'
 import { Pager, Time } from '../controls.tsx'
@@ -15,7 +16,7 @@ import { Pager, Time } from '../controls.tsx'
 export const MAX_VERSIONS = 1000
 const PAGE_VERSIONS = 6
 
-interface Props {
+export interface VersionProps {
   readonly place: Place
   readonly shown: ListedRequest
   /** The newest first. Pins without a name are the requests of several owners for one CID. */
@@ -23,9 +24,8 @@ interface Props {
 }
 
 /** @param others - other requests for the CID of `shown`. */
-export function Versions(props: Props & { readonly others: readonly ListedRequest[] }): JSX.Element | null {
+export function Versions(props: VersionProps & { readonly others: readonly ListedRequest[] }): JSX.Element | null {
   const { place, shown, versions, others } = props
-  const { session } = useApp()
   const [turned, setTurned] = useState({ id: '', page: 0 })
   const wanted = turned.id === shown.id ? turned.page : Math.floor(versions.indexOf(shown) / PAGE_VERSIONS)
   const page = Math.min(wanted, Math.ceil(versions.length / PAGE_VERSIONS) - 1)
@@ -40,19 +40,19 @@ export function Versions(props: Props & { readonly others: readonly ListedReques
         : { ...place, owner: ownerToName(each.owner) },
     )
   return (
-    <section class="panel" aria-labelledby="versions-title">
+    <section class="panel card" aria-labelledby="versions-title">
       <h2 id="versions-title">{isNamed ? 'Versions' : 'Pins without a name'}</h2>
       <ol class="version-list">
         {rows.map((each) => (
           <li key={each.id}>
             <a href={hashOf(each)} aria-current={each === shown}>
               <strong>{isNamed ? `Version ${each.version}` : ownerToName(each.owner)}</strong>{' '}
-              <span>
+              <span class="soft">
                 {each.createdMs > 0 && <Time ms={each.createdMs} />}
                 {each.isPartial && ', partial'}
                 {each.successor !== null && ', being replaced'}
               </span>{' '}
-              <span>{each.bytes !== null && bytesText(each.bytes)}</span>
+              <span class="soft">{each.bytes !== null && bytesText(each.bytes)}</span>
             </a>
           </li>
         ))}
@@ -73,7 +73,7 @@ export function Versions(props: Props & { readonly others: readonly ListedReques
       {otherNames.length > 0 && (
         <p class="soft">The same content is also pinned as {allOf(otherNames.map(labelOf))}.</p>
       )}
-      {session.mayRemove.value && <RemoveButtons {...props} isShared={others.length > 0} />}
+      {session.may('pin') && <RemoveButtons {...props} isShared={others.length > 0} />}
     </section>
   )
 }
@@ -84,18 +84,20 @@ function labelOf({ name, version, owner }: ListedRequest): string {
 }
 
 /** One version has an undo. All versions, and the last version of a published name, need a confirmation. */
-function RemoveButtons({ place, shown, versions, isShared }: Props & { readonly isShared: boolean }): JSX.Element {
-  const { session, removals, pins, notices } = useApp()
-  // Only the versions that the person has seen are removed.
-  const [asked, setAsked] = useState<readonly ListedRequest[] | null>(null)
-  const { name, owner, version } = shown
+function RemoveButtons({
+  place,
+  shown,
+  versions,
+  isShared,
+}: VersionProps & { readonly isShared: boolean }): JSX.Element {
+  const { name, version } = shown
   const title = titleOf(shown)
-  const domains = pins.domains.value.filter((each) => each.name === name && each.owner === owner)
+  const domains = pins.findDomains(shown)
   const isLast = versions.length === 1
   const removeOne = ({ detail: clicks }: MouseEvent): void => {
     // The second click of a double click would remove the next version, and end the undo of this one.
     if (clicks > 1) return
-    if (isLast && domains.length > 0) return setAsked(versions)
+    if (isLast && domains.length > 0) return askForAll()
     const remark = isShared ? '. Another pin keeps the content' : ''
     removals.remove(shown, isLast || name === '' ? title : `version ${version} of ${title}`, remark)
     location.replace(
@@ -103,52 +105,47 @@ function RemoveButtons({ place, shown, versions, isShared }: Props & { readonly 
     )
   }
   const removeAll = async (): Promise<void> => {
-    // The oldest first, so that the newest stays after a failure.
-    for (const { id } of asked?.toReversed() ?? [])
-      await session.client.rmRequest(id).catch((error: unknown) => {
+    // Only the versions that the person has seen are removed. The oldest first, so that the newest stays after a failure.
+    for (const { id } of versions.toReversed())
+      await client.rmRequest(id).catch((error: unknown) => {
         if (!(error instanceof NotFoundError)) throw error
       })
     notices.show(`${title} was removed`)
     location.replace('#')
   }
+  const askForAll = (): void =>
+    openDialog(
+      <Form
+        title={`Remove ${title}?`}
+        action={`Remove ${countText(versions.length, 'version')}`}
+        isDangerous
+        run={removeAll}
+      >
+        <p>All machines delete the content, unless another pin keeps it. You cannot undo this.</p>
+        {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
+      </Form>,
+    )
+  const label = isLast ? 'Remove from all machines' : name === '' ? 'Remove this pin' : `Remove version ${version}`
+  const hasAll = !isLast && name !== '' && versions.length < MAX_VERSIONS
   return (
-    <div class="actions">
-      <button type="button" class="button small danger" onClick={removeOne}>
-        {isLast ? 'Remove from all machines' : name === '' ? 'Remove this pin' : `Remove version ${version}`}
-      </button>
-      {!isLast && name !== '' && versions.length < MAX_VERSIONS && (
-        <button type="button" class="button small danger" onClick={() => setAsked(versions)}>
-          Remove all
-        </button>
-      )}
-      {asked !== null && (
-        <FormDialog
-          title={`Remove ${title}?`}
-          action={{ label: `Remove ${countText(asked.length, 'version')}`, isDangerous: true, run: removeAll }}
-          onClose={() => setAsked(null)}
-        >
-          <p>All machines delete the content, unless another pin keeps it. You cannot undo this.</p>
-          {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
-        </FormDialog>
-      )}
+    <div class="actions row wraps">
+      <Button label={label} look="small danger" onClick={removeOne} />
+      {hasAll && <Button label="Remove all" look="small danger" onClick={askForAll} />}
     </div>
   )
 }
 
 /** Says that the shown version is not the newest one, and offers a rollback. */
-export function OldVersion({ place, shown, versions }: Props): JSX.Element | null {
-  const { session, notices, pins } = useApp()
-  // The newest version when the dialog was opened. The rollback fails if the name has other content by then.
-  const [asked, setAsked] = useState<ListedRequest | null>(null)
+export function OldVersion({ place, shown, versions }: VersionProps): JSX.Element | null {
   const [newest] = versions
   const { name, owner, version } = shown
   if (newest === undefined || newest === shown || name === '') return null
   const newestHash = placeToHash({ ...place, cid: '', version: 0 })
   const rollBack = async (): Promise<void> => {
     try {
-      const { request } = await session.client.rollback(name, { owner, version, ifNewest: asked?.cid })
+      // `newest` is from the moment when the dialog was opened. The rollback fails if the name has other content by now.
+      const { request } = await client.rollback(name, { owner, version, ifNewest: newest.cid })
       notices.show(`Version ${request.version} has the content of version ${version}`)
-      setAsked(null)
       pins.refresh()
       location.assign(newestHash)
     } catch (error) {
@@ -158,31 +155,25 @@ export function OldVersion({ place, shown, versions }: Props): JSX.Element | nul
       })
     }
   }
+  const question = (
+    <Form title={`Roll back to version ${version}?`} action="Roll back" run={rollBack}>
+      <p>
+        This adds a new version with the content of version {version}.{' '}
+        {newest.keep === 0
+          ? `Version ${newest.version} stays, so you can return to it.`
+          : `The cluster then keeps only the newest ${countText(newest.keep, 'version')}.`}
+      </p>
+    </Form>
+  )
   const isSame = newest.cid.equals(shown.cid)
   return (
-    <div class="note old-version">
+    <div class="note old-version row wraps">
       <p>
         This is an old version. <a href={newestHash}>Version {newest.version}</a> is the newest
         {isSame ? ', and has the same content.' : '.'}
       </p>
-      {session.mayRemove.value && !isSame && (
-        <button type="button" class="button small" onClick={() => setAsked(newest)}>
-          Roll back to version {version}
-        </button>
-      )}
-      {asked !== null && (
-        <FormDialog
-          title={`Roll back to version ${version}?`}
-          action={{ label: 'Roll back', run: rollBack }}
-          onClose={() => setAsked(null)}
-        >
-          <p>
-            This adds a new version with the content of version {version}.{' '}
-            {asked.keep === 0
-              ? `Version ${asked.version} stays, so you can return to it.`
-              : `The cluster then keeps only the newest ${countText(asked.keep, 'version')}.`}
-          </p>
-        </FormDialog>
+      {session.may('pin') && !isSame && (
+        <Button label={`Roll back to version ${version}`} look="small" onClick={() => openDialog(question)} />
       )}
     </div>
   )

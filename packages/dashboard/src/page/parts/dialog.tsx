@@ -1,0 +1,92 @@
+/** The page shows one dialog at a time. It has a form. */
+import { computed, signal } from '@preact/signals'
+import type { JSX, RenderableProps } from 'preact'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+
+import { reasonOf } from '../text.ts'
+import { Alert, Button } from './elements.tsx'
+
+const content = signal<JSX.Element | null>(null)
+/** The form whose action runs. */
+const submitted = signal<JSX.Element | null>(null)
+const isBusy = computed(() => submitted.value === content.value)
+
+/** @param form - a `Form`, or a component that shows one. Its props stay as they are now, so it acts on what the person has seen. */
+export function openDialog(form: JSX.Element): void {
+  content.value = form
+}
+
+function closeDialog(): void {
+  content.value = null
+}
+
+// The dialog belongs to the view that has opened it.
+addEventListener('hashchange', closeDialog)
+
+export function Dialog(): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null)
+  const isOpen = content.value !== null
+  useLayoutEffect(() => (isOpen ? dialog.current?.showModal() : dialog.current?.close()), [isOpen])
+  return (
+    <dialog
+      ref={dialog}
+      class="form-dialog"
+      aria-labelledby="dialog-title"
+      // The response may have a token that nobody can read again.
+      onCancel={(event) => isBusy.value && event.preventDefault()}
+      // This event comes late, so the next dialog may be open already.
+      onClose={({ currentTarget }) => currentTarget.open || closeDialog()}
+    >
+      {content.value}
+    </dialog>
+  )
+}
+
+/** The text in a field of the form, without spaces around it. */
+export type Field = (name: string) => string
+
+interface FormProps {
+  readonly title: string
+  /** The text of the button for `run`. Missing: the dialog only shows something. */
+  readonly action?: string
+  readonly isDangerous?: boolean
+  /** Afterwards the dialog closes, unless `run` has opened its next step. The person sees the error if it throws. */
+  readonly run?: (field: Field) => Promise<void>
+}
+
+export function Form({ title, action, isDangerous = false, run, children }: RenderableProps<FormProps>): JSX.Element {
+  const form = useRef<HTMLFormElement>(null)
+  const [error, setError] = useState('')
+  // The next step of a dialog replaces the control that has the focus.
+  useEffect(() => form.current?.querySelector<HTMLElement>('input, button')?.focus(), [title])
+  const submit = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault()
+    if (isBusy.value) return
+    const step = content.value
+    const fields = new FormData(event.currentTarget as HTMLFormElement)
+    submitted.value = step
+    setError('')
+    try {
+      await run?.((name) => ((fields.get(name) as string | null) ?? '').trim())
+      if (content.value === step) closeDialog()
+    } catch (cause) {
+      setError(reasonOf(cause))
+    }
+    if (submitted.value === step) submitted.value = null
+  }
+  return (
+    <form ref={form} onSubmit={(event) => void submit(event)}>
+      <h2 id="dialog-title">{title}</h2>
+      {children}
+      <Alert text={error} />
+      <div class="form-buttons">
+        <Button label={action === undefined ? 'Done' : 'Cancel'} disabled={isBusy.value} onClick={closeDialog} />
+        {action !== undefined && (
+          <button type="submit" class={`button primary${isDangerous ? ' destroys' : ''}`} aria-disabled={isBusy.value}>
+            {action}
+          </button>
+        )}
+      </div>
+    </form>
+  )
+}
