@@ -11,14 +11,16 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
 import type { Context } from './context.ts'
-import { byName, commandText, pinCountsText } from './output/format.ts'
-import { lineReporter, type WaitProgress, waitReporter } from './views/progress.ts'
-import { fetchedOn, problemsOf } from './views/status-list.ts'
+import { arrivedText, byName, commandText, pinCountsText } from './output/format.ts'
+import { cut } from './output/table.ts'
+import { lineReporter } from './views/progress.ts'
+import { type Arrived, fetchedOn, problemsOf } from './views/status-list.ts'
+import { findProblemPins } from './views/status-summary.ts'
 
 export interface WaitOptions {
   readonly target: 'pinned' | 'unpinned'
-  /** The number of peers that must reach the status. Null: all peers that should have the pin. */
-  readonly limit: number | null
+  /** The number of peers that must reach the status. 0 or less: all peers that should have the pin. */
+  readonly limit: number
   readonly timeoutMs: number | undefined
   readonly minRevision?: number
   /** Let peers whose attempt has failed try again at once. An older pin may have failed because nobody had its content. */
@@ -29,6 +31,20 @@ export interface WaitOptions {
   readonly check?: (info: GlobalPinInfo, progress: WaitProgress) => void
 }
 
+/** The progress of one pin on all peers. */
+interface WaitProgress extends Arrived {
+  /** `done`: peers that have reached the status. `wanted`: peers that must reach it. `all`: all peers. */
+  readonly done: number
+  readonly wanted: number
+  readonly all: number
+  /** For example `pinned on 1 of 3 peers`. */
+  readonly text: string
+  /** One sentence for each peer whose last attempt has failed. */
+  readonly errors: readonly string[]
+}
+
+/** Columns for the name or CID of the pin. */
+const MOST_LABEL = 24
 /** Without a terminal, each report is a line. So only the first polls are all reported. */
 const REPORTED_POLLS = 3
 const QUIET_MS = 5000
@@ -52,7 +68,7 @@ export async function waitForStatus(
   const timeout = options.timeoutMs === undefined ? null : AbortSignal.timeout(options.timeoutMs)
   const signal = timeout === null ? context.signal : AbortSignal.any([context.signal, timeout])
   const label = name === '' ? cid.toString() : name
-  const report = waitReporter(context, label, options.target)
+  const report = lineReporter(context)
   const check = options.check ?? (options.target === 'pinned' ? fullPeerCheck(context, label) : undefined)
   let progress: WaitProgress | null = null
   const startMs = performance.now()
@@ -67,26 +83,28 @@ export async function waitForStatus(
       const info = await client.status(cid, { ...read, peerTimeoutMs })
       const waitedMs = performance.now() - startMs
       progress = progressOf(info, options)
-      if (progress.done >= progress.wanted) {
-        return { info, summary: `${label}: ${options.target} on ${progress.done} of ${progress.all} peers` }
-      }
+      if (progress.done >= progress.wanted) return { info, summary: `${label}: ${progress.text}` }
       if (retries && info.peers.some(({ status, error }) => status !== 'cluster_error' && error !== '')) {
         retries = false
         await client.recover(cid, { signal })
       }
       check?.(info, progress)
       if (context.progress.isShown || waitedMs >= nextLineMs) {
-        report(progress)
+        report(progressLine(context.progress.isShown ? cut(label, MOST_LABEL) : label, progress))
         if (polls >= REPORTED_POLLS) nextLineMs = waitedMs + SLOWEST_POLL_MS
       }
       await sleep(pauseAfter(waitedMs), undefined, { signal })
     }
   } catch (error) {
-    if (timeout?.aborted === true && !context.signal.aborted)
-      throw waitedTooLong(context, label, options, progress, error)
+    const rest = whatStays(context, label, options)
+    if (timeout?.aborted === true && !context.signal.aborted) {
+      const reached = progress === null ? `the status of ${label} is not known` : `${label} is ${progress.text}`
+      const message = `waited ${(options.timeoutMs ?? 0) / 1000} s: ${reached}`
+      throw new CommandError(`${message}; ${rest}`, { cause: error, exitCode: EXIT.timedOut })
+    }
     if (!context.signal.aborted) throw error
     context.progress.remove()
-    context.note(`no longer waiting for ${label}: ${whatStays(context, label, options)}`)
+    context.note(`no longer waiting for ${label}: ${rest}`)
     throw context.signal.reason as Error
   } finally {
     context.progress.remove()
@@ -231,52 +249,33 @@ function arrivedOn(peers: readonly PeerInfo[]): { readonly pins: number; readonl
   }
 }
 
-/** Failed pins come first. */
 async function missingPins(context: Context): Promise<readonly string[]> {
-  const { client, signal } = context
-  const missing = new Map<string, string>()
-  for (const filter of [['pin_error'], ['pin_queued', 'pinning']] as const) {
-    for await (const info of client.statusAll({ filter, limit: MOST_MISSING + 1, signal })) {
-      const { complete, wanted } = countCopies(info)
-      const texts = [
-        `${info.name || info.cid.toString()}: pinned on ${complete} of ${wanted} peers`,
-        ...problemsOf(info),
-      ]
-      missing.set(info.cid.toString(), texts.join('; '))
-    }
-  }
-  const texts = [...missing.values()]
+  const texts = (await findProblemPins(context, ['pin_error'], MOST_MISSING + 1)).map((info) => {
+    const { text, errors } = progressOf(info, { target: 'pinned', limit: 0 })
+    return [`${info.name || info.cid.toString()}: ${text}`, ...errors].join('; ')
+  })
   return texts.length > MOST_MISSING
     ? [...texts.slice(0, MOST_MISSING), 'more pins; see `pinset status --filter error,pinning,queued`']
     : texts
 }
 
-function progressOf(info: GlobalPinInfo, options: WaitOptions): WaitProgress {
+function progressOf(info: GlobalPinInfo, options: Pick<WaitOptions, 'target' | 'limit'>): WaitProgress {
   const gone = info.peers.filter(({ status }) => status === 'unpinned' || status === 'remote').length
   const { complete, wanted } = countCopies(info)
   const [done, all] = options.target === 'pinned' ? [complete, wanted] : [gone, info.peers.length]
   return {
     done,
     all,
-    wanted: options.limit === null ? all : Math.min(options.limit, all),
+    wanted: options.limit <= 0 ? all : Math.min(options.limit, all),
+    text: `${options.target} on ${done} of ${all} peers`,
     ...fetchedOn(info.peers),
     errors: problemsOf(info),
   }
 }
 
-function waitedTooLong(
-  context: Context,
-  label: string,
-  options: WaitOptions,
-  progress: WaitProgress | null,
-  cause: unknown,
-): CommandError {
-  const reached =
-    progress === null ? 'its status is not known' : `${options.target} on ${progress.done} of ${progress.all} peers`
-  return new CommandError(
-    `waited ${(options.timeoutMs ?? 0) / 1000} s: ${label} is ${reached}; ${whatStays(context, label, options)}`,
-    { cause, exitCode: EXIT.timedOut },
-  )
+function progressLine(label: string, { text, blocks, errors, ...arrived }: WaitProgress): string {
+  const fetched = blocks === 0 ? '' : `, ${blocks} blocks, ${arrivedText(arrived)}`
+  return `${label}: ${text}${fetched}${errors.length === 0 ? '' : ` (${errors.join('; ')})`}`
 }
 
 function whatStays(context: Context, label: string, { target }: Pick<WaitOptions, 'target'>): string {

@@ -23,7 +23,6 @@ export interface ConfigFile {
 
 /** A release that raises this number must convert the files of the release before it, and keep the old file as `config.json.vN`. */
 const FORMAT_VERSION = 2
-const PARSE_OPTIONS = { allowTrailingComma: true }
 
 /** @returns undefined if there is no such file. @throws {InvalidRequestError} with the file, the line and what to do. */
 export async function readConfigFile(path: string): Promise<ConfigFile | undefined> {
@@ -45,7 +44,7 @@ export async function writeConfigFile({ path, text }: ConfigFile): Promise<void>
 export function newConfigFile(path: string, given: Readonly<Record<string, unknown>>): ConfigFile {
   const fields = { version: FORMAT_VERSION, ...given }
   const text = `${JSON.stringify(fields, null, 2)}\n`
-  const problem = contentProblem(text)
+  const problem = contentProblem(JSON.parse(text) as ConfigFile['fields'])
   if (problem !== null) throw new InvalidRequestError(`${path}: ${problem.text}`)
   return { path, text, fields }
 }
@@ -67,7 +66,7 @@ export function valueInFile({ path }: NamedSetting, { fields }: ConfigFile): unk
 
 function parseConfigFile(path: string, text: string): ConfigFile {
   const errors: ParseError[] = []
-  const root = parseTree(text, errors, PARSE_OPTIONS)
+  const root = parseTree(text, errors, { allowTrailingComma: true })
   const [error] = errors
   if (error !== undefined) throw new InvalidRequestError(`${path}, ${syntaxProblem(text, error)}`)
   if (root?.type !== 'object')
@@ -76,43 +75,35 @@ function parseConfigFile(path: string, text: string): ConfigFile {
   const { version } = fields
   if (!Number.isInteger(version) || Number(version) < FORMAT_VERSION)
     throw new InvalidRequestError(`${path} needs the line "version": ${FORMAT_VERSION}`)
-  if (Number(version) > FORMAT_VERSION) throw newerFormat(path, Number(version))
-  const problem = contentProblem(text)
-  if (problem !== null) throw new InvalidRequestError(`${path}, line ${lineAt(text, problem.offset)}: ${problem.text}`)
-  return { path, text, fields }
+  if (Number(version) > FORMAT_VERSION)
+    throw new InvalidRequestError(
+      `${path} has the format ${Number(version)} of a newer version of Pinset; this one knows the format ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${path}.v${FORMAT_VERSION} if it is there`,
+    )
+  const problem = contentProblem(fields)
+  if (problem === null) return { path, text, fields }
+  const offset = findNodeAtLocation(root, [...problem.path])?.offset ?? 0
+  throw new InvalidRequestError(`${path}, line ${lineAt(text, offset)}: ${problem.text}`)
 }
 
-function newerFormat(path: string, version: number): InvalidRequestError {
-  return new InvalidRequestError(
-    `${path} has the format ${version} of a newer version of Pinset; this one knows the format ${FORMAT_VERSION}. Upgrade Pinset on this machine, or put back ${path}.v${FORMAT_VERSION} if it is there`,
-  )
-}
-
-interface Problem {
-  readonly offset: number
-  readonly text: string
-}
-
-function contentProblem(text: string): Problem | null {
-  const root = parseTree(text, [], PARSE_OPTIONS)
-  if (root === undefined) return null
+function contentProblem(
+  fields: ConfigFile['fields'],
+): { readonly path: readonly string[]; readonly text: string } | null {
   // `pinset` writes these two fields. They are not settings.
-  const { version: _version, peerId: _peerId, ...settings } = getNodeValue(root) as Record<string, unknown>
+  const { version: _version, peerId: _peerId, ...settings } = fields
   const [issue] = CONFIG.safeParse(settings).error?.issues ?? []
   if (issue === undefined) return null
   const isUnknown = issue.code === 'unrecognized_keys'
   const path = [...issue.path, ...(isUnknown ? issue.keys.slice(0, 1) : [])].map(String)
   const setting = ALL_SETTINGS.find((each) => each.path.every((name, depth) => name === path[depth]))
-  const offset = findNodeAtLocation(root, [...(setting?.path ?? path)])?.offset ?? 0
   if (setting !== undefined) {
     const example = JSON.stringify(setting.fromText(setting.example))
-    return { offset, text: `${setting.name} must be ${setting.values}; write ${example}, for example` }
+    return { path: setting.path, text: `${setting.name} must be ${setting.values}; write ${example}, for example` }
   }
   const name = path.join('.')
-  if (!isUnknown) return { offset, text: `${name} must have the form { "NAME": VALUE }` }
-  if (!ALL_SETTINGS.some((each) => each.name === name)) return { offset, text: unknownSetting(name) }
+  if (!isUnknown) return { path, text: `${name} must have the form { "NAME": VALUE }` }
+  if (!ALL_SETTINGS.some((each) => each.name === name)) return { path, text: unknownSetting(name) }
   const nested = name.split('.').reduceRight((inner, key) => `{ "${key}": ${inner} }`, 'VALUE')
-  return { offset, text: `write ${name} as ${nested.slice(2, -2)}, without dots in the names` }
+  return { path, text: `write ${name} as ${nested.slice(2, -2)}, without dots in the names` }
 }
 
 export function unknownSetting(name: string): string {

@@ -1,5 +1,7 @@
 import type { ClusterStatus, MemberStatus } from '@pinset/interface'
 
+import { nameOf } from './members.ts'
+
 /** Explains why a peer takes no part in its cluster, and what to do. Null: it takes part, or waits to be added. */
 export function absenceText({
   haltedReason,
@@ -30,4 +32,9 @@ export function haltedText(reason: string): string {
 /** Whether nobody has to wait for a member or warn about it: it may be away, has no vote, and no pin is allocated to it. */
 export function isSpare(member: Pick<MemberStatus, 'mayBeAway' | 'suffrage' | 'allocatedPins'>): boolean {
   return member.mayBeAway && member.suffrage === 'learner' && member.allocatedPins === 0
+}
+
+/** The sorted names of the members that do not respond. */
+export function silentNames(members: readonly MemberStatus[]): string[] {
+  return members.flatMap((member) => (member.reachable ? [] : nameOf(member))).sort()
 }

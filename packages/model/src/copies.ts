@@ -1,6 +1,7 @@
 /** The one answer to "how many copies are there?". A copy is complete content on one IPFS node, so peers that share a node have one copy together. */
 import type { AwayPeer, Copy, GlobalPinInfo, PinCounts, PinInfo, PinStatus } from '@pinset/interface'
 
+import { countText } from './amounts.ts'
 import { nameOf } from './members.ts'
 import { isAllocatedTo } from './pin.ts'
 
@@ -8,6 +9,8 @@ import { isAllocatedTo } from './pin.ts'
 export const FETCHING_STATUSES: readonly PinStatus[] = ['pin_queued', 'pinning', 'pin_error']
 /** The peer still has to remove its copy. */
 export const UNPINNING_STATUSES: readonly PinStatus[] = ['unpin_queued', 'unpinning', 'unpin_error']
+/** The last attempt of the peer has failed. It tries again by itself. */
+export const FAILED_STATUSES: readonly PinStatus[] = ['pin_error', 'unpin_error']
 export const UNFINISHED_STATUSES: readonly PinStatus[] = [...UNPINNING_STATUSES, ...FETCHING_STATUSES]
 
 /** So many copies survive the loss of a disk. */
@@ -76,6 +79,12 @@ export function findSharedNodes<Peer extends PeerOnNode>(peers: readonly Peer[])
 /** For example `nas and office use the same IPFS node`. */
 export function sharedNodeText(peers: readonly Parameters<typeof nameOf>[0][]): string {
   return `${peers.map(nameOf).sort().join(' and ')} use the same IPFS node`
+}
+
+/** For example `2 copies, laptop last seen 14:02`. Empty if no peer is away with a copy. */
+export function lastSeenText({ away, known }: PinCopies, timeText: (timeMs: number) => string): string {
+  const seen = away.map((peer) => `${nameOf(peer)} last seen ${timeText(peer.seenWithCopyMs)}`)
+  return seen.length === 0 ? '' : [countText(known, 'copy', 'copies'), ...seen].join(', ')
 }
 
 /** The copies that one peer has to keep, by their state. */

@@ -5,13 +5,12 @@ import {
   type AddedEntry,
   HASH_NAMES,
   type HashName,
-  messageOf,
   PROFILE_NAMES,
   type ProfileName,
   type UnixfsOptions,
 } from '@pinset/interface'
 import { bytesText, countCopies, SAFE_COPIES, visibilityOf } from '@pinset/model'
-import { Command, InvalidArgumentError, Option } from 'commander'
+import { Command, Option } from 'commander'
 import { basename, resolve } from 'node:path'
 
 import { checkPlannedPins, mayHaveNewSource, type SafetyFlags, sourceOf } from '../add/safety-checks.ts'
@@ -26,6 +25,7 @@ import {
   ifNewestOption,
   keepOption,
   ownerOption,
+  parsing,
   pinOptionsOf,
   withPinFlags,
 } from '../options/arguments.ts'
@@ -35,7 +35,6 @@ import { wrapped } from '../output/table.ts'
 import { noteDomains, noteStronger, noteVainAllocations } from '../views/pin-notes.ts'
 import { checkPrivate } from '../views/still-public.ts'
 import { waitForSecondCopy, waitForStatus, warnOfOneDisk } from '../wait.ts'
-import { limitOf } from './wait-flags.ts'
 
 interface AddFlags extends PinFlags, SafetyFlags {
   readonly keep?: number
@@ -90,7 +89,8 @@ export function addCommand(context: Context): Command {
     .option(
       '-s, --chunker <chunker>',
       'how to cut files into blocks: size-N, or where the content changes: rabin-MIN-AVG-MAX, buzhash',
-      chunker,
+      // Also reads a size without `size-`.
+      parsing((text) => CHUNKER.read(/^\d+$/u.test(text) ? `size-${text}` : text)),
     )
     .option('-t, --trickle', 'arrange the blocks of a file for reading it from the beginning to the end')
     .addOption(new Option('--hash <function>', 'hash function of the CIDs, sha2-256 by default').choices(HASH_NAMES))
@@ -301,7 +301,7 @@ async function waitForRoots(context: Context, added: readonly Added[], flags: Ad
   const ends = []
   for (const { root, name } of added) {
     const { pin, revision } = await client.get(root.cid, { signal })
-    const limit = limitOf(pin) === 1 ? SAFE_COPIES : limitOf(pin)
+    const limit = pin.replicationFactorMin === 1 ? SAFE_COPIES : pin.replicationFactorMin
     const wait = { target: 'pinned', limit, timeoutMs: flags.waitTimeout, minRevision: revision } as const
     const end = await waitForStatus(context, { ...pin, name }, { ...wait, retries: root.wasPinned === true })
     warnOfOneDisk(context, end.info, name)
@@ -354,14 +354,5 @@ function unixfsOptions(flags: AddFlags): UnixfsOptions {
     preserveMtime: flags.preserve,
     preserveMode: flags.preserve,
     ...(flags.cidVersion === undefined ? {} : { cidVersion: flags.cidVersion === '1' ? 1 : 0 }),
-  }
-}
-
-/** Also reads a size without `size-`. */
-function chunker(text: string): string {
-  try {
-    return CHUNKER.read(/^\d+$/u.test(text) ? `size-${text}` : text)
-  } catch (error) {
-    throw new InvalidArgumentError(messageOf(error))
   }
 }

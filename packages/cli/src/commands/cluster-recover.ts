@@ -57,23 +57,13 @@ function planSentences(plan: RecoveryPlan): string[] {
   return [
     `${name} has ${countText(pins, 'pin')}. The last change was at ${dateText(lastChangeMs)} UTC.`,
     `The cluster gives up ${others} for good. What only ${lost.length === 1 ? 'that peer' : 'those peers'} had is lost.`,
-    ...(pinsElsewhere === 0
-      ? []
-      : [
-          `The content of ${countText(pinsElsewhere, 'pin')} was kept on other peers only. The pins stay, and ${name} looks for the content.`,
-        ]),
-    ...(isDamaged ? [`Warning: the log of ${name} is damaged, so its last changes may be missing.`] : []),
-    ...(responding.length === 0
-      ? [
-          `Do not go on if only the connection to ${others} is broken: there would be two clusters, and this one has to be given up again.`,
-        ]
-      : [
-          `Warning: ${LIST.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
-        ]),
-    ...(newer.length === 0
-      ? []
-      : [
-          `Warning: ${LIST.format(newer)} ${newer.length === 1 ? 'has' : 'have'} newer changes than ${name}. Stop ${newer[0]}, and run this command there instead.`,
-        ]),
-  ]
+    pinsElsewhere > 0 &&
+      `The content of ${countText(pinsElsewhere, 'pin')} was kept on other peers only. The pins stay, and ${name} looks for the content.`,
+    isDamaged && `Warning: the log of ${name} is damaged, so its last changes may be missing.`,
+    responding.length === 0
+      ? `Do not go on if only the connection to ${others} is broken: there would be two clusters, and this one has to be given up again.`
+      : `Warning: ${LIST.format(responding)} still ${responding.length === 1 ? 'answers' : 'answer'}, and can then only come back as a new peer.`,
+    newer.length > 0 &&
+      `Warning: ${LIST.format(newer)} ${newer.length === 1 ? 'has' : 'have'} newer changes than ${name}. Stop ${newer[0]}, and run this command there instead.`,
+  ].filter((sentence) => sentence !== false)
 }

@@ -1,7 +1,7 @@
 /** `pinset cluster`. */
 import { CLUSTER_STATUS } from '@pinset/endpoints'
 import type { ClusterStatus, MemberStatus, ReplicationFactors, Visibility } from '@pinset/interface'
-import { absenceText, linkSentences, nameOf } from '@pinset/model'
+import { absenceText, linkSentences, silentNames } from '@pinset/model'
 import { Argument, Command } from 'commander'
 import { setTimeout } from 'node:timers/promises'
 
@@ -116,11 +116,7 @@ async function newSecret(context: Context): Promise<void> {
 function secretText({ secretIsChanging, members }: ClusterStatus): string {
   if (!secretIsChanging)
     return 'all peers have the new secret; the old one and all old invitations do not work any more'
-  const away = members
-    .filter(({ reachable }) => !reachable)
-    .map((member) => visible(nameOf(member)))
-    .sort()
-  const who = away.length === 0 ? 'some peers' : away.join(' and ')
+  const who = visible(silentNames(members).join(' and ')) || 'some peers'
   return `the old secret still works, because ${who} did not get the new one yet; start ${who} again, or remove it with \`pinset peers rm\``
 }
 
@@ -139,27 +135,26 @@ function sentencesOf(status: ClusterStatus): string[] {
   const absence = absenceText(status)
   if ((relation === 'removed' || isLeftBehind) && absence !== null) return [absence]
   if (relation === 'joining') return [NOT_JOINED]
+  const hasQuorum = quorum.reachable >= quorum.size
+  const isCutOff = !hasQuorum && absence === null
+  const hasLinkDown = status.links?.some(({ state }) => state === 'down') === true
   return [
-    ...(absence === null ? [] : [absence]),
+    absence,
     quorumText(status),
-    ...linkSentences(status).map(visible),
-    ...(quorum.reachable < quorum.size && status.links?.some(({ state }) => state === 'down') === true
-      ? ['if a peer has a new address, run `pinset id` there, and `pinset peers add ADDRESS` here']
-      : []),
-    ...(quorum.reachable < quorum.size && absence === null
-      ? [
-          'a peer that does not answer may still run and be cut off, for example without its relay; look at its machine',
-          'if most peers are lost for good, see `pinset cluster recover --help`',
-        ]
-      : []),
-    ...(replication.max === -1 ? [] : [`new pins are kept on ${replicationText(replication)}`]),
-    ...(status.visibility === 'public' ? [PUBLIC_BY_DEFAULT] : []),
-    ...(status.secretIsChanging ? [secretText(status)] : []),
-    ...(status.ipfsDisconnections ?? []).map(({ message }) => visible(message)),
-    ...(status.ipfsProblems ?? []).map(({ message }) => visible(message)),
+    ...linkSentences(status),
+    !hasQuorum &&
+      hasLinkDown &&
+      'if a peer has a new address, run `pinset id` there, and `pinset peers add ADDRESS` here',
+    isCutOff &&
+      'a peer that does not answer may still run and be cut off, for example without its relay; look at its machine',
+    isCutOff && 'if most peers are lost for good, see `pinset cluster recover --help`',
+    replication.max !== -1 && `new pins are kept on ${replicationText(replication)}`,
+    status.visibility === 'public' && PUBLIC_BY_DEFAULT,
+    status.secretIsChanging && secretText(status),
+    ...[...(status.ipfsDisconnections ?? []), ...(status.ipfsProblems ?? [])].map(({ message }) => message),
     ...backupText(status),
-    ...(leader === null && quorum.reachable >= quorum.size ? ['there is no leader yet; wait a few seconds'] : []),
-  ]
+    leader === null && hasQuorum && 'there is no leader yet; wait a few seconds',
+  ].filter((sentence) => typeof sentence === 'string')
 }
 
 function backupText({ backup }: ClusterStatus): string[] {

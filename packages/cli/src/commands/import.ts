@@ -1,7 +1,7 @@
 /** `pinset state import`. */
 import type { PinListOptions } from '@pinset/client'
-import { type AdoptionReport, LOCAL_USER, type Pin, type PinListProgress } from '@pinset/interface'
-import { bytesText, countText } from '@pinset/model'
+import { type AdoptionReport, type PinListProgress } from '@pinset/interface'
+import { bytesText, countText, nameToOwner } from '@pinset/model'
 import { Command } from 'commander'
 
 import { CommandError, refusal } from '../command-error.ts'
@@ -15,13 +15,11 @@ import { confirm } from '../views/confirm.ts'
 const MOST_NAMED = 20
 
 interface ImportFlags extends PinFlags {
-  readonly mode?: Pin['mode']
   readonly replace?: boolean
   readonly dryRun?: boolean
   readonly yes?: boolean
   readonly adopt?: boolean
   readonly owner?: string
-  readonly origin?: readonly string[]
 }
 
 export function importCommand(context: Context): Command {
@@ -37,7 +35,7 @@ export function importCommand(context: Context): Command {
         '--adopt',
         'keep the content on the Kubos that have it, and take over their pins, such as those of IPFS Cluster',
       )
-      .option('--owner <user>', 'give all pins to this user')
+      .option('--owner <user>', 'give all pins to this user', nameToOwner)
       .option('--origin <multiaddr>', 'address of an IPFS node that has the content; may be repeated', origins)
       .option('--dry-run', 'only show what would change')
       .option('-y, --yes', 'do not ask before --replace changes something'),
@@ -54,19 +52,14 @@ export function importCommand(context: Context): Command {
 }
 
 async function importPins(context: Context, path = '-', flags: ImportFlags): Promise<void> {
-  const { replace = false, dryRun = false, yes = false, adopt = false, mode, origin } = flags
-  const owner = flags.owner === LOCAL_USER ? '' : flags.owner
-  const { stdin } = context.io
-  const { signal } = context
-  if (path === '-' && 'isTTY' in stdin && stdin.isTTY === true)
+  const { replace = false, dryRun = false, yes = false, adopt = false, owner } = flags
+  const { io, signal } = context
+  if (path === '-' && io.stdin.isTTY === true)
     throw new CommandError('name the file with the list, or send the list to standard input')
-  await using list = await ListFile.open(path, context, { again: replace && !dryRun })
+  await using list = new ListFile(path, context)
+  await list.open({ again: replace && !dryRun })
   const { client } = context
-  const options = {
-    ...(await pinOptionsOf(context, flags)),
-    ...(mode === undefined ? {} : { mode }),
-    ...(origin === undefined ? {} : { origins: origin }),
-  }
+  const options = await pinOptionsOf(context, flags)
   const send = (how: PinListOptions): AsyncIterable<PinListProgress> =>
     client.pinMany(list.chunks(), options, { ...how, adopt, owner, signal })
   const hint = '; `pinset status` shows which peers have the content'

@@ -1,13 +1,13 @@
 /** `pinset ipfs`. */
 import { GARBAGE } from '@pinset/endpoints'
 import { type PeerGarbage } from '@pinset/interface'
-import { bytesText, countText, nameOf } from '@pinset/model'
+import { bytesText, countText } from '@pinset/model'
 import { Command } from 'commander'
 
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example } from '../options/arguments.ts'
-import { byName, visible } from '../output/format.ts'
+import { resultsText } from '../output/format.ts'
 
 export function ipfsCommand(context: Context): Command {
   const gc = new Command('gc')
@@ -19,20 +19,13 @@ export function ipfsCommand(context: Context): Command {
     .action(async ({ local }: { readonly local?: boolean }) => {
       const { client } = context
       const peers = await client.collectGarbage({ signal: context.signal, ...(local === undefined ? {} : { local }) })
-      await context.print(GARBAGE.write(peers), garbageText(peers))
+      await context.print(GARBAGE.write(peers), resultsText(peers, garbageText))
       if (peers.some(({ error }) => error !== ''))
         throw refusal('some peers could not delete their garbage; solve the errors above, and run the command again')
     })
   return new Command('ipfs').description('Manage the IPFS nodes').addCommand(example(gc, 'pinset ipfs gc'))
 }
 
-function garbageText(peers: readonly PeerGarbage[]): string {
-  return peers
-    .map((peer) => ({ ...peer, name: nameOf(peer) }))
-    .sort(byName)
-    .map(({ name, blocks, freedBytes, error }) => {
-      const freed = freedBytes === null ? '' : `, freed ${bytesText(freedBytes)}`
-      return visible(`${name}: ${error === '' ? `deleted ${countText(blocks, 'block')}${freed}` : `ERROR: ${error}`}`)
-    })
-    .join('\n')
+function garbageText({ blocks, freedBytes }: PeerGarbage): string {
+  return `deleted ${countText(blocks, 'block')}${freedBytes === null ? '' : `, freed ${bytesText(freedBytes)}`}`
 }

@@ -2,7 +2,7 @@
 import { createClient } from '@pinset/client'
 import { timeToText } from '@pinset/endpoints'
 import type { IpfsLink } from '@pinset/interface'
-import { seesAllOwners } from '@pinset/model'
+import { isLoopback, seesAllOwners } from '@pinset/model'
 import { Command } from 'commander'
 import type { CID } from 'multiformats/cid'
 
@@ -43,7 +43,7 @@ async function link(context: Context, what: string, expireAtMs: number): Promise
   if (context.json) return
   const shown = isFolder ? `everything in the folder ${name}` : `the file ${name}`
   context.note(`Whoever has this link can see ${shown} until ${dateText(expireAtMs)} UTC, and nothing else.`)
-  if (/^(?:localhost|127\..*|\[::1\])$/u.test(new URL(base).hostname))
+  if (isLoopback(new URL(base).hostname))
     context.note(
       'The link works only on this machine, because no other can reach the HTTP API. To change that, run `pinset config api.listen 0.0.0.0:9094`, and restart the peer.',
     )

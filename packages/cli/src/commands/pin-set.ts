@@ -1,7 +1,6 @@
 /** `pinset pin set`. */
 import type { ListedRequest, RequestChange } from '@pinset/client'
 import { LISTED_REQUEST } from '@pinset/endpoints'
-import type { Pin } from '@pinset/interface'
 import { countText, visibilityOf } from '@pinset/model'
 import { Command, Option } from 'commander'
 
@@ -15,7 +14,6 @@ import { noteDomains, noteNewExpiry, noteStronger, noteVainAllocations } from '.
 import { failIfStillPublic, findStillPublic } from '../views/still-public.ts'
 
 interface SetFlags extends PinFlags {
-  readonly mode?: Pin['mode']
   readonly expiry: boolean
   readonly keep?: number
   readonly all?: boolean
@@ -41,7 +39,6 @@ async function setPin(context: Context, what: string, flags: SetFlags): Promise<
   const change: RequestChange = {
     ...(await pinOptionsOf(context, flags)),
     ...(flags.expiry ? {} : { expireAtMs: null }),
-    ...(flags.mode === undefined ? {} : { mode: flags.mode }),
     ...(flags.keep === undefined ? {} : { keep: flags.keep }),
   }
   if (Object.keys(change).length === 0)

@@ -1,9 +1,8 @@
 /** `pinset pin`, with `pin add` and `pin update`. */
-import type { Pin } from '@pinset/interface'
 import { Command } from 'commander'
 
 import type { Context } from '../context.ts'
-import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
+import type { PinFlags } from '../options/arguments.ts'
 import {
   content,
   example,
@@ -13,7 +12,6 @@ import {
   origins,
   ownerOption,
   pinOptionsOf,
-  visibilityOptionOf,
   withPinFlags,
   withVisibilityFlags,
 } from '../options/arguments.ts'
@@ -33,14 +31,9 @@ import { setPinCommand } from './pin-set.ts'
 import { removeCommand } from './remove.ts'
 import { waitAndPrint, type WaitFlags, withWaitFlags, writeOptions } from './wait-flags.ts'
 
-interface UpdateFlags extends WaitFlags, VisibilityFlags, IfNewestFlags {
-  readonly name?: string
-  readonly expireIn?: number
-}
+type UpdateFlags = PinFlags & WaitFlags & IfNewestFlags
 
 interface AddPinFlags extends PinFlags, WaitFlags {
-  readonly mode?: Pin['mode']
-  readonly origin?: readonly string[]
   readonly newVersion?: boolean
 }
 
@@ -84,12 +77,7 @@ export function pinCommand(context: Context): Command {
 
 async function addPin(context: Context, what: string, flags: AddPinFlags): Promise<void> {
   const { client, names } = context
-  const options = {
-    ...(await pinOptionsOf(context, flags)),
-    ...(flags.mode === undefined ? {} : { mode: flags.mode }),
-    ...(flags.origin === undefined ? {} : { origins: flags.origin }),
-    newVersion: flags.newVersion,
-  }
+  const options = { ...(await pinOptionsOf(context, flags)), newVersion: flags.newVersion }
   const found = await names.findContent(what)
   // Only the peer knows the CID of a path.
   const filters = typeof found === 'string' ? { name: flags.name ?? '' } : { cid: found }
@@ -122,14 +110,7 @@ async function updatePin(context: Context, oldText: string, what: string, flags:
   const own = request === undefined ? await names.ownRequests(pinUpdate) : [request]
   const old = own.toSorted((a, b) => b.createdMs - a.createdMs).find(({ name }) => name !== '') ?? own[0]
   const name = flags.name ?? old?.name ?? ''
-  const options = {
-    pinUpdate,
-    name,
-    owner,
-    ifNewest: ifNewestOf(flags),
-    ...visibilityOptionOf(flags),
-    ...(flags.expireIn === undefined ? {} : { expireAtMs: Date.now() + flags.expireIn }),
-  }
+  const options = { ...(await pinOptionsOf(context, flags)), pinUpdate, name, owner, ifNewest: ifNewestOf(flags) }
   const found = await names.findContent(what)
   const { pin, revision, version } = await explainingConflict(names, name, flags, () =>
     client.pin(found, options, writeOptions(context, flags)),

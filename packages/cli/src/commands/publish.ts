@@ -1,7 +1,7 @@
 /** `pinset publish` and `pinset unpublish`. */
 import type { DomainStatus, PeerInfo } from '@pinset/client'
 import { DOMAIN } from '@pinset/endpoints'
-import { checkSite, ownerToName, visibilityOf } from '@pinset/model'
+import { checkSite, isLoopback, ownerToName, visibilityOf } from '@pinset/model'
 import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
@@ -20,7 +20,6 @@ const COLUMNS: readonly Column<DomainStatus>[] = [
   { title: '', least: 40, cell: ({ problem }) => problem },
 ]
 const CHECK_WAIT_MS = 5000
-const LOOPBACK = /^(?:localhost|127\..*|\[::1\])$/u
 
 interface PublishFlags {
   readonly domain?: readonly string[]
@@ -111,7 +110,7 @@ function nextSteps(published: readonly DomainStatus[], peers: readonly PeerInfo[
   const real = hosts.filter((host) => !host.endsWith('.localhost'))
   if (real.length === 0)
     return someOf(gateways.map(({ name, url }) => `On ${name}, open http://${hosts[0]}${url.port && `:${url.port}`}/`))
-  const isLocal = ({ url }: typeof first): boolean => LOOPBACK.test(url.hostname)
+  const isLocal = ({ url }: typeof first): boolean => isLoopback(url.hostname)
   return [
     'These peers serve it:',
     ...someOf(gateways.map((each) => `  ${each.name}  ${each.url.origin}${isLocal(each) ? ' (only locally)' : ''}`)),

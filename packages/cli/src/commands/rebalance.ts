@@ -1,5 +1,5 @@
-import type { PeerId, RebalancePlan } from '@pinset/interface'
 /** `pinset rebalance`. */
+import type { PeerId, RebalancePlan } from '@pinset/interface'
 import { countText, sumText } from '@pinset/model'
 import { Command } from 'commander'
 

@@ -1,20 +1,22 @@
 /** `pinset status` and `pinset retry`. */
 import { PIN_STATUS, STATUS_FILTER, type StatusWord } from '@pinset/endpoints'
 import { type GlobalPinInfo } from '@pinset/interface'
-import { isSpare, nameOf } from '@pinset/model'
-import { Command, InvalidArgumentError } from 'commander'
+import { FAILED_STATUSES, isSpare, silentNames } from '@pinset/model'
+import { Command } from 'commander'
 
 import { CommandError } from '../command-error.ts'
 import { checkMember } from '../connection/target.ts'
 import type { Context } from '../context.ts'
-import { duration, example, ownerOption } from '../options/arguments.ts'
-import { NOTHING_PINNED, requestText, statusText } from '../output/format.ts'
+import { duration, example, ownerOption, parsing } from '../options/arguments.ts'
+import { NOTHING_PINNED, requestText } from '../output/format.ts'
 import { printStatus, printStatusList } from '../views/status-list.ts'
 import { MAX_LISTED, needsSummary, printStatusSummary } from '../views/status-summary.ts'
 import { waitForAll } from '../wait.ts'
 
 /** For the API, `error` also means `cluster_error`. While one peer is off, this would be every pin. */
-const FAILED: readonly StatusWord[] = ['pin_error', 'unpin_error']
+const filter = parsing((text) =>
+  STATUS_FILTER.read(text).flatMap((word) => (word === 'error' ? FAILED_STATUSES : word)),
+)
 
 interface StatusFlags {
   readonly all?: boolean
@@ -45,9 +47,9 @@ export function statusCommand(context: Context): Command {
 
 async function status(context: Context, wanted: readonly string[], flags: StatusFlags): Promise<void> {
   const { client, names, signal } = context
-  const members = context.json || flags.local === true ? [] : (await checkMember(client, { signal })).members
+  const { local = false } = flags
+  const members = context.json || local ? [] : (await checkMember(client, { signal })).members
   if (flags.wait === true) await waitForAll(context, flags.waitTimeout)
-  const local = flags.local === undefined ? {} : { local: flags.local }
   const found = []
   for (const text of wanted) found.push(await names.findWhole(text))
   const cids = found.map(({ cid }) => cid)
@@ -55,7 +57,7 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     throw new CommandError('--owner needs the name of a pin; `pinset ls --owner` lists the names')
   if (cids.length > 0 && flags.filter === undefined) {
     for (const { cid, request } of found) {
-      const info = await client.status(cid, { signal, ...local })
+      const info = await client.status(cid, { signal, local })
       // The CID may have other names too.
       await printStatus(context, { ...info, name: request?.name ?? info.name })
       const hint = request === undefined ? await names.otherVersionHint(cid) : undefined
@@ -63,22 +65,18 @@ async function status(context: Context, wanted: readonly string[], flags: Status
     }
     return
   }
-  const wantsList = context.json || flags.all === true || flags.local === true || flags.filter !== undefined
+  const wantsList = context.json || flags.all === true || local || flags.filter !== undefined
   if (!wantsList && (await needsSummary(context))) return await printStatusSummary(context, members)
   const all = client.statusAll({
     signal,
-    ...local,
+    local,
     ...(flags.filter === undefined ? {} : { filter: flags.filter }),
     ...(cids.length === 0 ? {} : { cids }),
   })
   const isFiltered = flags.filter !== undefined
-  const silent = members.filter((member) => !member.reachable && !isSpare(member)).map(nameOf)
+  const silent = silentNames(members.filter((member) => !isSpare(member)))
   const nothing = ['no pin has this status', ...silent.map((name) => `${name} does not answer`)].join('; ')
-  await printAll(context, all, {
-    nothing: isFiltered ? nothing : NOTHING_PINNED,
-    removing: isFiltered,
-    isLocal: flags.local === true,
-  })
+  await printAll(context, all, { nothing: isFiltered ? nothing : NOTHING_PINNED, removing: isFiltered, isLocal: local })
 }
 
 /** @param name - `ipfs-cluster-ctl` calls it `recover`. */
@@ -91,17 +89,11 @@ export function retryCommand(context: Context, name: 'retry' | 'recover'): Comma
     .argument('[pin]', 'name or CID of the pin')
     .option('--local', 'only on the peer that you ask')
     .addOption(ownerOption())
-    .action(async (what: string | undefined, flags: StatusFlags) => {
-      const { client, signal } = context
-      const options = { signal, ...(flags.local === undefined ? {} : { local: flags.local }) }
-      if (what === undefined)
-        return await printAll(context, client.recoverAll(options), {
-          nothing: 'no pin has failed',
-          removing: true,
-          isLocal: flags.local === true,
-        })
-      const info = await client.recover((await context.names.findWhole(what)).cid, options)
-      return await printStatus(context, info)
+    .action(async (what: string | undefined, { local = false }: StatusFlags) => {
+      const { client, names, signal } = context
+      const list = { nothing: 'no pin has failed', removing: true, isLocal: local }
+      if (what === undefined) return await printAll(context, client.recoverAll({ local, signal }), list)
+      await printStatus(context, await client.recover((await names.findWhole(what)).cid, { local, signal }))
     })
   return example(command, `pinset ${name}`, `pinset ${name} photos`)
 }
@@ -111,7 +103,7 @@ async function printAll(
   infos: AsyncIterable<GlobalPinInfo>,
   options: Parameters<typeof printStatusList>[2],
 ): Promise<void> {
-  if (context.json) await context.printAll(infos, PIN_STATUS.write, statusText)
+  if (context.json) await context.printAll(infos, PIN_STATUS.write)
   else await printStatusList(context, context.io.stdout.isTTY === true ? withVersions(context, infos) : infos, options)
 }
 
@@ -132,13 +124,5 @@ async function* withVersions(context: Context, infos: AsyncIterable<GlobalPinInf
       const request = requests.find(({ cid }) => cid.equals(info.cid))
       yield request === undefined ? info : { ...info, name: requestText(request, await names.owner()) }
     }
-  }
-}
-
-function filter(text: string): readonly StatusWord[] {
-  try {
-    return STATUS_FILTER.read(text).flatMap((word) => (word === 'error' ? FAILED : word))
-  } catch (error) {
-    throw new InvalidArgumentError((error as Error).message)
   }
 }

@@ -7,7 +7,7 @@ import { Command } from 'commander'
 import { refusal } from '../command-error.ts'
 import type { Context } from '../context.ts'
 import { example, ownerOption } from '../options/arguments.ts'
-import { byName, visible } from '../output/format.ts'
+import { resultsText, visible } from '../output/format.ts'
 
 export function verifyCommand(context: Context): Command {
   const command = new Command('verify')
@@ -53,7 +53,7 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
   context.progress.show('reading the content on all peers')
   const peers = await client.verifyContent(cids, { signal })
   context.progress.remove()
-  await context.print(VERIFICATION.write(peers), contentText(peers))
+  await context.print(VERIFICATION.write(peers), resultsText(peers, contentText))
   if (peers.some(({ lost }) => lost.length > 0))
     throw refusal(
       'some content is damaged and no other peer has it; add the same files again with `pinset add`, or remove the pins with `pinset rm`. `pinset status --filter error` lists them',
@@ -64,22 +64,11 @@ async function verifyContent(context: Context, pins: readonly string[]): Promise
     throw refusal('some peers could not check their content; the lines above show the reasons')
 }
 
-function contentText(peers: readonly PeerVerification[]): string {
-  return peers
-    .map((peer) => ({ ...peer, name: nameOf(peer) }))
-    .sort(byName)
-    .map(({ name, blocks, repaired, lost, missing, error }) => {
-      if (error !== '') return visible(`${name}: ERROR: ${error}`)
-      const parts = [
-        `${name}: checked ${countText(blocks, 'block')}`,
-        ...(repaired === 0 && lost.length === 0 && missing === 0 ? ['none is damaged'] : []),
-        ...(missing === 0 ? [] : [`its IPFS node has lost ${countText(missing, 'pin')}`]),
-        ...(repaired === 0 ? [] : [`${countText(repaired, 'damaged block')} came again from other peers`]),
-        ...(lost.length === 0
-          ? []
-          : [`${countText(lost.length, 'damaged block')} cannot be found: ${lost.join(', ')}`]),
-      ]
-      return visible(parts.join(', '))
-    })
-    .join('\n')
+function contentText({ blocks, repaired, lost, missing }: PeerVerification): string {
+  const problems = [
+    missing > 0 && `its IPFS node has lost ${countText(missing, 'pin')}`,
+    repaired > 0 && `${countText(repaired, 'damaged block')} came again from other peers`,
+    lost.length > 0 && `${countText(lost.length, 'damaged block')} cannot be found: ${lost.join(', ')}`,
+  ]
+  return `checked ${countText(blocks, 'block')}, ${problems.filter(Boolean).join(', ') || 'none is damaged'}`
 }

@@ -41,25 +41,13 @@ export async function waitAndPrint(
   { pin, revision, target }: { readonly pin: Pin; readonly revision: number; readonly target: 'pinned' | 'unpinned' },
 ): Promise<void> {
   const { client, signal } = context
-  if (flags.wait === true) {
-    const limit = flags.waitLimit ?? (target === 'pinned' ? limitOf(pin) : null)
-    const { info, summary } = await waitForStatus(context, pin, {
-      target,
-      limit: limit === null || limit <= 0 ? null : limit,
-      timeoutMs: flags.waitTimeout,
-      minRevision: revision,
-    })
-    if (flags.status) await printStatus(context, info)
-    else await context.print(PIN.write(pin), pinText(pin))
-    return context.note(summary)
-  }
-  if (!flags.status) return await context.print(PIN.write(pin), pinText(pin))
-  await printStatus(context, await client.status(pin.cid, { signal, minRevision: revision }))
-}
-
-/** The number of peers that must have the pin before it is complete: the lower replication factor. Null: all peers. */
-export function limitOf(pin: Pick<Pin, 'replicationFactorMin'>): number | null {
-  return pin.replicationFactorMin > 0 ? pin.replicationFactorMin : null
+  // A pin is complete when it has reached its lower replication factor.
+  const limit = flags.waitLimit ?? (target === 'pinned' ? pin.replicationFactorMin : -1)
+  const wait = { target, limit, timeoutMs: flags.waitTimeout, minRevision: revision }
+  const end = flags.wait === true ? await waitForStatus(context, pin, wait) : undefined
+  if (!flags.status) await context.print(PIN.write(pin), pinText(pin))
+  else await printStatus(context, end?.info ?? (await client.status(pin.cid, { signal, minRevision: revision })))
+  if (end !== undefined) context.note(end.summary)
 }
 
 /** The pin that the cluster would have with only this request. */

@@ -1,7 +1,6 @@
 /** `pinset watch`. */
 import { follow } from '@pinset/client'
 import { EVENT } from '@pinset/endpoints'
-import type { ClusterEvent } from '@pinset/interface'
 import { Command } from 'commander'
 
 import type { Context } from '../context.ts'
@@ -34,14 +33,10 @@ async function watch(context: Context): Promise<void> {
         context.note('what happened in the meantime is not shown; `pinset pin ls` lists the pins')
       state = 'connected'
     }
-    await print(context, event, texts)
+    if (context.json) await context.printJson(EVENT.write(event))
+    else for (const text of texts.of(event)) await context.write(`${timeText()} ${visible(text)}\n`)
   }
   context.io.interrupt.throwIfAborted()
-}
-
-async function print(context: Context, event: ClusterEvent, texts: EventTexts): Promise<void> {
-  if (context.json) return await context.printJson(EVENT.write(event))
-  for (const text of texts.of(event)) await context.write(`${timeText()} ${visible(text)}\n`)
 }
 
 /** The local time, such as `14:02:11`. */

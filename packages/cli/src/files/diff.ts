@@ -1,5 +1,5 @@
-import { countText, numberText } from '@pinset/model'
 /** The work of `pinset diff`. */
+import { countText, numberText } from '@pinset/model'
 import { type Difference, diffTrees } from '@pinset/unixfs'
 
 import { CommandError } from '../command-error.ts'

@@ -11,43 +11,32 @@ import { cannotRead, reading } from './read-files.ts'
 
 export class ListFile implements AsyncDisposable {
   readonly #path: string
-  readonly #bytes: number
   readonly #context: Context
   /** The path of the list or of its copy. */
   #source: string
   /** The directory of the copy. */
   #temporary: string | null = null
+  #bytes = 0
   #file: ReadStream | null = null
 
-  private constructor(path: string, bytes: number, context: Context) {
+  /** @param path - `-` is standard input. */
+  constructor(path: string, context: Context) {
     this.#path = path
     this.#source = path
-    this.#bytes = bytes
     this.#context = context
   }
 
-  /**
-   * @param path - `-` is standard input.
-   * @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only once, and a file may change.
-   */
-  static async open(path: string, context: Context, { again }: { readonly again: boolean }): Promise<ListFile> {
-    const bytes = path === '-' ? 0 : (await reading(path, () => stat(path))).size
-    const list = new ListFile(path, bytes, context)
-    if (again) await list.#copy()
-    return list
-  }
-
-  async #copy(): Promise<void> {
+  /** @param options.again - the list will be read more than once. So read a copy, because a pipe has its content only once, and a file may change. */
+  async open({ again }: { readonly again: boolean }): Promise<void> {
     const { signal } = this.#context
+    if (this.#path !== '-') this.#bytes = (await reading(this.#path, () => stat(this.#path))).size
+    if (!again) return
     this.#temporary = await mkdtemp(join(tmpdir(), 'pinset-'))
     const copy = join(this.#temporary, 'list')
-    try {
-      await writeFile(copy, this.#read(), { signal })
-      this.#source = copy
-    } catch (error) {
-      await this[Symbol.asyncDispose]()
+    await writeFile(copy, this.#read(), { signal }).catch((error: unknown) => {
       throw signal.aborted ? error : cannotRead(this.#path, error)
-    }
+    })
+    this.#source = copy
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

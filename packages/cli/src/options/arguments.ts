@@ -2,19 +2,18 @@
 import { cidFromText } from '@pinset/endpoints'
 import { InvalidRequestError, type PeerId, type PinOptions, type ReplicationFactors } from '@pinset/interface'
 import { nameToOwner, parseDuration } from '@pinset/model'
-import { InvalidArgumentError, Option } from 'commander'
-import type { Command } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 
 import { CommandError } from '../command-error.ts'
 import { type Connection, findPeer, parseContent, splitPath } from './names.ts'
 
 /** Turns errors of a parser into usage errors of the option. */
-function parsing<Value>(parse: (text: string) => Value): (text: string) => Value {
+export function parsing<Value>(parse: (text: string) => Value, advice = ''): (text: string) => Value {
   return (text) => {
     try {
       return parse(text)
     } catch (error) {
-      if (error instanceof InvalidRequestError) throw new InvalidArgumentError(error.message)
+      if (error instanceof InvalidRequestError) throw new InvalidArgumentError(error.message + advice)
       throw error
     }
   }
@@ -37,15 +36,9 @@ export function lifetime(text: string): number {
 
 /** What to pin: a CID or a path. `findPath` reads it, because a path may begin with the name of a pin. */
 export const content = parsing((text) => {
-  try {
-    if (splitPath(text).path === '') parseContent(text)
-    return text
-  } catch (error) {
-    if (error instanceof InvalidRequestError)
-      throw new InvalidArgumentError(`${error.message}. To add files or folders, use \`pinset add\``)
-    throw error
-  }
-})
+  if (splitPath(text).path === '') parseContent(text)
+  return text
+}, '. To add files or folders, use `pinset add`')
 
 export function integer(text: string): number {
   if (!/^-?\d{1,9}$/u.test(text)) throw new InvalidArgumentError('it takes a whole number')
@@ -68,13 +61,8 @@ function replicationFactor(text: string): number {
 export function replicationFactors(text: string): ReplicationFactors {
   const [min = '', max = min, ...rest] = text.split('..')
   const factors = { min: parseFactor(min) ?? 0, max: parseFactor(max) ?? 0 }
-  if (
-    rest.length === 0 &&
-    factors.min !== 0 &&
-    factors.min <= factors.max &&
-    (factors.min === -1) === (factors.max === -1)
-  )
-    return factors
+  const isOrdered = factors.min <= factors.max && (factors.min === -1) === (factors.max === -1)
+  if (rest.length === 0 && factors.min !== 0 && isOrdered) return factors
   throw new InvalidArgumentError('write a number of peers such as 2, a range such as 2..3, or all')
 }
 
@@ -120,24 +108,16 @@ export function pinTypes(text: string): string[] {
   )
 }
 
-export interface VisibilityFlags {
-  readonly public?: boolean
-  readonly private?: boolean
-}
-
 export function withVisibilityFlags(command: Command): Command {
   return command
     .option('--public', 'give the content to every IPFS node that asks for it')
     .addOption(new Option('--private', 'give the content only to members of the cluster').conflicts('public'))
 }
 
-/** Empty if the cluster decides. */
-export function visibilityOptionOf(flags: VisibilityFlags): Pick<PinOptions, 'visibility'> {
-  if (flags.private === true) return { visibility: 'private' }
-  return flags.public === true ? { visibility: 'public' } : {}
-}
-
-export interface PinFlags extends VisibilityFlags {
+/** Each command for pins has some of these options. */
+export interface PinFlags {
+  readonly public?: boolean
+  readonly private?: boolean
   readonly replication?: ReplicationFactors
   readonly replicationMin?: number
   readonly replicationMax?: number
@@ -145,6 +125,8 @@ export interface PinFlags extends VisibilityFlags {
   readonly name?: string
   readonly expireIn?: number
   readonly metadata?: readonly string[]
+  readonly mode?: PinOptions['mode']
+  readonly origin?: readonly string[]
 }
 
 /** @param short - the letter for `--replication`. The command `add` uses this letter for another option. */
@@ -199,17 +181,17 @@ export function modeOption(): Option {
 }
 
 /** Asks the peer for the ids of peers that the user has named. */
-export async function pinOptionsOf(
-  connection: Connection,
-  flags: PinFlags,
-): Promise<Partial<Omit<PinOptions, 'mode' | 'pinUpdate'>>> {
+export async function pinOptionsOf(connection: Connection, flags: PinFlags): Promise<Partial<PinOptions>> {
   const preferred = flags.allocations?.split(',').filter((peer) => peer !== '')
   const userAllocations: PeerId[] = []
   for (const peer of preferred ?? []) userAllocations.push(await findPeer(connection, peer))
   const min = flags.replicationMin ?? flags.replication?.min
   const max = flags.replicationMax ?? flags.replication?.max
   return {
-    ...visibilityOptionOf(flags),
+    ...(flags.public === true ? { visibility: 'public' } : {}),
+    ...(flags.private === true ? { visibility: 'private' } : {}),
+    ...(flags.mode === undefined ? {} : { mode: flags.mode }),
+    ...(flags.origin === undefined ? {} : { origins: flags.origin }),
     ...(min === undefined ? {} : { replicationFactorMin: min }),
     ...(max === undefined ? {} : { replicationFactorMax: max }),
     ...(flags.name === undefined ? {} : { name: flags.name }),

@@ -45,20 +45,17 @@ export async function findPeer({ client, signal }: Connection, text: string): Pr
   if (peerId !== null) return peerId
   const { members } = await client.cluster({ signal })
   const names = members.map(({ name }) => name).sort()
-  const named = members
-    .filter(({ name }) => name === text && text !== '')
-    .map(({ peerId: id, reachable, addresses }) => ({
-      id,
-      text: `${id}  ${reachable ? (addresses[0] ?? '') : 'does not answer'}`,
-    }))
+  const named = members.filter(({ name }) => name === text && text !== '')
   const [first, ...others] = named
   if (first === undefined)
     throw new CommandError(
       `no peer is named ${JSON.stringify(text)}, and it is not a peer id; the peers are ${names.join(', ')}`,
     )
-  if (others.length === 0) return first.id
+  if (others.length === 0) return first.peerId
   throw new CommandError(`${named.length} peers match ${JSON.stringify(text)}; use the peer id instead`, {
-    details: someOf(named.map((peer) => peer.text)),
+    details: someOf(
+      named.map((peer) => `${peer.peerId}  ${peer.reachable ? (peer.addresses[0] ?? '') : 'does not answer'}`),
+    ),
   })
 }
 

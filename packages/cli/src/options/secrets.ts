@@ -14,7 +14,7 @@ export async function invitationFrom(text: string, io: Io): Promise<string> {
 
 /** Reads standard input. A password may begin or end with a space, so this removes only the final line break. */
 export async function passwordFrom(io: Io): Promise<string> {
-  if ('isTTY' in io.stdin && io.stdin.isTTY === true)
+  if (io.stdin.isTTY === true)
     throw new CommandError(
       'the terminal would show the password; read it from a file or a pipe: `--password-stdin < FILE`',
     )

@@ -1,6 +1,6 @@
+/** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
 import type { ClusterEvent, MemberStatus, PeerId } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-/** Describes events of the cluster in sentences, such as `nas has photos`. Leaves out what a person knows already. */
 import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 

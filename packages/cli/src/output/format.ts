@@ -9,7 +9,9 @@ import type {
   PinCounts,
   ReplicationFactors,
 } from '@pinset/interface'
-import { bytesText, countText, numberText, linkSentences, nameOf, ownerToName } from '@pinset/model'
+import { bytesText, countText, linkSentences, nameOf, numberText, ownerToName, silentNames } from '@pinset/model'
+
+type NamedPeer = Parameters<typeof nameOf>[0]
 
 /**
  * Makes text from other people, such as names, safe for a terminal. Control characters, line separators and characters that change the writing
@@ -51,6 +53,15 @@ export function peerText(peer: PeerInfo): string {
       : [`  > Storage: ${bytesText(peer.storage.usedBytes)} used, ${bytesText(peer.storage.freeBytes)} free`]),
     ...(Object.keys(peer.tags).length === 0 ? [] : [`  > Tags: ${tagsText(peer.tags)}`]),
   )
+}
+
+/** One line for each peer, sorted by name: its error, or else its result. */
+export function resultsText<Peer extends NamedPeer & { readonly error: string }>(
+  peers: readonly Peer[],
+  toText: (peer: Peer) => string,
+): string {
+  const sorted = peers.toSorted(byPeerName)
+  return lines(...sorted.map((peer) => `${nameOf(peer)}: ${peer.error === '' ? toText(peer) : `ERROR: ${peer.error}`}`))
 }
 
 /** `rack=2, site=berlin` */
@@ -160,10 +171,7 @@ export function voteText({ suffrage, wanted, vote, mayBeAway }: MemberStatus): s
 export function quorumText({ members, quorum }: ClusterStatus): string {
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
   const ready = `${quorum.reachable} of ${voters.length} voters ready, ${quorum.size} needed`
-  const missing = voters
-    .filter(({ reachable }) => !reachable)
-    .map(nameOf)
-    .sort()
+  const missing = silentNames(voters)
   const needed = quorum.size - quorum.reachable
   const who = needed === 1 ? `${missing.join(' or ')} answers` : `${needed} of ${missing.join(', ')} answer`
   return needed > 0
@@ -178,19 +186,12 @@ export function arrivedText({ bytes, totalBytes }: { bytes: number; totalBytes?:
 }
 
 /** `12,340 pinned, 3 fetching (1.2 GB so far), 2 failed` */
-export function pinCountsText({
-  byStatus,
-  arrivingBytes,
-  arrivingTotalBytes: total,
-  damaged = 0,
-  missing = 0,
-}: PinCounts): string {
+export function pinCountsText(counts: PinCounts): string {
+  const { byStatus, arrivingBytes: bytes, arrivingTotalBytes: totalBytes, damaged = 0, missing = 0 } = counts
   const { pinned = 0, pinning = 0, pin_queued: queued = 0, pin_error: failed = 0 } = byStatus
   const { unpinning = 0, unpin_queued: leaving = 0, unpin_error: stuck = 0 } = byStatus
   const soFar =
-    arrivingBytes === 0
-      ? ''
-      : ` (${arrivedText({ bytes: arrivingBytes, totalBytes: total })}${total === undefined ? ' so far' : ''})`
+    bytes === 0 ? '' : ` (${arrivedText({ bytes, totalBytes })}${totalBytes === undefined ? ' so far' : ''})`
   const parts: readonly (readonly [number, string])[] = [
     [pinning, `fetching${soFar}`],
     [queued, 'waiting'],
@@ -212,6 +213,10 @@ let collator: Intl.Collator | undefined
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   collator ??= new Intl.Collator('en', { numeric: true })
   return Number(a.name === '') - Number(b.name === '') || collator.compare(a.name, b.name)
+}
+
+export function byPeerName(a: NamedPeer, b: NamedPeer): number {
+  return byName({ name: nameOf(a) }, { name: nameOf(b) })
 }
 
 /** Quotes a word for a shell, if necessary. */

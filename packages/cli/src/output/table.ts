@@ -6,7 +6,8 @@ import { visible } from './format.ts'
 
 export interface Column<Row> {
   readonly title: string
-  /** The smallest width of the column. If the window is too narrow, later columns are cut first. */ readonly least: number
+  /** The smallest width of the column. If the window is too narrow, later columns are cut first. */
+  readonly least: number
   readonly cell: (row: Row) => string
   /** The column is left out if all its cells have this text. */
   readonly usual?: string

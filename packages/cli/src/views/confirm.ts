@@ -14,7 +14,7 @@ import { wrapped } from '../output/table.ts'
 export async function confirm(context: Context, question: string, { yes }: { readonly yes: boolean }): Promise<void> {
   if (yes) return
   const { stdin, stderr } = context.io
-  if (!('isTTY' in stdin) || stdin.isTTY !== true)
+  if (stdin.isTTY !== true)
     throw new CommandError(
       `nothing has changed, because this command has to ask first: ${question}? To say yes, add --yes`,
     )

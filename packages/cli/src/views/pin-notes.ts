@@ -4,7 +4,7 @@ import type { OwnedName, Pin } from '@pinset/interface'
 import { visibilityOf } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import type { PinFlags, VisibilityFlags } from '../options/arguments.ts'
+import type { PinFlags } from '../options/arguments.ts'
 import { someOf } from '../options/names.ts'
 import { commandText, dateText, replicationText, requestText, versionText } from '../output/format.ts'
 
@@ -12,17 +12,13 @@ import { commandText, dateText, replicationText, requestText, versionText } from
 const MOST_NOTES = 3
 
 /** If all peers keep the pin, there is nothing to choose. */
-export function noteVainAllocations(
-  context: Context,
-  flags: PinFlags,
-  { allocations }: Pick<Pin, 'allocations'>,
-): void {
-  if (flags.allocations !== undefined && allocations.length === 0)
+export function noteVainAllocations(context: Context, flags: PinFlags, pin: Pick<Pin, 'allocations'>): void {
+  if (flags.allocations !== undefined && pin.allocations.length === 0)
     context.note('all peers keep this pin, so --allocations has no effect; to choose some peers, add --replication')
 }
 
 /** Users expect that a pin by CID is public. */
-export function notePrivate(context: Context, flags: VisibilityFlags, { cid, visibility }: Pin): void {
+export function notePrivate(context: Context, flags: PinFlags, { cid, visibility }: Pin): void {
   if (visibility !== 'private' || flags.private === true || !context.isTerminal) return
   const publish = commandText(`pin set ${cid.toString()} --public`, context.options.owner)
   context.note(`this content may be private, so the pin is private; to change that: ${publish}`)
@@ -51,7 +47,7 @@ export function noteEndOfRetention(context: Context, request: ListedRequest, ver
 /** The strongest request for a CID counts. Names the requests that overrule an option of this command. @param all - the requests for the same CID. */
 export function noteStronger(
   context: Context,
-  flags: PinFlags & { readonly mode?: Pin['mode'] },
+  flags: PinFlags,
   request: ListedRequest,
   all: readonly ListedRequest[],
 ): void {
@@ -67,7 +63,7 @@ export function noteStronger(
 }
 
 function strongerOptions(
-  flags: PinFlags & { readonly mode?: Pin['mode'] },
+  flags: PinFlags,
   request: ListedRequest,
   other: ListedRequest,
 ): readonly { readonly effect: string; readonly option: string }[] {

@@ -5,7 +5,9 @@ import {
   bytesText,
   countCopies,
   countText,
+  FAILED_STATUSES,
   isAllocatedTo,
+  lastSeenText,
   nameOf,
   type PinCopies,
   sharedNodeText,
@@ -14,7 +16,7 @@ import {
 } from '@pinset/model'
 
 import type { Context } from '../context.ts'
-import { arrivedText, byName, dateText, statusText, visible } from '../output/format.ts'
+import { arrivedText, byName, byPeerName, dateText, statusText, visible } from '../output/format.ts'
 import type { Column } from '../output/table.ts'
 
 const COLUMNS: readonly Column<Row>[] = [
@@ -53,7 +55,6 @@ interface Row {
 
 /** Statuses of pins that were removed from the pinset, but not yet from all peers. */
 const REMOVING: ReadonlySet<string> = new Set(['unpinned', 'unpin_queued', 'unpinning', 'cluster_error'])
-const FAILED: ReadonlySet<string> = new Set(['pin_error', 'unpin_error'])
 
 /**
  * Sorted by name, with a summary at the end. Pins without a name come last.
@@ -91,7 +92,7 @@ export async function printStatus(context: Context, info: GlobalPinInfo): Promis
   await context.write(
     `${info.name === '' ? cid : `${visible(info.name)} (${cid})`}${isPublic(info) ? ', public' : ''}\n`,
   )
-  const rows = concerned.toSorted((a, b) => byName({ name: nameOf(a) }, { name: nameOf(b) }))
+  const rows = concerned.toSorted(byPeerName)
   if (rows.length > 0) await context.printTable(PEER_COLUMNS, rows)
   const others = info.peers.filter((peer) => !concerned.includes(peer)).map(nameOf)
   if (others.length > 0) context.note(`not needed on ${others.sort().join(', ')}`)
@@ -117,7 +118,11 @@ function copyText(peer: PinInfo): string {
 
 function stateText({ status, copy }: PinInfo): string {
   if (copy?.state === 'damaged' || copy?.state === 'missing') return copy.state
-  return status === 'cluster_error' ? 'does not answer' : FAILED.has(status) ? 'failed' : status.replaceAll('_', ' ')
+  return status === 'cluster_error'
+    ? 'does not answer'
+    : FAILED_STATUSES.includes(status)
+      ? 'failed'
+      : status.replaceAll('_', ' ')
 }
 
 /** Without the peers that do not have to keep the pin, unless they still have a copy. */
@@ -129,26 +134,16 @@ function concernedPeers(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): rea
 
 /** One sentence for each peer on which the pin has a problem. */
 export function problemsOf(info: Pick<GlobalPinInfo, 'allocations' | 'peers'>): string[] {
-  return concernedPeers(info)
-    .map(problemText)
-    .filter((text) => text !== '')
+  return concernedPeers(info).flatMap(({ status, error, ...peer }) => {
+    if (status === 'cluster_error') return `${nameOf(peer)} does not answer`
+    return error === '' ? [] : `${nameOf(peer)}: ${error}`
+  })
 }
 
 /** Where the copies are, if their number does not say it. For example `only on nas`. */
-function disksText({ sharing, away, known, onlyOn }: PinCopies): string {
-  const seen = away.map((peer) => `${nameOf(peer)} last seen ${dateText(peer.seenWithCopyMs)}`)
-  const texts = [
-    ...sharing.map(sharedNodeText),
-    ...(seen.length > 0 ? [countText(known, 'copy', 'copies'), ...seen] : []),
-  ]
-  return texts.join(', ') || onlyOn.map((peer) => `only on ${nameOf(peer)}`).join()
-}
-
-/** Why the pin is not complete on a peer. Empty if no problem is known. */
-function problemText({ status, error, ...peer }: PinInfo): string {
-  const name = nameOf(peer)
-  if (status === 'cluster_error') return `${name} does not answer`
-  return error === '' ? '' : `${name}: ${error}`
+function disksText(copies: PinCopies): string {
+  const texts = [...copies.sharing.map(sharedNodeText), lastSeenText(copies, dateText)]
+  return texts.filter(Boolean).join(', ') || copies.onlyOn.map((peer) => `only on ${nameOf(peer)}`).join()
 }
 
 /** A CID without a pin has no visibility either. */
@@ -162,7 +157,7 @@ function rowOf(info: GlobalPinInfo): Row {
   const { complete, wanted } = copies
   const problems = problemsOf(info)
   const silent = concernedPeers(info).filter(({ status }) => status === 'cluster_error')
-  const hasFailed = peers.some(({ status }) => FAILED.has(status))
+  const hasFailed = peers.some(({ status }) => FAILED_STATUSES.includes(status))
   const isRemoving = peers.every(({ status }) => REMOVING.has(status)) && silent.length < peers.length
   return {
     name,
@@ -178,14 +173,14 @@ function rowOf(info: GlobalPinInfo): Row {
   }
 }
 
-interface Arrived {
+/** What the peers that are still fetching have together. */
+export interface Arrived {
   readonly blocks: number
   readonly bytes: number
   /** Undefined if a peer does not know it. */
   readonly totalBytes: number | undefined
 }
 
-/** What the peers that are still fetching have together. */
 export function fetchedOn(peers: readonly PinInfo[]): Arrived {
   const arriving = peers.flatMap(({ progress }) => progress ?? [])
   return {
@@ -199,12 +194,9 @@ export function fetchedOn(peers: readonly PinInfo[]): Arrived {
 
 /** For example `2 pinning, 12.3 MB of 40.0 MB fetched`. */
 export function underWayText(peers: readonly PinInfo[]): string {
-  const counts = new Map<string, number>()
-  for (const { status } of peers) {
-    if (!['pinned', 'unpinned'].includes(status)) counts.set(status, (counts.get(status) ?? 0) + 1)
-  }
-  const texts = [...counts].map(([status, count]) => `${count} ${status.replaceAll('_', ' ')}`)
-  return [...texts, fetchedText(peers)].filter((text) => text !== '').join(', ')
+  const busy = peers.map(({ status }) => status).filter((status) => status !== 'pinned' && status !== 'unpinned')
+  const texts = [...Map.groupBy(busy, String)].map(([status, { length }]) => `${length} ${status.replaceAll('_', ' ')}`)
+  return [...texts, fetchedText(peers)].filter(Boolean).join(', ')
 }
 
 function fetchedText(peers: readonly PinInfo[]): string {

@@ -1,16 +1,12 @@
 /** The status of a large pinset: counters, and some pins with problems. The work does not grow with the pinset. */
-import type { CopyCounts, GlobalPinInfo, MemberStatus } from '@pinset/interface'
-import { countText, nameOf, numberText, seesAllOwners } from '@pinset/model'
+import type { CopyCounts, GlobalPinInfo, MemberStatus, PinStatus } from '@pinset/interface'
+import { countText, FAILED_STATUSES, nameOf, numberText, seesAllOwners } from '@pinset/model'
 
 import type { Context } from '../context.ts'
 import { oneDiskText, printStatusTable } from './status-list.ts'
 
 /** Nobody reads a longer list. */
 export const MAX_LISTED = 100
-const PROBLEMS = [
-  ['pin_error', 'unpin_error'],
-  ['pin_queued', 'pinning'],
-] as const
 
 /** The counters are those of all owners. So a user who sees only one owner gets the whole list. */
 export async function needsSummary({ client, signal }: Context): Promise<boolean> {
@@ -20,18 +16,25 @@ export async function needsSummary({ client, signal }: Context): Promise<boolean
 
 export async function printStatusSummary(context: Context, members: readonly MemberStatus[]): Promise<void> {
   const { client, signal } = context
-  const [counts, problems] = await Promise.all([client.copies({ signal }), problemPins(context)])
+  const [counts, problems] = await Promise.all([
+    client.copies({ signal }),
+    findProblemPins(context, FAILED_STATUSES, MAX_LISTED),
+  ])
   await printStatusTable(context, problems)
   context.note(summary(counts, members, problems.length))
 }
 
 /** Failed pins come first. Pins that only lack the copy of a silent peer are left out, because these may be all pins. */
-async function problemPins({ client, signal }: Context): Promise<readonly GlobalPinInfo[]> {
+export async function findProblemPins(
+  { client, signal }: Context,
+  failed: readonly PinStatus[],
+  limit: number,
+): Promise<readonly GlobalPinInfo[]> {
   const found = new Map<string, GlobalPinInfo>()
-  for (const filter of PROBLEMS) {
-    for await (const info of client.statusAll({ filter, limit: MAX_LISTED, signal })) {
+  for (const filter of [failed, ['pin_queued', 'pinning'] as const]) {
+    for await (const info of client.statusAll({ filter, limit, signal })) {
       found.set(info.cid.toString(), info)
-      if (found.size === MAX_LISTED) return [...found.values()]
+      if (found.size === limit) return [...found.values()]
     }
   }
   return [...found.values()]

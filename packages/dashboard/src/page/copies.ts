@@ -1,6 +1,6 @@
 /** The copy of a pin on one machine, in the words of the page. */
 import { type GlobalPinInfo, type MemberStatus, type Pin, type PinInfo } from '@pinset/interface'
-import { bytesText, countCopies, countText, isAllocatedTo, nameOf, SAFE_COPIES } from '@pinset/model'
+import { bytesText, countCopies, isAllocatedTo, lastSeenText, nameOf, SAFE_COPIES } from '@pinset/model'
 
 import { allOf, timeText } from './text.ts'
 
@@ -26,6 +26,7 @@ export interface Copies extends Pick<Copy, 'mark' | 'share' | 'text'> {
   readonly checkedMs: number | null
 }
 
+const LOST = 'The IPFS node has lost this pin. The machine gets it again by itself.'
 const BY_URGENCY: readonly Mark[] = ['failed', 'arriving', 'waiting', 'off', 'unknown', 'done']
 
 export function copiesOf(
@@ -35,16 +36,16 @@ export function copiesOf(
 ): Copies {
   if (info === undefined)
     return { mark: 'unknown', share: null, text: '', complete: 0, isDamaged: false, checkedMs: null }
-  const { complete, wanted, away, known, onlyOn } = countCopies(info)
+  const counted = countCopies(info)
+  const { complete, wanted, away, known, onlyOn } = counted
   const copies = members.map((member) => copyOn(member, pin, info)).filter(({ mark }) => mark !== 'elsewhere')
   const [worst] = copies.toSorted((a, b) => BY_URGENCY.indexOf(a.mark) - BY_URGENCY.indexOf(b.mark))
   const { mark = 'off', share = null } = worst ?? {}
   const checks = copies.flatMap(({ checkedMs }) => checkedMs ?? [])
   const departed = pin.allocations.filter((peerId) => !members.some((member) => member.peerId === peerId))
-  const seen = away.map((peer) => `${nameOf(peer)} last seen ${timeText(peer.seenWithCopyMs)}`)
   let text = `${complete} of ${wanted + departed.length}`
   if (mark === 'failed') text += `, ${worst?.text.toLowerCase()}`
-  else if (seen.length > 0) text = [countText(known, 'copy', 'copies'), ...seen].join(', ')
+  else if (away.length > 0) text = lastSeenText(counted, timeText)
   else if (onlyOn.length > 0 && info.away !== undefined) text = `only on ${allOf(onlyOn.map(nameOf))}`
   return {
     // Nobody has to act for a machine that is away with its copy.
@@ -58,7 +59,6 @@ export function copiesOf(
 }
 
 export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info: GlobalPinInfo | undefined): Copy {
-  const plain = (mark: Mark, text: string, reason = ''): Copy => ({ mark, share: null, text, reason })
   if (!isAllocatedTo(pin, member.peerId)) return plain('elsewhere', 'Not needed here')
   const seenMs = info?.away?.find(({ peerId }) => peerId === member.peerId)?.seenWithCopyMs
   if (seenMs !== undefined) return plain('off', `Complete, last seen ${timeText(seenMs)}`)
@@ -77,11 +77,7 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
     case 'unpin_error':
       return plain('failed', 'Failed', found.error)
     case 'unexpectedly_unpinned':
-      return plain(
-        'failed',
-        'Missing',
-        found.error || 'The IPFS node has lost this pin. The machine gets it again by itself.',
-      )
+      return plain('failed', 'Missing', found.error || LOST)
     case 'cluster_error':
       return plain('off', 'Does not answer', found.error)
     case 'remote':
@@ -96,15 +92,14 @@ export function copyOn(member: MemberStatus, pin: Pick<Pin, 'allocations'>, info
   }
 }
 
+function plain(mark: Mark, text: string, reason = ''): Copy {
+  return { mark, share: null, text, reason }
+}
+
 function arriving({ progress, error }: PinInfo): Copy {
-  const { bytes = 0, totalBytes } = progress ?? {}
-  if (totalBytes === undefined || totalBytes === 0)
-    return {
-      mark: 'arriving',
-      share: null,
-      text: bytes === 0 ? 'Looking for the content' : `${bytesText(bytes)} so far`,
-      reason: error,
-    }
+  const { bytes = 0, totalBytes = 0 } = progress ?? {}
+  if (totalBytes === 0)
+    return plain('arriving', bytes === 0 ? 'Looking for the content' : `${bytesText(bytes)} so far`, error)
   const share = Math.min(1, bytes / totalBytes)
   return { mark: 'arriving', share, text: `${Math.floor(share * 100)} % of ${bytesText(totalBytes)}`, reason: error }
 }

@@ -10,6 +10,7 @@ import {
   isSpare,
   nameOf,
   sharedNodeText,
+  silentNames,
 } from '@pinset/model'
 
 import { allOf, byName, homeText, machinesText, oneOf, timeText, sentence } from './text.ts'
@@ -74,10 +75,7 @@ export function blocked(status: ClusterStatus): Summary | null {
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)
   if (quorum.reachable >= quorum.size) return null
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
-  const missing = voters
-    .filter(({ reachable }) => !reachable)
-    .map(nameOf)
-    .sort()
+  const missing = silentNames(voters)
   const needed = quorum.size - quorum.reachable
   return problem(
     'Nothing can be added or removed now',
@@ -241,7 +239,7 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
   // The machines search for a long time, fail and search again. For a person, this is one state.
   if (bytes === 0 && copies.withoutCopy > 0) {
     const isOne = copies.withoutCopy === 1
-    const away = members.filter(({ reachable }) => !reachable).map(nameOf)
+    const away = silentNames(members)
     return {
       tone: away.length === 0 ? 'busy' : 'warning',
       title: `Looking for the content of ${copies.isExact ? countText(copies.withoutCopy, 'pin') : pins}`,
@@ -283,7 +281,7 @@ function sharedNode({ members }: ClusterStatus, peers: Known['peers']): Summary 
 /** The case that all other machines are away. */
 function onlyMachine(members: readonly MemberStatus[], { count }: HeldPins, copies: Known['copies']): Summary | null {
   const [here, ...others] = members.filter(({ reachable }) => reachable).map(nameOf)
-  const away = members.filter(({ reachable }) => !reachable).map(nameOf)
+  const away = silentNames(members)
   if (others.length > 0 || away.length === 0 || count === 0) return null
   const absence = `${machinesText(away)} ${away.length === 1 ? 'is' : 'are'} away`
   const { onOneDisk } = copies ?? {}
