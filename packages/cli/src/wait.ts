@@ -6,7 +6,16 @@
  */
 import type { AddedRoot } from '@pinset/client'
 import { type GlobalPinInfo, type PeerInfo, type Pin } from '@pinset/interface'
-import { countCopies, countProgress, isAllocatedTo, isSpare, nameOf, SAFE_COPIES, sharedNodeText } from '@pinset/model'
+import {
+  countCopies,
+  countNodes,
+  countProgress,
+  isAllocatedTo,
+  isSpare,
+  nameOf,
+  SAFE_COPIES,
+  sharedNodeText,
+} from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { CommandError, EXIT } from './command-error.ts'
@@ -119,13 +128,14 @@ function fullPeerCheck(context: Context, label: string): NonNullable<WaitOptions
   const noted = new Set<string>()
   let hopefulMs = performance.now()
   return (info, { done, all }) => {
-    const full = problemsOf({ ...info, peers: info.peers.filter(({ errorCode }) => errorCode === 'ERR_NO_SPACE') })
+    const peers = info.peers.filter(({ errorCode }) => errorCode === 'ERR_NO_SPACE')
+    const full = problemsOf({ ...info, peers })
     for (const error of full) {
       if (!context.progress.isShown || noted.has(error)) continue
       noted.add(error)
       context.note(error)
     }
-    if (full.length === 0 || done + full.length < all) hopefulMs = performance.now()
+    if (full.length === 0 || done + countNodes(peers) < all) hopefulMs = performance.now()
     if (performance.now() - hopefulMs < (info.allocations.length === 0 ? GRACE_MS : MOST_IDLE_MS)) return
     throw new CommandError(
       `${label} is pinned on ${done} of ${all} peers, and does not fit on the others; ${whatStays(context, label, { target: 'pinned' })}`,
@@ -159,7 +169,7 @@ export async function waitForSecondCopy(
     )
     if (done > arrived.done || blocks > arrived.blocks || bytes > arrived.bytes) arrivedMs = nowMs
     arrived = { done, blocks, bytes }
-    if (healthy.length >= wanted || arrivedMs === nowMs) healthyMs = nowMs
+    if (countNodes(healthy) >= wanted || arrivedMs === nowMs) healthyMs = nowMs
     if (nowMs - healthyMs < GRACE_MS && nowMs - arrivedMs < MOST_IDLE_MS) return
     const label = root.name || root.cid.toString()
     const copies = done === 0 ? 'no peer has confirmed a copy yet' : 'only 1 peer has it'

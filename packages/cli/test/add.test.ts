@@ -320,7 +320,7 @@ describe('the wait for a second copy', () => {
     expect(ran.stderr).toContain('is pinned on 2 of 3 peers, and does not fit on the others')
   })
 
-  it('counts peers that share an IPFS node as one copy', async () => {
+  it('counts peers that share an IPFS node as one copy @long', async () => {
     const status = cluster.status.bind(cluster)
     using _ = vi.spyOn(cluster, 'status').mockImplementation(async (...query) => {
       const info = await status(...query)
@@ -329,7 +329,7 @@ describe('the wait for a second copy', () => {
     })
     cluster.peersDown = [PEERS[2]]
 
-    expect((await add('--wait-timeout', '300ms')).code).toBe(62)
+    expect((await add('--wait-timeout', '12s')).stderr).toContain('was added, but only 1 peer has it')
     cluster.peerIds = [PEERS[0], PEERS[1]]
     expect((await add()).code, 'there is only one node').toBe(0)
   })

@@ -11,6 +11,7 @@ interface Machine {
   /** The machine answers the others, but not the request what it has. */
   readonly silent?: boolean
   readonly ipfsError?: string
+  readonly ipfsPeerId?: string
   readonly pins?: PinCounts['byStatus']
   readonly damaged?: number
   readonly arrivingBytes?: number
@@ -60,7 +61,13 @@ function said(
       arrivingBytes,
       ...(total === undefined ? {} : { arrivingTotalBytes: total }),
     }
-    const info = { pins: silent ? null : counts, ipfs: ipfsError === '' ? {} : null, ipfsError, storage, error: '' }
+    const info = {
+      pins: silent ? null : counts,
+      ipfs: ipfsError === '' ? { id: machine.ipfsPeerId } : null,
+      ipfsError,
+      storage,
+      error: '',
+    }
     return [name as PeerId, info as PeerInfo] as const
   })
   const copies = {
@@ -163,6 +170,13 @@ describe('the sentence at the top', () => {
       'office does not answer',
       'Everything is still on 2 machines. Start office again, and it catches up by itself. If Pinset is running there, its log says what is wrong. If another machine stops before that, nothing can be added or removed.',
     ])
+  })
+
+  it('counts the machines that are left as one if they use the same IPFS node', () => {
+    const shared = { ipfsPeerId: 'kubo' }
+    expect(said({ nas: shared, attic: shared, office: { off: true } })[2]).toMatch(
+      /^Everything is still on 1 machine\./u,
+    )
   })
 
   it('says since when it does not answer', () => {

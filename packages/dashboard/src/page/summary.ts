@@ -3,12 +3,14 @@ import type { ClusterStatus, CopyCounts, IpfsStorage, MemberStatus, PeerId, Peer
 import {
   absenceText,
   bytesText,
+  countNodes,
   countProgress,
   countText,
   damageText,
   findSharedNodes,
   isSpare,
   nameOf,
+  type PeerOnNode,
   sharedNodeText,
   silentNames,
 } from '@pinset/model'
@@ -49,7 +51,7 @@ export function summaryOf({ status: { members, ...rest }, peers, copies }: Known
     damaged(status, peers) ??
     almostFull(status, peers) ??
     (copies === null ? CONNECTING : incomplete(members, held, copies)) ??
-    sharedNode(status, peers) ??
+    sharedNode(held) ??
     onlyMachine(members, held, copies) ??
     complete(status, held)
   )
@@ -165,7 +167,7 @@ interface HeldPins {
   readonly machines: readonly Held[]
 }
 
-interface Held {
+interface Held extends PeerOnNode {
   readonly name: string
   readonly missing: number
   readonly failed: number
@@ -175,16 +177,17 @@ interface Held {
 
 function heldPins({ members }: ClusterStatus, peers: Known['peers']): HeldPins {
   const known = members.flatMap((member) => {
-    const counts = member.reachable ? peers.get(member.peerId)?.pins : null
-    return counts === null || counts === undefined ? [] : [{ name: nameOf(member), counts, ...countProgress(counts) }]
+    const { pins: counts = null, ipfs } = (member.reachable && peers.get(member.peerId)) || {}
+    const machine = { peerId: member.peerId, ipfsPeerId: ipfs?.id, name: nameOf(member) }
+    return counts === null ? [] : { machine, counts, ...countProgress(counts) }
   })
   // A machine that is behind does not know the newest pins.
   const count = Math.max(0, ...known.map(({ all }) => all))
   return {
     count,
     isSpread: known.some(({ counts }) => (counts.byStatus.remote ?? 0) > 0),
-    machines: known.map(({ name, done, failed, counts }) => ({
-      name,
+    machines: known.map(({ machine, done, failed, counts }) => ({
+      ...machine,
       missing: count - done,
       failed,
       bytes: counts.arrivingBytes,
@@ -202,8 +205,7 @@ function missingMachines(
   const names = machinesText(off.map(nameOf))
   const isOne = off.length === 1
   const sinceMs = isOne ? (off[0]?.respondedAtMs ?? null) : null
-  const left = members.length - off.length
-  const isKnown = count > 0 && machines.length === left
+  const isKnown = count > 0 && machines.length === members.length - off.length
   const isComplete = isKnown && !isSpread && machines.every(({ missing }) => missing === 0)
   const withoutCopy = copies?.withoutCopy ?? 0
   const rest =
@@ -217,7 +219,7 @@ function missingMachines(
         ? `${names} ${isOne ? 'does' : 'do'} not answer`
         : `${names} has not answered since ${timeText(sinceMs)}`,
     detail: [
-      isComplete ? `Everything is still on ${countText(left, 'machine')}.` : rest,
+      isComplete ? `Everything is still on ${countText(countNodes(machines), 'machine')}.` : rest,
       `Start ${off.length > 3 ? 'them' : names} again, and ${isOne ? 'it catches up by itself' : 'they catch up by themselves'}.`,
       // A full disk stops a peer, but not its process.
       `If Pinset is running there, its log says what is wrong.`,
@@ -271,8 +273,8 @@ function incomplete(members: readonly MemberStatus[], { machines }: HeldPins, co
   }
 }
 
-function sharedNode({ members }: ClusterStatus, peers: Known['peers']): Summary | null {
-  const [sharing] = findSharedNodes(members.map((each) => ({ ...each, ipfsPeerId: peers.get(each.peerId)?.ipfs?.id })))
+function sharedNode({ machines }: HeldPins): Summary | null {
+  const [sharing] = findSharedNodes(machines)
   if (sharing === undefined) return null
   const detail = 'So they keep only one copy together. Give each of them an IPFS node on its own disk.'
   return { tone: 'warning', title: sharedNodeText(sharing), detail }
