@@ -6,15 +6,7 @@ import { buffer, text } from 'node:stream/consumers'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
-import {
-  IDENTITY_COMMANDS,
-  KUBO_COMMANDS,
-  PIN_COMMANDS,
-  PUT_COMMANDS,
-  READ_COMMANDS,
-  REPO_COMMANDS,
-  UPLOAD_COMMANDS,
-} from '../../packages/api/src/ipfs-proxy/commands.ts'
+import { COMMANDS, KUBO_ROUTES } from '../../packages/api/src/ipfs-proxy/commands.ts'
 import { hasKubo, ipfs, TestKubo } from '../kubo/test-kubo.ts'
 import { bytesOf, cidOf, inlineCidOf, TestCluster } from './harness.ts'
 
@@ -293,16 +285,10 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
   })
 
   it('has a sample for each command that does not need an administrator', () => {
-    const own = Object.values({
-      ...PIN_COMMANDS,
-      ...UPLOAD_COMMANDS,
-      ...PUT_COMMANDS,
-      ...REPO_COMMANDS,
-      ...IDENTITY_COMMANDS,
-      ...READ_COMMANDS,
-    })
-    const routes = [...own, ...KUBO_COMMANDS.filter(({ scope }) => scope !== 'admin')]
-    const commands = routes.map(({ path }) => path.slice('/api/v0/'.length))
+    const passedOn = KUBO_ROUTES.filter(({ scope }) => scope !== 'admin').map(({ path }) =>
+      path.slice('/api/v0/'.length),
+    )
+    const commands = [...Object.keys(COMMANDS), ...passedOn]
     expect(commands.sort()).toEqual([...Object.keys(SAMPLES), 'name/resolve'].sort())
   })
 
@@ -336,7 +322,7 @@ describe.skipIf(!hasKubo)('the IPFS proxy', () => {
         }
       }
       const names = (REFUSED[command] ?? '').split(' ').filter((name) => name !== '')
-      const isPassedOn = command in IDENTITY_COMMANDS
+      const isPassedOn = command === 'id' || command === 'version'
       expect(refused).toEqual({
         'the built-in node': new Set(['encoding', ...names.map((name) => name.replace('*', ''))]),
         Kubo: new Set([...(isPassedOn ? [] : ['encoding']), ...names.filter((name) => !name.endsWith('*'))]),

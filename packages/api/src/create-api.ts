@@ -1,5 +1,5 @@
 /** The REST API. Its endpoints are declared in `@pinset/endpoints`. */
-import { CLUSTER, CONTENT, DOMAINS, HEALTH, PAGE, PEERS, PINS, REQUESTS, STATUS, USAGE, USERS } from '@pinset/endpoints'
+import { REST } from '@pinset/endpoints'
 
 import type { ApiInit } from './api-init.ts'
 import { endpointsOf, type ApiDefinition } from './endpoint.ts'
@@ -19,19 +19,19 @@ import type { Api, ApiComponents } from './server/api.ts'
 import { createServer } from './server/create-server.ts'
 
 const REST_API: ApiDefinition = {
-  endpoints: [
-    ...endpointsOf(PINS, PIN_HANDLERS),
-    ...endpointsOf(REQUESTS, REQUEST_HANDLERS),
-    ...endpointsOf(DOMAINS, DOMAIN_HANDLERS),
-    ...endpointsOf(STATUS, STATUS_HANDLERS),
-    ...endpointsOf(USAGE, USAGE_HANDLERS),
-    ...endpointsOf(CONTENT, CONTENT_HANDLERS),
-    ...endpointsOf(PEERS, PEER_HANDLERS),
-    ...endpointsOf(CLUSTER, CLUSTER_HANDLERS),
-    ...endpointsOf(HEALTH, HEALTH_HANDLERS),
-    ...endpointsOf(USERS, USER_HANDLERS),
-    ...endpointsOf(PAGE, PAGE_HANDLERS),
-  ],
+  endpoints: endpointsOf(REST, {
+    ...PIN_HANDLERS,
+    ...REQUEST_HANDLERS,
+    ...DOMAIN_HANDLERS,
+    ...STATUS_HANDLERS,
+    ...USAGE_HANDLERS,
+    ...CONTENT_HANDLERS,
+    ...PEER_HANDLERS,
+    ...CLUSTER_HANDLERS,
+    ...HEALTH_HANDLERS,
+    ...USER_HANDLERS,
+    ...PAGE_HANDLERS,
+  }),
   setting: 'api.listen',
   rewriteUrl: rewriteSiteUrl,
   failure: ({ status, message }) => ({ status, json: { code: status, message } }),

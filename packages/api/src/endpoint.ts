@@ -1,8 +1,9 @@
 /** What handlers of endpoints get and return. The endpoints are declared in `@pinset/endpoints`. Handlers use the cluster, never the HTTP server. */
 import type { RouteDefinition, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
-import type { Cluster, Scope } from '@pinset/interface'
+import type { Cluster, Scope, Written } from '@pinset/interface'
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http'
 
+import type { ApiSettings } from './api-init.ts'
 import type { Failure } from './failure.ts'
 
 export type ResponseHeaders = Readonly<Record<string, string>>
@@ -28,7 +29,7 @@ export type ApiResponse<Item = unknown> =
       readonly headers?: ResponseHeaders
       readonly items: AsyncIterable<Item>
       /** The id with which a client continues after this event. Null: none. */
-      readonly idOf: (item: Item) => number | null
+      idOf(this: void, item: Item): number | null
     }
   /** The items as one JSON array. */
   | { readonly kind: 'array'; readonly headers?: ResponseHeaders; readonly items: AsyncIterable<Item> }
@@ -47,6 +48,7 @@ export type ApiResponse<Item = unknown> =
   /** JSON, unless the headers name another type. */
   | { readonly kind: 'text'; readonly status?: number; readonly headers?: ResponseHeaders; readonly text: string }
 
+/** A request, its caller, and what its handler may use. */
 export interface Call<Path extends string = string, Query extends Options = Options, Body = unknown> {
   readonly params: ParametersOf<Path>
   readonly query: QueryOf<Query>
@@ -67,27 +69,14 @@ export interface Call<Path extends string = string, Query extends Options = Opti
   readonly isAnonymous: boolean
   /** Aborted when the client disconnects, the deadline passes or the API stops. */
   readonly signal: AbortSignal
-}
-
-export interface EndpointContext {
   /** For a call with `onlyOwner`, it has only the pins of this owner. */
   readonly cluster: Cluster
-  readonly limits: Limits
-  /** The directory of the built web page. Null: there is no page. */
-  readonly page: URL | null
-}
-
-interface Limits {
-  readonly maxUploadParts: number
-  readonly maxUploadBytes: number
-  readonly uploadIdleMs: number
-  /** For finding content that this peer does not have. */
-  readonly findContentMs: number
+  readonly settings: ApiSettings
 }
 
 type Handler<Of> =
   Of extends RouteDefinition<infer Path, infer Query, infer Body, infer Item>
-    ? (call: Call<Path, Query, Body>, context: EndpointContext) => Promise<ApiResponse<Item>> | ApiResponse<Item>
+    ? (call: Call<Path, Query, Body>) => Promise<ApiResponse<Item>> | ApiResponse<Item>
     : never
 
 /** One handler for each endpoint of a table. */
@@ -97,7 +86,7 @@ export type Handlers<Table extends Readonly<Record<string, RouteDefinition>>> = 
 
 export interface Endpoint {
   readonly route: RouteDefinition
-  handle(call: Call, context: EndpointContext): Promise<ApiResponse> | ApiResponse
+  handle(call: Call): Promise<ApiResponse> | ApiResponse
 }
 
 /** What one port serves. */
@@ -123,8 +112,31 @@ export interface FinishedRequest {
   readonly durationMs: number | null
 }
 
+/** A response with one value. @param at - gives the header `X-Pinset-Revision`. */
+export function json<Item>(value: Item, at: Partial<Written> = {}, headers?: ResponseHeaders): ApiResponse<Item> {
+  return { kind: 'json', headers: { ...revisionHeader(at), ...headers }, value }
+}
+
+/** The response to a write that has no other result than its revision. */
+export function done(written: Written): ApiResponse<never> {
+  return { kind: 'empty', headers: revisionHeader(written) }
+}
+
+/** A response with one line for each item. */
+export function lines<Item>(items: AsyncIterable<Item>, at: Partial<Written> = {}): ApiResponse<Item> {
+  return { kind: 'lines', headers: revisionHeader(at), items }
+}
+
+/** A response with one line that may take any time. A heartbeat keeps the connection open until then. */
+export function slowLine<Item>(work: () => Promise<Item>): ApiResponse<Item> {
+  const items = async function* (): AsyncGenerator<Item> {
+    yield await work()
+  }
+  return { kind: 'lines', items: items(), heartbeat: true }
+}
+
 /** The header `X-Pinset-Revision` for the result of a read or a write. No header if the result has no revision. */
-export function revisionHeader({ revision }: { readonly revision?: number }): ResponseHeaders {
+function revisionHeader({ revision }: Partial<Written>): ResponseHeaders {
   return revision === undefined ? {} : { 'x-pinset-revision': String(revision) }
 }
 

@@ -1,13 +1,15 @@
 /** Turns the outcomes of writes that have changed nothing into errors. */
-import {
-  type AbortOptions,
-  type Cluster,
-  NotFoundError,
-  RefusedError,
-  type UnpinOutcome,
-  type VersionOutcome,
-  type PinOutcome,
+import type {
+  AbortOptions,
+  Cluster,
+  PinOutcome,
+  PinRecord,
+  ReadOptions,
+  UnpinOutcome,
+  VersionOutcome,
+  Written,
 } from '@pinset/interface'
+import { NotFoundError, RefusedError } from '@pinset/interface'
 import { otherVersionOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -29,6 +31,13 @@ export function pinnedOrThrow<Given extends PinOutcome | VersionOutcome>(
 export function unpinnedOrThrow(outcome: UnpinOutcome, cid: CID): UnpinOutcome & { readonly kind: 'unpinned' } {
   if (outcome.kind !== 'unpinned') throw errorOf(outcome, cid)
   return outcome
+}
+
+/** The record of a CID, and the revision of the read. @throws the error of `notPinned`. */
+export async function findPin(cluster: Cluster, cid: CID, options: ReadOptions): Promise<PinRecord & Written> {
+  const { records, revision } = await cluster.find([cid], options)
+  if (records[0] === undefined) throw await notPinned(cluster, cid, options)
+  return { ...records[0], revision }
 }
 
 /** The error for a CID without a pin. It names the other version of the CID, if the caller sees a pin of that version. */

@@ -37,6 +37,7 @@ import type {
   UnpinOptions,
   WriteOptions,
   Visibility,
+  Written,
 } from '@pinset/interface'
 
 import type { Operation } from './operation.ts'
@@ -55,8 +56,7 @@ import type {
   UnpinResult,
 } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
-import type { UsageCalls } from './usage-calls.ts'
-import type { UserCalls } from './user-calls.ts'
+import type { UsageCalls, UserCalls } from './user-calls.ts'
 
 /** The methods for peers, invitations, users and events. */
 export interface ClusterCalls {
@@ -93,11 +93,7 @@ export interface ClusterCalls {
    * @throws {NotFoundError} when the peer is not a member.
    * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable.
    */
-  changeMember(
-    peerId: PeerId,
-    settings: MemberSettingsChange,
-    options?: AbortOptions,
-  ): Promise<{ readonly revision: number }>
+  changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
   /**
    * Gives pins to the peers that a new allocation would choose, and returns the plan. The content follows in the
    * background. With `dryRun`, nothing moves. Needs the scope `admin`.
@@ -115,9 +111,9 @@ export interface ClusterCalls {
    * @param factors - from 1, or -1 for all peers.
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
-  setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
+  setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
-  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
+  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /** Whether the content of a pin is public, also through another pin. @throws {NotFoundError} when the CID is not pinned. */
   visibility(cid: CidInput, options?: ReadOptions): Promise<ContentVisibility>
   /** Makes a pin public or private, and changes nothing else. @throws {NotFoundError} when the CID is not pinned. */
@@ -154,7 +150,7 @@ export interface ClusterCalls {
    *
    * @throws {RefusedError} when the last change of the secret is not complete, because a member is away.
    */
-  newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
+  newSecret(options?: AbortOptions): Promise<Written>
   /**
    * Follows everything that happens in the cluster, on one connection. `follow()` also reconnects.
    *

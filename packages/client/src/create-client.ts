@@ -1,28 +1,18 @@
-/** Implements the client. Each method calls one endpoint. */
-import {
-  type AddedRoot,
-  type RouteDefinition,
-  type Options,
-  pinOptionsToQuery,
-  REST,
-  signedPath,
-  versionOptionsToQuery,
-} from '@pinset/endpoints'
-import { type ClusterEvent, CorruptError, InvalidRequestError, MAX_CIDS_ASKED, type Pin } from '@pinset/interface'
+/** Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent. */
+import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, signedPath, toCid } from '@pinset/endpoints'
+import type { ClusterEvent, Pin } from '@pinset/interface'
+import { CAR_TYPE, CorruptError, InvalidRequestError, MAX_CIDS_ASKED } from '@pinset/interface'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
-import { Http, type HttpInit } from './http.ts'
-import { carBody, multipartBody, type UploadBody } from './multipart.ts'
-import { createOperation, type Operation } from './operation.ts'
-import type { CidInput, ClientAddOptions, ClientInit, ResponseHeaders } from './options.ts'
-import { encodedList } from './pin-list.ts'
-import { writeRequest, contentPath, filterQuery, readQuery, addQuery, committed, integerOf, toCid } from './queries.ts'
-import type { WriteRequest } from './queries.ts'
-import { requestCalls } from './request-calls.ts'
-import { streamOf } from './streamed-body.ts'
-import { usageCalls } from './usage-calls.ts'
-import { userCalls } from './user-calls.ts'
+import { Http, type HttpInit, type Input, readInteger } from './http.ts'
+import { createOperation } from './operation.ts'
+import type { CidInput, ClientAddOptions, ClientInit, ClientPinOptions, ResponseHeaders } from './options.ts'
+import type { RequestCalls } from './request-calls.ts'
+import { encodedList, multipartUpload, streamUpload } from './uploads.ts'
+import type { UsageCalls, UserCalls } from './user-calls.ts'
+
+type PinRoute<Query extends Options> = RouteDefinition<string, Query, null, Pin>
 
 const DEFAULT_TIMEOUT_MS = 120_000
 
@@ -51,7 +41,6 @@ export function createClient(init: ClientInit): PinsetClient {
     ...userCalls(http),
     ...pinCalls(http),
     ...requestCalls(http),
-    ...usageCalls(http),
     ...contentCalls(http, token),
   }
 }
@@ -79,170 +68,145 @@ function basic(name: string, password: string): string {
 
 function clusterCalls(http: Http): ClusterCalls {
   return {
-    id: async ({ signal } = {}) => (await http.call(REST.id, { signal })).value,
-    version: async ({ signal } = {}) => (await http.call(REST.version, { signal })).value.version,
-    peers: ({ signal } = {}) => http.lines(REST.peers, { signal }),
-    addPeer: async (address, { signal } = {}) =>
-      (await http.call(REST.addPeer, { body: { address, peer_id: '' }, signal })).value,
-    rmPeer: (peer, { force = false, signal } = {}) =>
-      createOperation(() => http.lines(REST.rmPeer, { params: { peer }, query: { progress: true, force }, signal })),
-    changeMember: async (peer, body, { signal } = {}) =>
-      committed((await http.call(REST.changeMember, { params: { peer }, body, signal })).headers),
-    rebalance: async ({ dryRun = false, signal } = {}) =>
-      (await http.call(REST.rebalance, { query: { 'dry-run': dryRun }, signal })).value,
-    verify: async ({ signal } = {}) => (await http.call(REST.verify, { signal })).value,
-    copies: async ({ signal } = {}) => (await http.call(REST.copies, { signal })).value,
-    cluster: async ({ signal } = {}) => (await http.call(REST.cluster, { signal })).value,
-    setDefaultVisibility: async (visibility, { signal } = {}) =>
-      committed((await http.call(REST.setDefaultVisibility, { query: { visibility }, signal })).headers),
-    async visibility(cid, options = {}) {
-      const request = { params: { cid: toCid(cid) }, query: readQuery(options), signal: options.signal }
-      return (await http.call(REST.visibility, request)).value
-    },
-    setVisibility: async (cid, visibility, { signal } = {}) =>
-      (await http.call(REST.setVisibility, { params: { cid: toCid(cid) }, query: { visibility }, signal })).value,
-    setReplication: async ({ min, max }, { signal } = {}) =>
-      committed((await http.call(REST.setReplication, { query: { min, max }, signal })).headers),
-    transferLeadership: async (to, { signal } = {}) =>
-      (await http.call(REST.transferLeadership, { query: to === null ? {} : { to }, signal })).value.leader,
-    identify: async (address, { signal } = {}) =>
-      (await http.call(REST.identify, { query: { address }, signal })).value,
-    invitations: ({ signal } = {}) => http.lines(REST.invitations, { signal }),
-    invite: async (invitation, { signal } = {}) => (await http.call(REST.invite, { body: invitation, signal })).value,
-    rmInvitation: async (name, { signal } = {}) =>
-      void (await http.call(REST.rmInvitation, { params: { name }, signal })),
-    newSecret: async ({ signal } = {}) => committed((await http.call(REST.newSecret, { signal })).headers),
-    async *events({ after, signal } = {}) {
+    id: (options) => http.value(REST.id, options),
+    version: async (options) => (await http.value(REST.version, options)).version,
+    peers: (options) => http.lines(REST.peers, options),
+    addPeer: (address, options) => http.value(REST.addPeer, options, { address, peer_id: '' }),
+    rmPeer: (peer, options) => createOperation(http.lines(REST.rmPeer, { ...options, peer, progress: true })),
+    changeMember: (peer, settings, options) => http.write(REST.changeMember, { ...options, peer }, settings),
+    rebalance: (options) => http.value(REST.rebalance, options),
+    verify: (options) => http.value(REST.verify, options),
+    copies: (options) => http.value(REST.copies, options),
+    cluster: (options) => http.value(REST.cluster, options),
+    setDefaultVisibility: (visibility, options) => http.write(REST.setDefaultVisibility, { ...options, visibility }),
+    visibility: (cid, options) => http.value(REST.visibility, { ...options, cid }),
+    setVisibility: (cid, visibility, options) => http.value(REST.setVisibility, { ...options, cid, visibility }),
+    setReplication: (factors, options) => http.write(REST.setReplication, { ...options, ...factors }),
+    transferLeadership: async (to, options) =>
+      (await http.value(REST.transferLeadership, { ...options, to: to ?? undefined })).leader,
+    identify: (address, options) => http.value(REST.identify, { ...options, address }),
+    invitations: (options) => http.lines(REST.invitations, options),
+    invite: (invitation, options) => http.value(REST.invite, options, invitation),
+    rmInvitation: (name, options) => http.value(REST.rmInvitation, { ...options, name }),
+    newSecret: (options) => http.write(REST.newSecret, options),
+    async *events(options) {
       const held: ClusterEvent[] = []
-      for await (const event of http.lines(REST.events, { query: { after }, signal })) {
+      for await (const event of http.lines(REST.events, options)) {
         held.push(event)
         if (!('more' in event && event.more)) yield* held.splice(0)
       }
       throw new ApiUnreachableError(`the API at ${http.url} has ended the stream of events; follow again`, false)
     },
-    health: async ({ signal } = {}) => void (await http.call(REST.health, { signal })),
-    ready: async ({ signal } = {}) => void (await http.call(REST.ready, { signal })),
+    health: (options) => http.value(REST.health, options),
+    ready: async (options) => void (await http.value(REST.ready, options)),
+  }
+}
+
+function userCalls(http: Http): UserCalls & UsageCalls {
+  return {
+    me: (options) => http.value(REST.me, options),
+    token: async (options) => (await http.value(REST.token, options)).token,
+    users: (options) => http.lines(REST.users, options),
+    addUser: ({ expireAtMs = null, ...user }, options) => http.value(REST.addUser, options, { ...user, expireAtMs }),
+    setQuota: (name, quota, options) => http.value(REST.setQuota, { ...options, name }, quota),
+    rmUser: (name, options) => http.value(REST.rmUser, { ...options, name }),
+    usage: (by, options) => http.lines(REST.usage, { ...options, by }),
   }
 }
 
 function pinCalls(http: Http): PinCalls {
   return {
-    async pin(what, pinOptions = {}, options = {}) {
-      const request = writeRequest(options, {
-        ...pinOptionsToQuery(pinOptions),
-        ...versionOptionsToQuery(pinOptions),
-        'new-version': pinOptions.newVersion,
-      })
-      const endpoints = { cid: REST.pin, ipfs: REST.pinIpfsPath, ipns: REST.pinIpnsPath }
-      const { value: pin, headers } = await write(http, endpoints, what, request)
+    async pin(what, pinOptions, options) {
+      const [endpoint, address] = chooseEndpoint(what, REST.pin, REST.pinIpfsPath, REST.pinIpnsPath)
+      const { value, revision, headers } = await http.call(endpoint, { ...chosen(pinOptions), ...options, ...address })
       return {
-        pin,
-        modifiedIndex: integerOf(headers, 'x-pinset-modified-index'),
+        pin: value,
+        modifiedIndex: readInteger(headers, 'x-pinset-modified-index'),
         requestId: headers.get('x-pinset-request') ?? '',
-        version: integerOf(headers, 'x-pinset-version'),
-        ...committed(headers),
+        version: readInteger(headers, 'x-pinset-version'),
+        revision,
       }
     },
-    pinMany: (list, pinOptions = {}, { unchangedSince, replace, dryRun, adopt, owner, signal } = {}) =>
-      createOperation(async function* () {
-        const { stream, failure } = streamOf(encodedList(list))
-        try {
-          const own = { 'unchanged-since': unchangedSince, replace, 'dry-run': dryRun, adopt, owner }
-          const query = { ...pinOptionsToQuery(pinOptions), ...own }
-          yield* http.lines(REST.pinMany, { query, body: stream, signal })
-        } catch (error) {
-          throw failure() ?? error
-        }
-      }),
-    async *exportRequests(options = {}) {
-      yield* http.lines(REST.exportRequests, { query: readQuery(options), signal: options.signal })
-    },
-    async unpin(what, options = {}) {
-      const endpoints = { cid: REST.unpin, ipfs: REST.unpinIpfsPath, ipns: REST.unpinIpnsPath }
-      const { value: pin, headers } = await write(
-        http,
-        endpoints,
-        what,
-        writeRequest(options, { owner: options.owner, successor: options.successor }),
+    pinMany(list, pinOptions, options) {
+      const input = { ...chosen(pinOptions), ...options, owner: options?.owner }
+      return createOperation(
+        http.lines(REST.pinMany, input, () => streamUpload('application/octet-stream', encodedList(list))),
       )
-      return { pin, ...committed(headers) }
     },
-    async *pins({ limit, onRevision, ...options } = {}) {
-      const request = { query: { ...filterQuery(options), limit }, signal: options.signal }
-      yield* http.lines(REST.pins, request, (headers) => onRevision?.(committed(headers).revision))
+    exportRequests: (options) => http.lines(REST.exportRequests, options),
+    async unpin(what, options) {
+      const [endpoint, address] = chooseEndpoint(what, REST.unpin, REST.unpinIpfsPath, REST.unpinIpnsPath)
+      const { value: pin, revision } = await http.call(endpoint, { ...options, ...address })
+      return { pin, revision }
     },
-    countPins: async (options = {}) =>
-      (await http.call(REST.countPins, { query: filterQuery(options), signal: options.signal })).value.count,
-    async get(cid, options = {}) {
-      const request = { params: { cid: toCid(cid) }, query: readQuery(options), signal: options.signal }
-      const { value: pin, headers } = await http.call(REST.getPin, request)
-      return { pin, modifiedIndex: integerOf(headers, 'x-pinset-modified-index'), ...committed(headers) }
+    pins({ onRevision, ...options } = {}) {
+      const onHeaders = (headers: ResponseHeaders): void => onRevision?.(readInteger(headers, 'x-pinset-revision'))
+      return http.lines(REST.pins, { ...options, onHeaders })
     },
-    async status(cid, { local = false, peerTimeoutMs, ...options } = {}) {
-      const query = { ...readQuery(options), local, 'peer-timeout': peerTimeoutMs }
-      const request = { params: { cid: toCid(cid) }, query, signal: options.signal }
-      return (await http.call(REST.status, request)).value
+    countPins: async (options) => (await http.value(REST.countPins, options)).count,
+    async get(cid, options) {
+      const { value: pin, revision, headers } = await http.call(REST.getPin, { ...options, cid })
+      return { pin, modifiedIndex: readInteger(headers, 'x-pinset-modified-index'), revision }
     },
-    async *statusAll({ local = false, filter, cids, limit, ...options } = {}) {
-      const query = {
-        ...filterQuery(options),
-        local,
-        filter,
-        'all-peers': filter && true,
-        cids: cids?.map(toCid),
-        limit,
-      }
-      yield* http.lines(REST.statusAll, { query, signal: options.signal })
-    },
-    recover: async (cid, { local = false, signal } = {}) =>
-      (await http.call(REST.recover, { params: { cid: toCid(cid) }, query: { local }, signal })).value,
-    recoverAll: ({ local = false, signal } = {}) =>
-      createOperation(() => http.lines(REST.recoverAll, { query: { local }, signal })),
+    status: (cid, options) => http.value(REST.status, { ...options, cid }),
+    statusAll: (options) => http.lines(REST.statusAll, { ...options, allPeers: options?.filter && true }),
+    recover: (cid, options) => http.value(REST.recover, { ...options, cid }),
+    recoverAll: (options) => createOperation(http.lines(REST.recoverAll, options)),
   }
 }
 
+function requestCalls(http: Http): RequestCalls {
+  return {
+    requests: (filters) => http.lines(REST.requests, filters),
+    async *names({ after, ...filters } = {}) {
+      if (filters.cids?.length === 0) return
+      const afterName = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)
+      yield* http.lines(REST.names, { ...filters, afterName })
+    },
+    changeRequest: (id, change, options) =>
+      http.call(REST.changeRequest, { ...change, ...options, id }).then(asRequest),
+    rmRequest: (id, options) => http.call(REST.rmRequest, { ...options, id }).then(asRequest),
+    prune: (name, options) => createOperation(http.lines(REST.prune, { ...options, name })),
+    rollback: (name, options) => http.call(REST.rollback, { ...options, name }).then(asRequest),
+    domains: (filters) => http.lines(REST.domains, filters),
+    publish: (name, options) => http.call(REST.publish, { ...options, name }).then(asDomain),
+    unpublish: (domain, options) => http.call(REST.unpublish, { ...options, domain }).then(asDomain),
+  }
+}
+
+const asRequest = <Value>({ value, revision }: { value: Value; revision: number }) => ({ request: value, revision })
+const asDomain = <Value>({ value, revision }: { value: Value; revision: number }) => ({ domain: value, revision })
+
 /** @param token - for links. Empty: none. */
 function contentCalls(http: Http, token: string): ContentCalls {
-  const upload = (bodyOf: () => UploadBody, options: ClientAddOptions): Operation<AddedRoot> =>
-    createOperation(async function* () {
-      const { contentType, body, failure } = bodyOf()
-      const headers = { 'content-type': contentType }
-      try {
-        yield* http.lines(REST.add, { query: addQuery(options), headers, body, signal: options.signal })
-      } catch (error) {
-        throw failure() ?? error
-      }
-    })
   return {
-    add: (entries, options = {}) => upload(() => multipartBody(entries), options),
-    addCar: (car, options = {}) => upload(() => carBody(car), options),
-    async has(cids, { blocks, signal } = {}) {
+    add: (entries, options) => createOperation(http.lines(REST.add, addInput(options), () => multipartUpload(entries))),
+    addCar: (car, options) =>
+      createOperation(http.lines(REST.add, addInput(options), () => streamUpload(CAR_TYPE, car))),
+    async has(cids, options) {
       const results: boolean[] = []
       for (let at = 0; at < cids.length; at += MAX_CIDS_ASKED) {
         // Version 1 is faster to write and to parse.
         const body = { cids: cids.slice(at, at + MAX_CIDS_ASKED).map((cid) => toCid(cid).toV1()) }
-        const { has } = await only(http.lines(REST.has, { query: { blocks }, body, signal }))
+        const { has } = await only(http.lines(REST.has, options, body))
         if (has.length !== body.cids.length) throw new CorruptError('the response of the API lacks some CIDs')
         results.push(...has)
       }
       return results
     },
     async *cat(cid, { path, signal } = {}) {
-      yield* http.bytes(REST.file, { params: contentPath(cid, path), signal })
+      yield* http.bytes(REST.file, { ...contentPath(cid, path), signal })
     },
-    async *blocks(cids, { pin, waitMs, signal } = {}) {
-      const query = { cids: cids.map(toCid), pin, 'wait-ms': waitMs }
-      yield* http.bytes(REST.blocks, { query, signal })
-    },
+    blocks: (cids, options) => http.bytes(REST.blocks, { ...options, cids }),
     async *list(cid, { path, signal } = {}) {
-      yield* http.lines(REST.list, { params: contentPath(cid, path), signal })
+      yield* http.lines(REST.list, { ...contentPath(cid, path), signal })
     },
     async *archive(cid, { path, format = 'tar', onSize, signal } = {}) {
-      const request = { params: contentPath(cid, path), query: { format }, signal }
-      yield* http.bytes(REST.file, request, (headers) => {
-        const size = integerOf(headers, 'x-pinset-dag-size')
+      const onHeaders = (headers: ResponseHeaders): void => {
+        const size = readInteger(headers, 'x-pinset-dag-size')
         if (size > 0) onSize?.(size)
-      })
+      }
+      yield* http.bytes(REST.file, { ...contentPath(cid, path), format, onHeaders, signal })
     },
     link(cid, { expireAtMs, path = '' }) {
       if (token !== '') return `${http.url}${signedPath(token, toCid(cid), expireAtMs, path)}`
@@ -250,36 +214,37 @@ function contentCalls(http: Http, token: string): ContentCalls {
       return `${http.url}/ipfs/${[toCid(cid).toString(), ...names.map(encodeURIComponent)].join('/')}`
     },
     // Read as a stream, because streams have no time limit.
-    collectGarbage: async ({ local = false, signal } = {}) =>
-      await only(http.lines(REST.collectGarbage, { query: { local }, signal })),
-    verifyContent: async (cids, { signal } = {}) =>
-      await only(http.lines(REST.verifyContent, { query: cids.length === 0 ? {} : { cids: cids.map(toCid) }, signal })),
+    collectGarbage: (options) => only(http.lines(REST.collectGarbage, options)),
+    verifyContent: (cids, options) => only(http.lines(REST.verifyContent, { ...options, cids })),
   }
+}
+
+/** For a new request, null means that the option is not chosen. So these options are not sent. */
+function chosen(options: ClientPinOptions = {}): Input<string, typeof REST.pin.query> {
+  return { ...options, expireAtMs: options.expireAtMs ?? undefined, pinUpdate: options.pinUpdate ?? undefined }
+}
+
+function addInput(options: ClientAddOptions = {}): Input<string, typeof REST.add.query> {
+  const { pin, format, allowEmpty, noPin, signal } = options
+  return { ...chosen(pin), ...chosenUnixfsOptions(options), format, allowEmpty, noPin, signal }
+}
+
+function contentPath(cid: CidInput, path = ''): { readonly '*': string } {
+  return { '*': `${toCid(cid).toString()}/${path}` }
 }
 
 async function only<Value>(values: AsyncIterable<Value>): Promise<Value> {
   // Read to the end, so that the connection can be used again.
-  const all: Value[] = []
-  for await (const value of values) all.push(value)
-  if (all[0] !== undefined) return all[0]
+  const [first] = await Array.fromAsync(values)
+  if (first !== undefined) return first
   throw new CorruptError('the response of the API is empty')
 }
 
-/** Uses the endpoint for this kind of address. */
-function write<Query extends Options>(
-  http: Http,
-  endpoints: {
-    readonly cid: RouteDefinition<'/pins/:cid', Query, null, Pin>
-    readonly ipfs: RouteDefinition<'/pins/ipfs/*', Query, null, Pin>
-    readonly ipns: RouteDefinition<'/pins/ipns/*', Query, null, Pin>
-  },
+/** The endpoint for this kind of address, and the value for its path. */
+function chooseEndpoint<Query extends Options>(
   what: CidInput,
-  request: WriteRequest<Query>,
-): Promise<{ readonly value: Pin; readonly headers: ResponseHeaders }> {
-  if (typeof what !== 'string' || !/^\/ip[fn]s\//u.test(what))
-    return http.call(endpoints.cid, { ...request, params: { cid: toCid(what) } })
-  const params = { '*': what.slice('/ipfs/'.length) }
-  return what.startsWith('/ipfs/')
-    ? http.call(endpoints.ipfs, { ...request, params })
-    : http.call(endpoints.ipns, { ...request, params })
+  ...[ofCid, ofIpfs, ofIpns]: readonly [PinRoute<Query>, PinRoute<Query>, PinRoute<Query>]
+): [PinRoute<Query>, object] {
+  if (typeof what !== 'string' || !/^\/ip[fn]s\//u.test(what)) return [ofCid, { cid: what }]
+  return [what.startsWith('/ipfs/') ? ofIpfs : ofIpns, { '*': what.slice('/ipfs/'.length) }]
 }

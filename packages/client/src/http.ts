@@ -4,24 +4,38 @@
  * - A stream that ends too early throws. `fetch` cannot read trailers, so the client asks the server to send errors in the last line.
  * - When the caller stops reading a stream, its connection is closed.
  */
-import type { RouteDefinition, Format, Json, Options, ParametersOf, QueryOf } from '@pinset/endpoints'
-import { CorruptError, InvalidRequestError, messageOf } from '@pinset/interface'
+import type { Format, Json, Options, ParametersOf, QueryOf, RouteDefinition } from '@pinset/endpoints'
+import { PATH_PARAMETERS } from '@pinset/endpoints'
+import { CorruptError, InvalidRequestError, messageOf, type WriteOptions, type Written } from '@pinset/interface'
 import { readLines } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { cutShort, errorFromResponse, unreachable } from './errors.ts'
-import type { Reply, ResponseHeaders, Fetch } from './options.ts'
+import type { CidInput, Fetch, Reply, ResponseHeaders } from './options.ts'
+import type { Upload } from './uploads.ts'
 
-/** The values for one request. */
-export interface Request<Path extends string, Query extends Options, Body> {
-  readonly params?: ParametersOf<Path>
-  readonly query?: QueryOf<Query>
-  readonly headers?: Readonly<Record<string, string>>
-  /** A stream or a `Blob` if the endpoint takes an upload. */
-  readonly body?: Body | ReadableStream<Uint8Array> | Blob
-  readonly signal?: AbortSignal | undefined
+type Given<Value> = Value extends CID ? CidInput : Value extends readonly CID[] ? readonly CidInput[] : Value
+
+/** The values for the path and the options of one request, by their names in the program. Other properties are not sent. */
+export type Input<Path extends string, Query extends Options> = Settings & {
+  readonly [Name in keyof (ParametersOf<Path> & QueryOf<Query>)]?:
+    | Given<(ParametersOf<Path> & QueryOf<Query>)[Name]>
+    | undefined
 }
 
-type AnyRequest = Request<string, Options, unknown>
+interface Settings extends Pick<WriteOptions, 'idempotencyKey' | 'signal'> {
+  /** Gets the headers of a successful response, before its body is read. */
+  readonly onHeaders?: (headers: ResponseHeaders) => void
+}
+
+type Values = Readonly<Record<string, unknown>>
+
+/** The endpoint, the values for its path and its options, and its body. */
+type Request<Path extends string, Query extends Options, Body, Item> = readonly [
+  endpoint: RouteDefinition<Path, Query, Body, Item>,
+  input?: NoInfer<Input<Path, Query>> | undefined,
+  body?: NoInfer<Body>,
+]
 
 export interface HttpInit {
   readonly url: string
@@ -48,87 +62,98 @@ export class Http {
     return this.#init.url
   }
 
-  /** The response as one value. */
+  /** The response as one value, with its headers. */
   async call<Path extends string, Query extends Options, Body, Item>(
-    endpoint: RouteDefinition<Path, Query, Body, Item>,
-    request: Request<Path, Query, Body> = {},
-  ): Promise<{ readonly value: Item; readonly headers: ResponseHeaders }> {
+    ...[endpoint, input, body]: Request<Path, Query, Body, Item>
+  ): Promise<Written & { readonly value: Item; readonly headers: ResponseHeaders }> {
     const deadline = new AbortController()
     const timer = setTimeout(() => {
       deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
     }, this.#init.timeoutMs)
-    const signal = request.signal === undefined ? deadline.signal : AbortSignal.any([request.signal, deadline.signal])
+    const signal = input?.signal === undefined ? deadline.signal : AbortSignal.any([input.signal, deadline.signal])
     try {
-      const res = await this.#send(endpoint, { ...request, signal })
+      const res = await this.#send(endpoint, { ...input, signal }, toUpload(endpoint, body))
       const text = await this.#text(res, endpoint)
       const { response } = endpoint
       const value = response.kind === 'json' ? valueOf(response.format, parsed(text)) : undefined
-      return { value: value as Item, headers: res.headers }
+      return { value: value as Item, revision: readInteger(res.headers, 'x-pinset-revision'), headers: res.headers }
     } finally {
       clearTimeout(timer)
     }
   }
 
-  /** The response as a stream of values. */
+  /** Only the value of `call`. */
+  async value<Path extends string, Query extends Options, Body, Item>(
+    ...request: Request<Path, Query, Body, Item>
+  ): Promise<Item> {
+    return (await this.call(...request)).value
+  }
+
+  /** Only the revision of `call`. */
+  async write<Path extends string, Query extends Options, Body, Item>(
+    ...request: Request<Path, Query, Body, Item>
+  ): Promise<Written> {
+    return { revision: (await this.call(...request)).revision }
+  }
+
+  /** The response as a stream of values. @param body - a function for an upload, because nothing may happen before the first read. */
   async *lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
-    request: Request<Path, Query, Body> = {},
-    onHeaders: (headers: ResponseHeaders) => void = () => {},
+    input?: NoInfer<Input<Path, Query>>,
+    body?: NoInfer<Body> | (() => Upload),
   ): AsyncGenerator<Item> {
     const { response } = endpoint
     if (response.kind !== 'lines' && response.kind !== 'events')
       throw new TypeError(`${endpoint.path} does not answer with lines`)
     const prefix = response.kind === 'events' ? 'data: ' : ''
-    const headers = { ...request.headers, 'x-pinset-stream-errors': 'inline' }
-    const res = await this.#send(endpoint, { ...request, headers })
-    onHeaders(res.headers)
-    const lines = readLines(this.#chunks(res, endpoint), {
-      maxCharacters: MAX_LINE_CHARACTERS,
-      toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
-    })
-    for await (const { text, isComplete } of lines)
-      if (text.startsWith(prefix) && (isComplete || prefix === ''))
-        yield itemOf(response.format, text.slice(prefix.length))
+    const upload = toUpload(endpoint, body)
+    try {
+      const res = await this.#send(endpoint, input ?? {}, upload, { 'x-pinset-stream-errors': 'inline' })
+      const lines = readLines(this.#chunks(res, endpoint), {
+        maxCharacters: MAX_LINE_CHARACTERS,
+        toError: (problem) => new CorruptError(`the response of ${endpoint.path} is invalid: ${problem}`),
+      })
+      for await (const { text, isComplete } of lines)
+        if (text.startsWith(prefix) && (isComplete || prefix === ''))
+          yield itemOf(response.format, text.slice(prefix.length))
+    } catch (error) {
+      throw upload?.failure ?? error
+    }
   }
 
   async *bytes<Path extends string, Query extends Options>(
-    endpoint: RouteDefinition<Path, Query, null, never>,
-    request: Request<Path, Query, null> = {},
-    onHeaders: (headers: ResponseHeaders) => void = () => {},
+    ...[endpoint, input]: Request<Path, Query, null, never>
   ): AsyncGenerator<Uint8Array> {
-    const res = await this.#send(endpoint, request)
-    onHeaders(res.headers)
-    yield* this.#chunks(res, endpoint)
+    yield* this.#chunks(await this.#send(endpoint, input ?? {}), endpoint)
   }
 
-  async #send(endpoint: RouteDefinition, request: AnyRequest): Promise<Reply> {
+  async #send(endpoint: RouteDefinition, input: Settings, upload?: Upload, headers = {}): Promise<Reply> {
     const { url, authorization } = this.#init
-    const { body, signal, headers = {} } = request
-    const isUpload = body instanceof ReadableStream || body instanceof Blob
-    const isJson = !isUpload && body !== undefined && endpoint.body !== null && endpoint.body !== 'upload'
-    const address = `${url}${pathOf(endpoint, request)}${queryText(endpoint, request)}`
-    const json = isJson ? JSON.stringify(written('the body is wrong', endpoint.body, body)) : undefined
+    const { idempotencyKey, signal } = input
+    const values: Values = { ...input }
+    const address = `${url}${pathOf(endpoint, values)}${queryText(endpoint, values)}`
     let res: Reply
     try {
       res = await this.#init.fetch(address, {
         method: endpoint.method,
         headers: {
-          ...(isJson ? { 'content-type': 'application/json' } : {}),
-          ...(authorization === null ? {} : { authorization }),
+          ...(upload && { 'content-type': upload.type }),
+          ...(authorization !== null && { authorization }),
+          ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
           ...headers,
         },
         // The API redirects when a directory is read as a file. The client treats this as an error.
         redirect: 'manual',
-        ...(isUpload ? { body } : {}),
-        ...(body instanceof ReadableStream ? { duplex: 'half' as const } : {}),
-        ...(json === undefined ? {} : { body: json }),
-        ...(signal === undefined ? {} : { signal }),
+        ...(upload && { body: upload.body }),
+        ...(upload?.body instanceof ReadableStream && { duplex: 'half' as const }),
+        ...(signal && { signal }),
       })
     } catch (error) {
       throw unreachable(url, error, isWrite(endpoint))
     }
-    if (res.ok) return res
-    throw await this.#failure(res, endpoint)
+    if (!res.ok) throw await this.#failure(res, endpoint)
+    input.onHeaders?.(res.headers)
+    return res
   }
 
   async #failure(res: Reply, endpoint: RouteDefinition): Promise<Error> {
@@ -172,10 +197,25 @@ function isWrite({ method }: RouteDefinition): boolean {
   return method !== 'GET'
 }
 
-function pathOf({ path }: RouteDefinition, { params = {} }: AnyRequest): string {
-  const values: Readonly<Record<string, unknown>> = params
-  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: string) =>
-    part === '*' ? encodedPath(String(values['*'])) : encodeURIComponent(String(values[name])),
+/** IPFS Cluster does not send the headers of Pinset. The result is then 0. */
+export function readInteger(headers: ResponseHeaders, name: string): number {
+  const value = Number(headers.get(name) ?? 0)
+  if (!Number.isSafeInteger(value))
+    throw new CorruptError(`header ${name} is not an integer: ${String(headers.get(name))}`)
+  return value
+}
+
+function toUpload({ body: format }: RouteDefinition, body: unknown): Upload | undefined {
+  if (format === null) return undefined
+  if (format === 'upload') return (body as () => Upload)()
+  return { type: 'application/json', body: JSON.stringify(written('the body is wrong', format, body)) }
+}
+
+function pathOf({ path }: RouteDefinition, values: Values): string {
+  return path.replaceAll(/:([a-z]+)|\*/gu, (part, name: keyof typeof PATH_PARAMETERS) =>
+    part === '*'
+      ? encodedPath(String(values['*']))
+      : encodeURIComponent(PATH_PARAMETERS[name].write(values[name] as never)),
   )
 }
 
@@ -188,9 +228,10 @@ function encodedPath(path: string): string {
   return names.map(encodeURIComponent).join('/')
 }
 
-function queryText(endpoint: RouteDefinition, { query = {} }: AnyRequest): string {
+function queryText(endpoint: RouteDefinition, values: Values): string {
   const text = new URLSearchParams()
-  for (const [name, value] of Object.entries<unknown>(query)) {
+  for (const [name, property] of endpoint.properties) {
+    const value = values[property]
     if (name === 'meta-*') {
       for (const [key, item] of Object.entries(value ?? {})) text.set(`meta-${key}`, String(item))
     } else if (value !== undefined) {
@@ -203,7 +244,7 @@ function queryText(endpoint: RouteDefinition, { query = {} }: AnyRequest): strin
 }
 
 /** @throws {InvalidRequestError} with the message that the API has for such a value. */
-function written<Written>(problem: string, format: Format<unknown, Written>, value: unknown): Written {
+function written<Text>(problem: string, format: Format<unknown, Text>, value: unknown): Text {
   try {
     return format.write(value)
   } catch (error) {

@@ -4,23 +4,14 @@
  * @module @pinset/client
  */
 export { createClient } from './create-client.ts'
-export { follow } from './follow.ts'
-export type { FollowedEvent } from './follow.ts'
+export { follow, type FollowedEvent } from './follow.ts'
 export type { Operation } from './operation.ts'
 export type { AddedRoot } from '@pinset/endpoints'
 export type * from './client.ts'
 export type * from './options.ts'
-export type {
-  NameFilters,
-  PruneOptions,
-  PublishOptions,
-  RequestCalls,
-  RequestFilters,
-  RollbackOptions,
-} from './request-calls.ts'
-export type { UsageCalls } from './usage-calls.ts'
-export { ApiError, ApiUnreachableError } from './errors.ts'
-export type { FailureFields } from './errors.ts'
+export type * from './request-calls.ts'
+export type * from './user-calls.ts'
+export { ApiError, ApiUnreachableError, type FailureFields } from './errors.ts'
 export {
   CommitOutcomeUnknownError,
   CorruptError,
@@ -69,5 +60,5 @@ export type {
   QuotaChange,
   OwnerUsage,
   VersionOptions,
+  Written,
 } from '@pinset/interface'
-export type { UserCalls } from './user-calls.ts'

@@ -8,11 +8,10 @@
  */
 export interface Operation<Report> extends AsyncIterable<Report>, Promise<Report[]> {}
 
-/** @param run - a generator function, which does nothing until somebody reads from it. */
-export function createOperation<Report>(run: () => AsyncGenerator<Report>): Operation<Report> {
-  const reports = run()
+/** @param reports - a generator, which does nothing until somebody reads from it. */
+export function createOperation<Report>(reports: AsyncGenerator<Report>): Operation<Report> {
   let result: Promise<Report[]> | undefined
-  const finish = (): Promise<Report[]> => (result ??= collect(reports))
+  const finish = (): Promise<Report[]> => (result ??= Array.fromAsync(reports))
   return {
     [Symbol.toStringTag]: 'Operation',
     [Symbol.asyncIterator]: () => reports,
@@ -21,10 +20,4 @@ export function createOperation<Report>(run: () => AsyncGenerator<Report>): Oper
     catch: (onError) => finish().catch(onError),
     finally: (onEnd) => finish().finally(onEnd),
   }
-}
-
-async function collect<Report>(reports: AsyncIterable<Report>): Promise<Report[]> {
-  const all: Report[] = []
-  for await (const report of reports) all.push(report)
-  return all
 }

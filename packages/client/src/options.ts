@@ -3,13 +3,13 @@ import type { StatusWord } from '@pinset/endpoints'
 import type {
   AbortOptions,
   AddOptions,
+  NewUser as CompleteNewUser,
   PeerId,
   Pin,
   PinOptions,
   ReadOptions,
-  QuotaChange,
-  User,
   VersionOptions,
+  Written,
 } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
@@ -48,11 +48,7 @@ export interface Reply extends Pick<Response, 'ok' | 'status' | 'statusText' | '
 export type ResponseHeaders = Pick<Headers, 'get'>
 
 /** The argument of `addUser`. The limits change the quota of the owner. */
-export interface NewUser extends Pick<User, 'name' | 'scope'>, QuotaChange {
-  /** Basic authentication accepts this password, in addition to the token. At most 1,024 bytes. */
-  readonly password?: string | undefined
-  /** The owner of the user's pins; `local`: the administrators. Default: `local` for the scope `admin`, otherwise the name of the user. */
-  readonly owner?: string | undefined
+export interface NewUser extends Omit<CompleteNewUser, 'expireAtMs'> {
   /** Unix milliseconds. @default null: the token never expires */
   readonly expireAtMs?: number | null
 }
@@ -104,7 +100,7 @@ export interface ClientPinOptions extends Partial<PinOptions>, VersionOptions {
 }
 
 /** A pin that is safely on disk on a majority of the voters. */
-export interface PinResult {
+export interface PinResult extends Written {
   /** The pin as the cluster has recorded it, with its allocations and its date. */
   readonly pin: Pin
   /** The log index of the last change of this pin. Pass it as `ifModifiedIndex` for a compare-and-swap. */
@@ -113,8 +109,6 @@ export interface PinResult {
   readonly requestId: string
   /** With `newVersion`: the number of the version. Otherwise 0. */
   readonly version: number
-  /** A read with this `minRevision` sees the change. */
-  readonly revision: number
 }
 
 /** The pin that was removed, and the revision of the removal. */

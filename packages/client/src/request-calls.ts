@@ -1,5 +1,4 @@
 /** The methods of the client for pin requests, names, versions and domains. */
-import { DOMAINS, pinOptionsToQuery, REQUESTS } from '@pinset/endpoints'
 import type {
   AbortOptions,
   DomainResult,
@@ -12,10 +11,8 @@ import type {
   VersionOptions,
 } from '@pinset/interface'
 
-import type { Http } from './http.ts'
-import { createOperation, type Operation } from './operation.ts'
+import type { Operation } from './operation.ts'
 import type { CidInput } from './options.ts'
-import { committed, readQuery, toCid } from './queries.ts'
 
 /** The options of `requests`. */
 export interface RequestFilters extends ReadOptions {
@@ -134,45 +131,4 @@ export interface RequestCalls {
    * @throws {NotFoundError} when the domain is not published.
    */
   unpublish(domain: string, options?: AbortOptions): Promise<DomainResult>
-}
-
-export function requestCalls(http: Http): RequestCalls {
-  return {
-    async *requests({ name, owner, cid, limit, ...options } = {}) {
-      const query = { ...readQuery(options), name, owner, cid: cid === undefined ? cid : toCid(cid), limit }
-      yield* http.lines(REQUESTS.requests, { query, signal: options.signal })
-    },
-    async *names({ search, cids, after, limit, ...options } = {}) {
-      if (cids?.length === 0) return
-      const position = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)
-      const query = { ...readQuery(options), search, cids: cids?.map(toCid), 'after-name': position, limit }
-      yield* http.lines(REQUESTS.names, { query, signal: options.signal })
-    },
-    async changeRequest(id, { keep, source, ...change }, { signal } = {}) {
-      const query = { ...pinOptionsToQuery(change), 'expire-at': change.expireAtMs, keep, source }
-      const { value, headers } = await http.call(REQUESTS.changeRequest, { params: { id }, query, signal })
-      return { request: value, ...committed(headers) }
-    },
-    async rmRequest(id, { successor, signal } = {}) {
-      const { value, headers } = await http.call(REQUESTS.rmRequest, { params: { id }, query: { successor }, signal })
-      return { request: value, ...committed(headers) }
-    },
-    prune: (name, { owner, keep, dryRun, signal } = {}) =>
-      createOperation(() => http.lines(REQUESTS.prune, { query: { name, owner, keep, 'dry-run': dryRun }, signal })),
-    async rollback(name, { owner, version, ifNewest, signal } = {}) {
-      const query = { name, owner, version, 'if-newest': ifNewest }
-      const { value, headers } = await http.call(REQUESTS.rollback, { query, signal })
-      return { request: value, ...committed(headers) }
-    },
-    domains: ({ name, owner, signal } = {}) => http.lines(DOMAINS.domains, { query: { name, owner }, signal }),
-    async publish(name, { domain, owner, replace, signal }) {
-      const query = { name, owner, replace }
-      const { value, headers } = await http.call(DOMAINS.publish, { params: { domain }, query, signal })
-      return { domain: value, ...committed(headers) }
-    },
-    async unpublish(domain, { signal } = {}) {
-      const { value, headers } = await http.call(DOMAINS.unpublish, { params: { domain }, signal })
-      return { domain: value, ...committed(headers) }
-    },
-  }
 }

@@ -1,8 +1,14 @@
-/** The methods of the client for users and quotas. */
-import { USERS } from '@pinset/endpoints'
-import type { AbortOptions, AddedUser, QuotaChange, UserWithUsage } from '@pinset/interface'
+/** The methods of the client for users, quotas and sizes. */
+import type {
+  AbortOptions,
+  AddedUser,
+  QuotaChange,
+  ReadOptions,
+  Usage,
+  UsageGroup,
+  UserWithUsage,
+} from '@pinset/interface'
 
-import type { Http } from './http.ts'
 import type { NewUser } from './options.ts'
 
 /** Users, their tokens and their quotas. Usage and quota belong to the owner of a user's pins, so several users can share them. */
@@ -37,15 +43,15 @@ export interface UserCalls {
   rmUser(name: string, options?: AbortOptions): Promise<void>
 }
 
-export function userCalls(http: Http): UserCalls {
-  return {
-    me: async ({ signal } = {}) => (await http.call(USERS.me, { signal })).value,
-    token: async ({ signal } = {}) => (await http.call(USERS.token, { signal })).value.token,
-    users: ({ name, signal } = {}) => http.lines(USERS.users, { query: name === undefined ? {} : { name }, signal }),
-    addUser: async ({ expireAtMs = null, ...user }, { signal } = {}) =>
-      (await http.call(USERS.addUser, { body: { ...user, expireAtMs }, signal })).value,
-    setQuota: async (name, body, { signal } = {}) =>
-      (await http.call(USERS.setQuota, { params: { name }, body, signal })).value,
-    rmUser: async (name, { signal } = {}) => void (await http.call(USERS.rmUser, { params: { name }, signal })),
-  }
+/** The method for sizes. */
+export interface UsageCalls {
+  /**
+   * Sums the sizes of the pins that the caller may see, at one revision. By name, the peer reads all these pins.
+   *
+   * @example
+   * ```ts
+   * for await (const { owner, bytes } of client.usage('owner')) console.log(owner, bytes)
+   * ```
+   */
+  usage(by: UsageGroup, options?: ReadOptions): AsyncIterable<Usage>
 }

@@ -4,8 +4,8 @@
  */
 import type { Permission } from '@pinset/interface'
 
-import type { Json } from './format.ts'
-import { CID_TEXT, type Parameter, type ParameterValue, PEER_ID, TEXT } from './parameter.ts'
+import { type CamelCase, type Infer, type Json, toCamelCase } from './format.ts'
+import { CID_TEXT, type Parameter, PEER_ID, TEXT } from './parameter.ts'
 
 /** The values that a path can contain. `*` is the rest of the path. */
 export const PATH_PARAMETERS = {
@@ -28,17 +28,32 @@ type PathName<Path extends string> = Path extends `${infer Before}/${infer After
 
 /** The values in a path, such as `{ cid: CID }` for `/pins/:cid`. */
 export type ParametersOf<Path extends string> = {
-  readonly [Name in PathName<Path>]: ParameterValue<(typeof PATH_PARAMETERS)[Name]>
+  readonly [Name in PathName<Path>]: Infer<(typeof PATH_PARAMETERS)[Name]>
 }
 
 /** The options of an endpoint. The name `meta-*` means all names that begin with `meta-`. */
 export type Options = Readonly<Record<string, Parameter<unknown>>>
 
-/** The values of the options. Every option may be missing. */
+type Property<Name, Option> = Option extends { readonly property: infer Own extends string }
+  ? Own
+  : CamelCase<Name, '-'>
+
+/** The values of the options, by their names in the program. Every option may be missing. */
 export type QueryOf<Query extends Options> = {
-  readonly [Name in keyof Query]?:
-    | (Name extends 'meta-*' ? Readonly<Record<string, string>> : ParameterValue<Query[Name]>)
-    | undefined
+  readonly [Name in keyof Query as Property<Name, Query[Name]>]?: Name extends 'meta-*'
+    ? Readonly<Record<string, string>>
+    : Infer<Query[Name]>
+}
+
+/** The names of the options in the program, by their names in the URL. */
+export function listProperties(options: Options): ReadonlyMap<string, string> {
+  return new Map(Object.entries(options).map(([name, { property }]) => [name, property ?? toCamelCase(name)]))
+}
+
+/** Creates a function that copies only these options from an object that has others too. */
+export function createPicker<Query extends Options>(options: Query): (given: object) => QueryOf<Query> {
+  const wanted = new Set(listProperties(options).values())
+  return (given) => Object.fromEntries(Object.entries(given).filter(([name]) => wanted.has(name))) as QueryOf<Query>
 }
 
 /** The body of a successful response. */
@@ -52,11 +67,14 @@ export type ResponseFormat<Item> =
   | { readonly kind: 'bytes'; readonly type: string }
   | { readonly kind: 'empty' }
 
-interface Limits {
+/** The policy of an endpoint. */
+export interface Policy {
+  /** What a user needs. `open`: everybody may use the endpoint, without credentials. `link`: the path itself has a signature. */
+  readonly scope: Permission | 'open' | 'link'
   /**
    * `none`: no time limit. `content`: no limit, but the IPFS node must find the first bytes in time.
    *
-   * @default 'default'
+   * @default `none` for a `stream`, otherwise `default`
    */
   readonly deadline?: 'default' | 'none' | 'content'
   /** The request or the response may be as large as the pinset or a file. Only a few of these run at the same time. */
@@ -75,34 +93,34 @@ export interface RouteDefinition<
   Query extends Options = Options,
   Body = unknown,
   Item = unknown,
-> extends Limits {
+> extends Policy {
   readonly method: 'GET' | 'POST' | 'DELETE'
   /** `:name` is a parameter. A final `*` matches the rest of the path. */
   readonly path: Path
   readonly summary: string
-  /** What a user needs. `open`: everybody may use the endpoint, without credentials. `link`: the path itself has a signature. */
-  readonly scope: Permission | 'open' | 'link'
   readonly query: Query
+  /** See `listProperties`. */
+  readonly properties: ReadonlyMap<string, string>
   /** Null: no body. `upload`: the handler reads a body of any length while it arrives. */
   readonly body: Json<Body> | 'upload' | null
   readonly response: ResponseFormat<Item>
 }
 
-interface Init<Path extends string, Query extends Options, Body, Item> extends Limits {
-  readonly path: Path
-  readonly summary: string
-  readonly scope: Permission | 'open' | 'link'
-  readonly query?: Query
-  readonly body?: Json<Body> | 'upload'
-  readonly response: ResponseFormat<Item>
-}
-
 type Declare = <const Path extends string, Query extends Options = {}, Body = null, Item = never>(
-  init: Init<Path, Query, Body, Item>,
+  path: Path,
+  init: Policy & {
+    readonly summary: string
+    readonly query?: Query
+    readonly body?: Json<Body> | 'upload'
+    readonly response: ResponseFormat<Item>
+  },
 ) => RouteDefinition<Path, Query, Body, Item>
 
 function declareWith(method: RouteDefinition['method']): Declare {
-  return (init) => ({ method, body: null, ...init, query: init.query ?? ({} as never) })
+  return (path, { query = {} as never, ...init }) => {
+    const deadline = init.stream === undefined ? 'default' : 'none'
+    return { method, path, deadline, body: null, query, properties: listProperties(query), ...init }
+  }
 }
 
 /** Declares a GET endpoint. The server also serves HEAD for it. */

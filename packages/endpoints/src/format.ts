@@ -18,6 +18,9 @@ export interface Format<Value, Written> {
 /** The format of a body. `write` returns a value for `JSON.stringify`, and `read` takes the result of `JSON.parse`. */
 export type Json<Value> = Format<Value, unknown>
 
+/** The value that a format has in the program. */
+export type Infer<Of> = Of extends { read(written: never): infer Value } ? Value : never
+
 /** @param id - the name in the `components` of OpenAPI. Undefined: the schema is written where it is used. */
 export function format<Value, Written = unknown>(schema: z.ZodMiniType<Value>, id?: string): Format<Value, Written> {
   if (id !== undefined) z.globalRegistry.add(schema, { id })
@@ -145,6 +148,14 @@ export function renamed<const Fields extends Readonly<Record<string, Field>>>(
     (json) => copy(json, 0, 1, {}),
     (value) => copy(value, 1, 0, { ...constants }),
   ) as never
+}
+
+/** The format of an object with these fields, as in `renamed`. @param id - its name in the `components` of OpenAPI. */
+export function message<const Fields extends Readonly<Record<string, Field>>>(
+  id: string,
+  fields: Fields,
+): Json<z.output<z.ZodMiniObject<ProgramShape<Fields>>>> {
+  return format(renamed(fields), id)
 }
 
 /** `z.catch`: reads any other JSON as the given value. The linter takes that name for the method of promises. */

@@ -30,7 +30,7 @@ import {
   time,
   unixTime,
 } from './fields.ts'
-import { convert, fallback, format, type Json, nullIfEmpty, omitEmpty, optional, renamed } from './format.ts'
+import { convert, fallback, format, type Json, message, nullIfEmpty, omitEmpty, optional, renamed } from './format.ts'
 import { peerIdFromText, timeToText } from './values.ts'
 
 const metadata = nullIfEmpty(textRecord, {})
@@ -131,10 +131,11 @@ function requestToJson(pin: PinRequest, timeMs: number | undefined): Record<stri
 }
 
 /** How much of a pin has arrived. */
-export const PROGRESS = format<PinProgress>(
-  renamed({ blocks: integer, bytes: integer, total_bytes: optional(claimedBytes) }),
-  'Progress',
-)
+export const PROGRESS: Json<PinProgress> = message('Progress', {
+  blocks: integer,
+  bytes: integer,
+  total_bytes: optional(claimedBytes),
+})
 
 /** A list of peers is an object with their ids as names. */
 function byPeer<Value extends object>(
@@ -177,22 +178,19 @@ const AWAY_PEER = renamed({
 })
 
 /** The status of a pin on each peer. */
-export const PIN_STATUS = format<Omit<GlobalPinInfo, 'revision'>>(
-  renamed({
-    cid,
-    name: text,
-    allocations: peerIds,
-    origins: texts,
-    visibility,
-    bytes: pinBytes,
-    created: ['createdMs', unixTime],
-    metadata,
-    peer_map: ['peers', byPeer(STATUS_ON_PEER)],
-    /** Addition: the peers that may be away, and do not respond. */
-    away: optional(byPeer(AWAY_PEER)),
-  }),
-  'PinStatus',
-)
+export const PIN_STATUS: Json<Omit<GlobalPinInfo, 'revision'>> = message('PinStatus', {
+  cid,
+  name: text,
+  allocations: peerIds,
+  origins: texts,
+  visibility,
+  bytes: pinBytes,
+  created: ['createdMs', unixTime],
+  metadata,
+  peer_map: ['peers', byPeer(STATUS_ON_PEER)],
+  /** Addition: the peers that may be away, and do not respond. */
+  away: optional(byPeer(AWAY_PEER)),
+})
 
 /** A file or directory that `POST /add` has imported. */
 export interface AddedRoot extends AddedEntry {
@@ -208,23 +206,20 @@ export interface AddedRoot extends AddedEntry {
 }
 
 /** A file or directory that was added. */
-export const ADDED = format<AddedRoot>(
-  renamed({
-    name: ['path', text],
-    cid,
-    bytes: ['contentBytes', omitEmpty(integer, 0)],
-    size: ['dagBytes', omitEmpty(integer, 0)],
-    allocations: omitEmpty(peerIds, []),
-    /** Addition. */
-    request_id: optional(text),
-    version: optional(integer),
-    unchanged: ['isUnchanged', optional(z.boolean())],
-    was_pinned: optional(z.boolean()),
-    dropped_blocks: optional(integer),
-    unchecked_blocks: optional(integer),
-  }),
-  'Added',
-)
+export const ADDED: Json<AddedRoot> = message('Added', {
+  name: ['path', text],
+  cid,
+  bytes: ['contentBytes', omitEmpty(integer, 0)],
+  size: ['dagBytes', omitEmpty(integer, 0)],
+  allocations: omitEmpty(peerIds, []),
+  /** Addition. */
+  request_id: optional(text),
+  version: optional(integer),
+  unchanged: ['isUnchanged', optional(z.boolean())],
+  was_pinned: optional(z.boolean()),
+  dropped_blocks: optional(integer),
+  unchecked_blocks: optional(integer),
+})
 
 const DELETED_KEY = convert(
   z.object({ key: cid }),
@@ -270,15 +265,9 @@ export const VERIFICATION = format<readonly PeerVerification[]>(
 )
 
 /** Addition: an entry of a directory. */
-export const LINK = format<IpfsLink>(
-  renamed({
-    name: text,
-    cid,
-    type: ['kind', fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown')],
-    size: ['contentBytes', integer],
-  }),
-  'DirectoryEntry',
-)
-
-/** Any JSON. The handlers of the IPFS proxy return the JSON of Kubo themselves. */
-export const KUBO_JSON = format(z.unknown())
+export const LINK: Json<IpfsLink> = message('DirectoryEntry', {
+  name: text,
+  cid,
+  type: ['kind', fallback(z.enum(['file', 'directory', 'symlink', 'unknown']), 'unknown')],
+  size: ['contentBytes', integer],
+})

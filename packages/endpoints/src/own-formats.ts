@@ -19,37 +19,35 @@ import {
 import * as z from 'zod/mini'
 
 import { cid, integer, peerId, peerIds, status, text, texts, unixTime } from './fields.ts'
-import { convert, format, omitEmpty, optional, renamed } from './format.ts'
+import { convert, format, type Json, message, omitEmpty, optional, renamed } from './format.ts'
 import { PIN, PROGRESS } from './formats.ts'
 
 /** How many peers keep a pin. -1: all. */
 export const REPLICATION = format<ReplicationFactors>(z.object({ min: integer, max: integer }), 'Replication')
 
 /** Who gets the content of a pin. */
-export const CONTENT_VISIBILITY = format<ContentVisibility>(
-  renamed({
-    visibility: z.enum(['private', 'public']),
-    reason: optional(z.enum(['pin', 'parent'])),
-    public_pin: optional(cid),
-    unchecked_peers: optional(z.array(z.string())),
-  }),
-  'ContentVisibility',
-)
+export const CONTENT_VISIBILITY: Json<ContentVisibility> = message('ContentVisibility', {
+  visibility: z.enum(['private', 'public']),
+  reason: optional(z.enum(['pin', 'parent'])),
+  public_pin: optional(cid),
+  unchecked_peers: optional(z.array(z.string())),
+})
 
 const suffrage = z.enum(['voter', 'learner'])
 const vote = z.enum(VOTE_SETTINGS)
 
 /** The body of `POST /peers/{peer}/settings`. */
-export const MEMBER_SETTINGS = format<MemberSettingsChange>(
-  renamed({ vote: z.optional(vote), may_be_away: z.optional(z.boolean()) }),
-  'MemberSettings',
-)
+export const MEMBER_SETTINGS: Json<MemberSettingsChange> = message('MemberSettings', {
+  vote: z.optional(vote),
+  may_be_away: z.optional(z.boolean()),
+})
 
 /** Who responds at an address. */
-export const PEER_IDENTITY = format<PeerIdentity>(
-  renamed({ id: ['peerId', peerId], name: text, cluster_id: z.nullable(text) }),
-  'PeerIdentity',
-)
+export const PEER_IDENTITY: Json<PeerIdentity> = message('PeerIdentity', {
+  id: ['peerId', peerId],
+  name: text,
+  cluster_id: z.nullable(text),
+})
 
 const INVITATION_FIELDS = {
   id: text,
@@ -62,14 +60,11 @@ const INVITATION_FIELDS = {
 /** An invitation that still works, without its ticket. */
 export const INVITATION = format<OpenInvitation>(renamed(INVITATION_FIELDS), 'Invitation')
 /** The body of `POST /invitations`. */
-export const NEW_INVITATION = format<Omit<Invitation, 'createdMs'>>(
-  renamed({
-    name: z.prefault(text, ''),
-    may_be_away: z.prefault(z.boolean(), false),
-    expire_at: ['expireAtMs', unixTime],
-  }),
-  'NewInvitation',
-)
+export const NEW_INVITATION: Json<Omit<Invitation, 'createdMs'>> = message('NewInvitation', {
+  name: z.prefault(text, ''),
+  may_be_away: z.prefault(z.boolean(), false),
+  expire_at: ['expireAtMs', unixTime],
+})
 /** A new invitation, with the line for `pinset init --join`. */
 export const CREATED_INVITATION = format<CreatedInvitation>(
   convert(
@@ -101,44 +96,41 @@ const MEMBERS = z.array(
 )
 
 /** The cluster as one peer sees it. Times are Unix milliseconds. */
-export const CLUSTER_STATUS = format<ClusterStatus>(
-  z.object({
-    clusterId: z.nullable(text),
-    epoch: integer,
-    peerId,
-    relation: z.enum(['member', 'removed', 'joining']),
-    isLeftBehind: z.boolean(),
-    role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted']),
-    leader: z.nullable(peerId),
-    term: integer,
-    commitIndex: integer,
-    appliedIndex: integer,
-    head: text,
-    stateDigest: text,
-    membershipIndex: integer,
-    pending: z.boolean(),
-    members: MEMBERS,
-    quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
-    links: optional(
-      z.array(
-        z.object({
-          peerIds: z.tuple([peerId, peerId]),
-          state: z.enum(['direct', 'relayed', 'down']),
-          relay: optional(peerId),
-          problem: optional(text),
-        }),
-      ),
+export const CLUSTER_STATUS: Json<ClusterStatus> = message('ClusterStatus', {
+  clusterId: z.nullable(text),
+  epoch: integer,
+  peerId,
+  relation: z.enum(['member', 'removed', 'joining']),
+  isLeftBehind: z.boolean(),
+  role: z.enum(['follower', 'pre-candidate', 'candidate', 'leader', 'learner', 'halted']),
+  leader: z.nullable(peerId),
+  term: integer,
+  commitIndex: integer,
+  appliedIndex: integer,
+  head: text,
+  stateDigest: text,
+  membershipIndex: integer,
+  pending: z.boolean(),
+  members: MEMBERS,
+  quorum: z.object({ size: integer, reachable: integer, tolerates: integer }),
+  links: optional(
+    z.array(
+      z.object({
+        peerIds: z.tuple([peerId, peerId]),
+        state: z.enum(['direct', 'relayed', 'down']),
+        relay: optional(peerId),
+        problem: optional(text),
+      }),
     ),
-    replication: REPLICATION.schema,
-    visibility: z.optional(z.enum(['private', 'public'])),
-    secretIsChanging: z.boolean(),
-    haltedReason: omitEmpty(z.nullable(text), null),
-    backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
-    ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
-    ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
-  }),
-  'ClusterStatus',
-)
+  ),
+  replication: REPLICATION.schema,
+  visibility: z.optional(z.enum(['private', 'public'])),
+  secretIsChanging: z.boolean(),
+  haltedReason: omitEmpty(z.nullable(text), null),
+  backup: optional(z.object({ lastMs: z.nullable(integer), failure: z.nullable(text) })),
+  ipfsDisconnections: optional(z.array(z.object({ peerIds, message: text }))),
+  ipfsProblems: optional(z.array(z.object({ peerId, message: text }))),
+})
 
 const CHANGE = { revision: integer, more: optional(z.boolean()), actor: optional(text) }
 
@@ -171,71 +163,59 @@ export const EVENT = format<ClusterEvent>(
 )
 
 /** How far `POST /pins` has come with its list. */
-export const PIN_LIST_PROGRESS = format<PinListProgress>(
-  z.object({
-    recorded: integer,
-    changed: integer,
-    skipped: integer,
-    revision: integer,
-    refused: z.array(z.object({ line: integer, cid: optional(cid), reason: text })),
-    changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text, owner: optional(text) }))),
-    adoption: optional(
-      z.object({
-        adopted: integer,
-        surplus: integer,
-        absent: integer,
-        copies: integer,
-        bytes: integer,
-        unmeasured: integer,
-      }),
-    ),
-  }),
-  'PinListProgress',
-)
+export const PIN_LIST_PROGRESS: Json<PinListProgress> = message('PinListProgress', {
+  recorded: integer,
+  changed: integer,
+  skipped: integer,
+  revision: integer,
+  refused: z.array(z.object({ line: integer, cid: optional(cid), reason: text })),
+  changes: optional(z.array(z.object({ change: z.enum(['+', '~', '-']), cid, name: text, owner: optional(text) }))),
+  adoption: optional(
+    z.object({
+      adopted: integer,
+      surplus: integer,
+      absent: integer,
+      copies: integer,
+      bytes: integer,
+      unmeasured: integer,
+    }),
+  ),
+})
 
 /** What other peers must still fetch before a peer is removed. */
 export const REMOVAL_PROGRESS = format<RemovalProgress>(z.object({ pins: integer, copies: integer }), 'RemovalProgress')
 
 /** What `POST /rebalance` moves. */
-export const REBALANCE_PLAN = format<RebalancePlan>(
-  z.object({
-    pins: integer,
-    copies: integer,
-    bytes: integer,
-    unknownSizes: integer,
-    changes: z.array(z.object({ peerId, pins: integer })),
-  }),
-  'RebalancePlan',
-)
+export const REBALANCE_PLAN: Json<RebalancePlan> = message('RebalancePlan', {
+  pins: integer,
+  copies: integer,
+  bytes: integer,
+  unknownSizes: integer,
+  changes: z.array(z.object({ peerId, pins: integer })),
+})
 
 /** Whether each member has the same pinset. */
-export const PINSET_AGREEMENT = format<PinsetAgreement>(
-  z.object({
-    revision: integer,
-    pins: integer,
-    members: z.array(
-      renamed({
-        peer: ['peerId', peerId],
-        peername: ['peerName', text],
-        pinset: z.enum(['same', 'different', 'behind', 'unreachable']),
-      }),
-    ),
-  }),
-  'PinsetAgreement',
-)
+export const PINSET_AGREEMENT: Json<PinsetAgreement> = message('PinsetAgreement', {
+  revision: integer,
+  pins: integer,
+  members: z.array(
+    renamed({
+      peer: ['peerId', peerId],
+      peername: ['peerName', text],
+      pinset: z.enum(['same', 'different', 'behind', 'unreachable']),
+    }),
+  ),
+})
 
 /** How many pins lack copies. */
-export const COPY_COUNTS = format<CopyCounts>(
-  z.object({
-    total: integer,
-    incomplete: integer,
-    silentPeers: z.array(peerId),
-    unfinished: integer,
-    failed: integer,
-    withoutCopy: integer,
-    unreachable: integer,
-    onOneDisk: optional(integer),
-    isExact: z.boolean(),
-  }),
-  'CopyCounts',
-)
+export const COPY_COUNTS: Json<CopyCounts> = message('CopyCounts', {
+  total: integer,
+  incomplete: integer,
+  silentPeers: z.array(peerId),
+  unfinished: integer,
+  failed: integer,
+  withoutCopy: integer,
+  unreachable: integer,
+  onOneDisk: optional(integer),
+  isExact: z.boolean(),
+})

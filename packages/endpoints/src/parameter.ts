@@ -1,17 +1,19 @@
 /** Values in the path and in the query of a request. The client writes them, and the server reads them. OpenAPI describes the output of each schema. */
-import { HASH_NAMES, InvalidRequestError, parseChunker } from '@pinset/interface'
+import { InvalidRequestError, parseChunker } from '@pinset/interface'
 import { parseDuration } from '@pinset/model'
 import * as z from 'zod/mini'
 
 import { CID_DOCS, PEER_ID_DOCS, TIME_DOCS } from './fields.ts'
 import { convert, type Format, format } from './format.ts'
-import { cidFromText, peerIdFromText, timeFromText, timeToText } from './values.ts'
+import { cidFromText, peerIdFromText, timeFromText, timeToText, toCid } from './values.ts'
 
 /** The format of an option, or of a part of the path. */
-export type Parameter<Value> = Format<Value, string>
-
-/** The value that a parameter has in the program. */
-export type ParameterValue<Of> = Of extends Parameter<infer Value> ? Value : never
+export interface Parameter<Value> extends Format<Value, string> {
+  /** The name of the option in the program. @default its name in the URL, in camel case */
+  readonly property?: string
+  /** Why this flag must not be `true`. */
+  readonly refusal?: string
+}
 
 /** A text with a syntax of its own. @param docs - keywords of JSON Schema. @param read - throws an error for a wrong text. */
 export function parsedText<Value>(
@@ -29,6 +31,14 @@ export function about<Value>(description: string, { schema }: Parameter<Value>):
   return format(schema.check(z.describe(description)))
 }
 
+/** The same option, with its name in the program. */
+export function named<Name extends string, Value>(
+  property: Name,
+  option: Parameter<Value>,
+): Parameter<Value> & { readonly property: Name } {
+  return { ...option, property }
+}
+
 function isNot(input: unknown, expected: string): string {
   return `${JSON.stringify(String(input).slice(0, 80))} is not ${expected}`
 }
@@ -40,8 +50,8 @@ function expecting(expected: string): { readonly error: (issue: { readonly input
 
 /** Any text. */
 export const TEXT: Parameter<string> = format(z.string())
-/** A CID, such as `bafy…` or `Qm…`. */
-export const CID_TEXT = parsedText(CID_DOCS, cidFromText)
+/** A CID, such as `bafy…` or `Qm…`. The client may also write a text, which is checked. */
+export const CID_TEXT = parsedText(CID_DOCS, cidFromText, (cid) => toCid(cid).toString())
 /** A peer id, in base58 or as a CID. */
 export const PEER_ID = parsedText(PEER_ID_DOCS, peerIdFromText)
 
@@ -79,11 +89,6 @@ export const CHUNKER = parsedText({ examples: ['size-1048576', 'rabin-262144-524
   parseChunker(text)
   return text
 })
-
-/** The name of a hash function, such as `sha2-256`. */
-export const HASH = word(HASH_NAMES)
-/** The version of new CIDs. */
-export const CID_VERSION = number(0, 1) as Parameter<0 | 1>
 
 /** Values with commas between them. Ignores empty values. */
 export function values<Value>(item: Parameter<Value>, maxItems?: number): Parameter<readonly Value[]> {

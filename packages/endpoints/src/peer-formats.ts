@@ -1,9 +1,9 @@
 /** The JSON of peers and their metrics, as in `api/types.go` of IPFS Cluster. "Addition" means that IPFS Cluster does not have this. */
-import { type PeerId, type PeerInfo, PIN_STATUSES, type Traffic } from '@pinset/interface'
+import { type PeerInfo, PIN_STATUSES, type Traffic } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { claimedBytes, integer, nanoseconds, peerId, peerIds, text, textRecord, texts, unixTime } from './fields.ts'
-import { convert, format, omitEmpty, optional, renamed } from './format.ts'
+import { convert, format, type Infer, message, omitEmpty, optional, renamed } from './format.ts'
 
 const PEER_FIELDS = renamed(
   {
@@ -86,19 +86,6 @@ export const PEER = format<PeerInfo>(
   'Peer',
 )
 
-/** A value that IPFS Cluster measures on a peer. */
-export interface MonitorMetric {
-  readonly name: string
-  readonly peer: PeerId
-  readonly value: string
-  readonly expireMs: number
-  readonly valid: boolean
-  readonly weight: number
-  /** Peers with the same value form a group. */
-  readonly partitionable: boolean
-  readonly receivedMs: number
-}
-
 const METRIC_FIELDS = {
   name: text,
   peer: peerId,
@@ -106,18 +93,21 @@ const METRIC_FIELDS = {
   expire: ['expireMs', nanoseconds],
   valid: z.boolean(),
   weight: integer,
+  /** Peers with the same value form a group. */
   partitionable: z.boolean(),
   received_at: ['receivedMs', nanoseconds],
 } as const
 
-/** One metric of one peer. */
-export const MONITOR_METRIC = format<MonitorMetric>(renamed(METRIC_FIELDS), 'Metric')
+/** A value that IPFS Cluster measures on a peer. */
+export type MonitorMetric = Infer<typeof MONITOR_METRIC>
+export const MONITOR_METRIC = message('Metric', METRIC_FIELDS)
 
 /** A metric that has expired, and when. */
-export const ALERT = format<MonitorMetric & { readonly triggeredMs: number; readonly message?: string }>(
-  renamed({ ...METRIC_FIELDS, triggered_at: ['triggeredMs', unixTime], message: optional(text) }),
-  'Alert',
-)
+export const ALERT = message('Alert', {
+  ...METRIC_FIELDS,
+  triggered_at: ['triggeredMs', unixTime],
+  message: optional(text),
+})
 
 /** Bytes and bytes per second, by protocol. */
 export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
@@ -134,24 +124,11 @@ export const TRAFFIC = format<Readonly<Record<string, Traffic>>>(
 )
 
 /** The connections between peers and IPFS nodes. The keys are peer ids. Only the keys of `ipfsLinks` are ids of IPFS nodes. */
-export interface ConnectGraph {
-  readonly self: PeerId
-  readonly names: Readonly<Record<string, string>>
-  readonly clusterLinks: Readonly<Record<string, readonly PeerId[]>>
-  readonly trust: Readonly<Record<string, boolean>>
-  readonly ipfsIds: Readonly<Record<string, string>>
-  readonly ipfsLinks: Readonly<Record<string, readonly string[]>>
-}
-
-/** The response of `GET /health/graph`. */
-export const CONNECT_GRAPH = format<ConnectGraph>(
-  renamed({
-    cluster_id: ['self', peerId],
-    id_to_peername: ['names', textRecord],
-    cluster_links: z.record(text, peerIds),
-    cluster_trust_links: ['trust', z.record(text, z.boolean())],
-    cluster_to_ipfs: ['ipfsIds', textRecord],
-    ipfs_links: z.record(text, texts),
-  }),
-  'ConnectGraph',
-)
+export const CONNECT_GRAPH = message('ConnectGraph', {
+  cluster_id: ['self', peerId],
+  id_to_peername: ['names', textRecord],
+  cluster_links: z.record(text, peerIds),
+  cluster_trust_links: ['trust', z.record(text, z.boolean())],
+  cluster_to_ipfs: ['ipfsIds', textRecord],
+  ipfs_links: z.record(text, texts),
+})

@@ -69,3 +69,8 @@ export function cidFromText(text: string): CID {
   }
   throw new InvalidRequestError(`not a CID: ${JSON.stringify(text.slice(0, 80))}; a CID looks like bafy… or Qm…`)
 }
+
+/** @throws {InvalidRequestError} when a text is not a CID. */
+export function toCid(cid: CID | string): CID {
+  return typeof cid === 'string' ? cidFromText(cid) : cid
+}

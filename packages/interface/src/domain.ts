@@ -1,7 +1,7 @@
 /** A domain is a host name under which the public gateway of every peer serves the versions of one name. */
 import type { CID } from 'multiformats/cid'
 
-import type { AbortOptions, WriteOptions } from './options.ts'
+import type { AbortOptions, WriteOptions, Written } from './options.ts'
 
 /** A published name. */
 export interface Domain {
@@ -34,10 +34,8 @@ export interface NewDomain extends Domain {
 }
 
 /** A domain after a write. */
-export interface DomainResult {
+export interface DomainResult extends Written {
   readonly domain: DomainStatus
-  /** A read with this `minRevision` sees the change. */
-  readonly revision: number
 }
 
 /** The domains of a cluster. The reads need no quorum. The writes throw the same errors as `Consensus.logPin`. */

@@ -9,64 +9,47 @@ export abstract class PinsetError extends Error {
   abstract readonly code: `ERR_${string}`
 }
 
-/** The request is wrong. Nothing was proposed. */
-export class InvalidRequestError extends PinsetError {
-  override readonly name = 'InvalidRequestError'
-  readonly code = 'ERR_INVALID_REQUEST'
+/** Creates the base class of the error with this name and code. */
+export function withCode<Name extends string, Code extends PinsetError['code']>(
+  name: Name,
+  code: Code,
+): new (message: string, options?: ErrorOptions) => PinsetError & { readonly name: Name; readonly code: Code } {
+  return class extends PinsetError {
+    static readonly code = code
+    override readonly name = name
+    readonly code = code
+  }
 }
+
+/** The request is wrong. Nothing was proposed. */
+export class InvalidRequestError extends withCode('InvalidRequestError', 'ERR_INVALID_REQUEST') {}
 
 /** The request has no token, or one that is not valid. */
-export class UnauthorizedError extends PinsetError {
-  override readonly name = 'UnauthorizedError'
-  readonly code = 'ERR_UNAUTHORIZED'
-}
+export class UnauthorizedError extends withCode('UnauthorizedError', 'ERR_UNAUTHORIZED') {}
 
 /** The pin or peer does not exist. */
-export class NotFoundError extends PinsetError {
-  override readonly name = 'NotFoundError'
-  readonly code = 'ERR_NOT_FOUND'
-}
+export class NotFoundError extends withCode('NotFoundError', 'ERR_NOT_FOUND') {}
 
 /** An offline read needs a block that the IPFS node of this peer does not store. */
-export class NotStoredError extends PinsetError {
-  override readonly name = 'NotStoredError'
-  readonly code = 'ERR_NOT_STORED'
-}
+export class NotStoredError extends withCode('NotStoredError', 'ERR_NOT_STORED') {}
 
 /** There was no leader in time. Nothing was proposed, so it is safe to repeat the request. */
-export class NoLeaderError extends PinsetError {
-  override readonly name = 'NoLeaderError'
-  readonly code = 'ERR_NO_LEADER'
-}
+export class NoLeaderError extends withCode('NoLeaderError', 'ERR_NO_LEADER') {}
 
 /** This peer or the leader has too many requests. Nothing was proposed, so it is safe to repeat the request later. */
-export class OverloadedError extends PinsetError {
-  override readonly name = 'OverloadedError'
-  readonly code = 'ERR_OVERLOADED'
-}
+export class OverloadedError extends withCode('OverloadedError', 'ERR_OVERLOADED') {}
 
 /** The state of the cluster does not allow this change. Nothing was proposed. */
-export class RefusedError extends PinsetError {
-  override readonly name = 'RefusedError'
-  readonly code = 'ERR_REFUSED'
-}
+export class RefusedError extends withCode('RefusedError', 'ERR_REFUSED') {}
 
 /** The pin or upload does not fit into the quota of its owner. Nothing was pinned. */
-export class QuotaExceededError extends PinsetError {
-  override readonly name = 'QuotaExceededError'
-  readonly code = 'ERR_QUOTA_EXCEEDED'
-}
+export class QuotaExceededError extends withCode('QuotaExceededError', 'ERR_QUOTA_EXCEEDED') {}
 
 /** The change was proposed, but the result is unknown: it may have taken effect, or may still do so. Never report it as failed. */
-export class CommitOutcomeUnknownError extends PinsetError {
-  override readonly name = 'CommitOutcomeUnknownError'
-  readonly code = 'ERR_COMMIT_OUTCOME_UNKNOWN'
-}
+export class CommitOutcomeUnknownError extends withCode('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
 
 /** This peer could not read a state that is new enough in time. */
-export class RevisionTimeoutError extends PinsetError {
-  override readonly name = 'RevisionTimeoutError'
-  readonly code = 'ERR_REVISION_TIMEOUT'
+export class RevisionTimeoutError extends withCode('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {
   readonly appliedIndex: number
   constructor(message: string, appliedIndex: number, options?: ErrorOptions) {
     super(message, options)
@@ -75,21 +58,13 @@ export class RevisionTimeoutError extends PinsetError {
 }
 
 /** This peer does not know all changes since this revision any more. List the pins again, and follow from the revision of the list. */
-export class RevisionGoneError extends PinsetError {
-  override readonly name = 'RevisionGoneError'
-  readonly code = 'ERR_REVISION_GONE'
-}
+export class RevisionGoneError extends withCode('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
 /** This peer has stopped, or does not take part any more. */
-export class StoppedError extends PinsetError {
-  override readonly name = 'StoppedError'
-  readonly code = 'ERR_STOPPED'
-}
+export class StoppedError extends withCode('StoppedError', 'ERR_STOPPED') {}
 
 /** Another peer is unreachable, or the connection ended before its response. */
-export class PeerUnreachableError extends PinsetError {
-  override readonly name = 'PeerUnreachableError'
-  readonly code = 'ERR_PEER_UNREACHABLE'
+export class PeerUnreachableError extends withCode('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {
   readonly peerId: PeerId | null
   constructor(message: string, peerId: PeerId | null, options?: ErrorOptions) {
     super(message, options)
@@ -98,105 +73,31 @@ export class PeerUnreachableError extends PinsetError {
 }
 
 /** The other peer refuses the connection: it belongs to another cluster, epoch or version, has another secret, or does not know this peer. */
-export class NotAdmittedError extends PinsetError {
-  override readonly name = 'NotAdmittedError'
-  readonly code = 'ERR_NOT_ADMITTED'
-}
+export class NotAdmittedError extends withCode('NotAdmittedError', 'ERR_NOT_ADMITTED') {}
 
 /** Bytes from the network or the disk are invalid. */
-export class CorruptError extends PinsetError {
-  override readonly name = 'CorruptError'
-  readonly code = 'ERR_CORRUPT'
-}
+export class CorruptError extends withCode('CorruptError', 'ERR_CORRUPT') {}
 
 /** The database of this peer has lost data that the peer had confirmed, or may have. The peer must not take part with it again. */
-export class DataLossError extends PinsetError {
-  override readonly name = 'DataLossError'
-  readonly code = 'ERR_DATA_LOSS'
-}
+export class DataLossError extends withCode('DataLossError', 'ERR_DATA_LOSS') {}
 
 /** The data directory is in use by another process. */
-export class LockedError extends PinsetError {
-  override readonly name = 'LockedError'
-  readonly code = 'ERR_LOCKED'
-}
+export class LockedError extends withCode('LockedError', 'ERR_LOCKED') {}
 
 /** The disk of this peer is full. The data was not stored. */
-export class NoSpaceError extends PinsetError {
-  override readonly name = 'NoSpaceError'
-  readonly code = 'ERR_NO_SPACE'
-}
+export class NoSpaceError extends withCode('NoSpaceError', 'ERR_NO_SPACE') {}
 
 /** No block of a pin has come for a long time. The message says what was tried, but gives no advice. */
-export class NotArrivedError extends PinsetError {
-  override readonly name = 'NotArrivedError'
-  readonly code = 'ERR_NOT_ARRIVED'
-}
+export class NotArrivedError extends withCode('NotArrivedError', 'ERR_NOT_ARRIVED') {}
 
 /** An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage collection. Nothing was pinned. */
-export class IncompleteDagError extends PinsetError {
-  override readonly name = 'IncompleteDagError'
-  readonly code = 'ERR_INCOMPLETE_DAG'
-}
+export class IncompleteDagError extends withCode('IncompleteDagError', 'ERR_INCOMPLETE_DAG') {}
 
 /** The IPFS node failed or could not be reached. */
-export class IpfsError extends PinsetError {
-  override readonly name = 'IpfsError'
-  readonly code = 'ERR_IPFS'
-}
+export class IpfsError extends withCode('IpfsError', 'ERR_IPFS') {}
 
 /** The request is valid, but this peer does not have the feature, such as IPNS with the built-in node. Repeating it does not help. */
-export class NotImplementedError extends PinsetError {
-  override readonly name = 'NotImplementedError'
-  readonly code = 'ERR_NOT_IMPLEMENTED'
-}
-
-/** Fields that some errors have besides their message. */
-export interface ErrorFields {
-  /** For `RevisionTimeoutError`. @default 0 */
-  readonly appliedIndex?: number | undefined
-  /** For `PeerUnreachableError`. @default null */
-  readonly peerId?: PeerId | null | undefined
-}
-
-const BUILDERS: ReadonlyMap<string, (message: string, fields: ErrorFields) => PinsetError> = new Map(
-  Object.entries({
-    ERR_INVALID_REQUEST: (message: string) => new InvalidRequestError(message),
-    ERR_UNAUTHORIZED: (message: string) => new UnauthorizedError(message),
-    ERR_NOT_FOUND: (message: string) => new NotFoundError(message),
-    ERR_NOT_STORED: (message: string) => new NotStoredError(message),
-    ERR_NO_LEADER: (message: string) => new NoLeaderError(message),
-    ERR_OVERLOADED: (message: string) => new OverloadedError(message),
-    ERR_REFUSED: (message: string) => new RefusedError(message),
-    ERR_QUOTA_EXCEEDED: (message: string) => new QuotaExceededError(message),
-    ERR_COMMIT_OUTCOME_UNKNOWN: (message: string) => new CommitOutcomeUnknownError(message),
-    ERR_REVISION_TIMEOUT: (message: string, fields: ErrorFields) =>
-      new RevisionTimeoutError(message, fields.appliedIndex ?? 0),
-    ERR_REVISION_GONE: (message: string) => new RevisionGoneError(message),
-    ERR_STOPPED: (message: string) => new StoppedError(message),
-    ERR_PEER_UNREACHABLE: (message: string, fields: ErrorFields) =>
-      new PeerUnreachableError(message, fields.peerId ?? null),
-    ERR_NOT_ADMITTED: (message: string) => new NotAdmittedError(message),
-    ERR_CORRUPT: (message: string) => new CorruptError(message),
-    ERR_DATA_LOSS: (message: string) => new DataLossError(message),
-    ERR_LOCKED: (message: string) => new LockedError(message),
-    ERR_NO_SPACE: (message: string) => new NoSpaceError(message),
-    ERR_NOT_ARRIVED: (message: string) => new NotArrivedError(message),
-    ERR_INCOMPLETE_DAG: (message: string) => new IncompleteDagError(message),
-    ERR_NOT_IMPLEMENTED: (message: string) => new NotImplementedError(message),
-    ERR_IPFS: (message: string) => new IpfsError(message),
-  }),
-)
-
-/** True if one of these errors has this code. */
-export function isErrorCode(code: unknown): code is string {
-  return typeof code === 'string' && BUILDERS.has(code)
-}
-
-/** Creates the error for a code that came over the network. Undefined if no error has this code. */
-export function tryErrorOfCode(code: string, message: string, fields: ErrorFields = {}): Error | undefined {
-  return BUILDERS.get(code)?.(message, fields)
-}
+export class NotImplementedError extends withCode('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
 
 /** The message of any thrown value. */
 export function messageOf(error: unknown): string {

@@ -1,5 +1,5 @@
 /** Invitations: a new peer needs one to join a cluster. */
-import type { AbortOptions } from './options.ts'
+import type { AbortOptions, Written } from './options.ts'
 
 /** The permission for a new peer to join the cluster. All times are Unix milliseconds. */
 export interface Invitation {
@@ -27,14 +27,13 @@ export interface OpenInvitation extends Invitation {
 }
 
 /** A new invitation with its text. */
-export interface CreatedInvitation {
+export interface CreatedInvitation extends Written {
   readonly invitation: OpenInvitation
   /**
    * The line for `pinset init --join`. It contains the secret of the cluster and a ticket, so keep it secret. The cluster does not store the ticket, so
    * nobody can read the line again.
    */
   readonly token: string
-  readonly revision: number
 }
 
 /** The invitations of a cluster. */
@@ -44,7 +43,7 @@ export interface Invitations {
   /** @throws {RefusedError} when there are too many. */
   create(invitation: Omit<Invitation, 'createdMs'>, options?: AbortOptions): Promise<CreatedInvitation>
   /** Takes back an invitation with this id, or all with this name. @throws {NotFoundError} */
-  remove(invited: string, options?: AbortOptions): Promise<{ readonly revision: number }>
+  remove(invited: string, options?: AbortOptions): Promise<Written>
 }
 
 /** The length of a ticket, which is the random secret part of an invitation. */

@@ -1,4 +1,4 @@
-/** Options that several packages use. */
+/** Options and results that several packages use. */
 
 /** The options of every call that waits. */
 export interface AbortOptions {
@@ -34,6 +34,12 @@ export interface WriteOptions extends AbortOptions {
   readonly idempotencyKey?: string | undefined
   /** The name of the user who asked for the change. It is kept in the log. */
   readonly actor?: string | undefined
+}
+
+/** The result of a write. */
+export interface Written {
+  /** A read with this `minRevision` sees the change. */
+  readonly revision: number
 }
 
 /** Options of a write that changes many pins. */

@@ -1,7 +1,7 @@
 /** The users of a cluster: who may use the HTTP API of its peers, and for what. */
 import type { CID } from 'multiformats/cid'
 
-import type { AbortOptions } from './options.ts'
+import type { AbortOptions, Written } from './options.ts'
 import type { OwnerUsage } from './pins/pin-request.ts'
 
 /**
@@ -47,9 +47,9 @@ export interface QuotaChange {
 
 /** The argument of `Users.add`. The limits change the quota of the owner. */
 export interface NewUser extends Pick<User, 'name' | 'scope' | 'expireAtMs'>, QuotaChange {
-  /** Basic authentication accepts this password, in addition to the token. */
+  /** Basic authentication accepts this password, in addition to the token. At most 1,024 bytes. */
   readonly password?: string | undefined
-  /** `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */
+  /** The owner of the user's pins. `local` or empty: the administrators. Missing: the administrators for the scope `admin`, otherwise the name of the user. */
   readonly owner?: string | undefined
 }
 
@@ -97,11 +97,10 @@ export interface SignedLink {
 }
 
 /** A new user with its token. */
-export interface AddedUser {
+export interface AddedUser extends Written {
   readonly user: User
   /** The secret with which the user identifies itself. The cluster does not store it, so nobody can read it again. */
   readonly token: string
-  readonly revision: number
 }
 
 /** The users of a cluster. `add`, `remove` and `setQuota` are writes: they throw the same errors as `Consensus.logUserChange`. */
@@ -119,18 +118,14 @@ export interface Users {
    */
   add(user: NewUser, options?: AbortOptions): Promise<AddedUser>
   /** Removes a user. Each peer refuses the token as soon as it has applied this. The pins and the quota of the owner stay. @throws {NotFoundError} */
-  remove(name: string, options?: AbortOptions): Promise<{ readonly revision: number }>
+  remove(name: string, options?: AbortOptions): Promise<Written>
   /**
    * Changes the quota of this user's owner. A quota below the usage removes nothing.
    *
    * @throws {NotFoundError} when there is no such user.
    * @throws {InvalidRequestError} when the user's pins belong to the administrators, who have no quota.
    */
-  setQuota(
-    name: string,
-    quota: QuotaChange,
-    options?: AbortOptions,
-  ): Promise<{ readonly user: User; readonly revision: number }>
+  setQuota(name: string, quota: QuotaChange, options?: AbortOptions): Promise<Written & { readonly user: User }>
   /**
    * The token of a user who has a password. Null if the name or the password is wrong. Takes about 0.2 s, unless the password was right before.
    *

@@ -1,5 +1,5 @@
 /** Numbers and sizes as text for people. */
-import type { SizeSum } from '@pinset/interface'
+import type { OwnerUsage, SizeSum } from '@pinset/interface'
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB', 'PB']
 
@@ -33,6 +33,12 @@ export function sizeText(bytes: number | null | undefined): string {
 export function sumText({ bytes, unknownSizes }: SizeSum): string {
   if (unknownSizes === 0) return bytesText(bytes)
   return bytes === 0 ? 'unknown' : `${bytesText(bytes)} + ${numberText(unknownSizes)} unknown`
+}
+
+/** For example `3 of 100 pins and 4.1 MB of 10.0 GB`, or `3 pins and 4.1 MB` without a quota. */
+export function usageText({ pins, bytes, maxPins, maxBytes }: OwnerUsage): string {
+  const count = maxPins === null ? countText(pins, 'pin') : `${numberText(pins)} of ${countText(maxPins, 'pin')}`
+  return `${count} and ${bytesText(bytes)}${maxBytes === null ? '' : ` of ${bytesText(maxBytes)}`}`
 }
 
 /** Reads a size such as `500GB`, `1.5 TB` or `64GiB`. @returns bytes, or NaN if the text is no size. */

@@ -4,7 +4,7 @@ import { includesScope, requestIdOf } from '@pinset/model'
 import { CID } from 'multiformats/cid'
 import { afterAll, describe, expect, it } from 'vitest'
 
-import * as PROXY from '../../api/src/ipfs-proxy/commands.ts'
+import { COMMANDS, KUBO_ROUTES, toRoute } from '../../api/src/ipfs-proxy/commands.ts'
 import { multipart, type RawRequest } from '../../api/test/api-fixture.ts'
 import { cidText } from '../../api/test/fake-peers.ts'
 import { type ApiName, startOwnersPeer } from './owners-fixture.ts'
@@ -29,22 +29,17 @@ const DECISIONS: Readonly<Record<ApiName, Partial<Record<Decision, string>>>> = 
   pinningService: { hides: 'requests request replaceRequest removeRequest', pins: 'addRequest' },
   ipfsProxy: {
     hides: `
-      pinRm pinUpdate pinLs repoStat id version name/resolve
-      blockGet blockStat cat dagExport dagGet dagResolve dagStat filesStat get ls refs resolve`,
-    pins: 'pinAdd add blockPut dagPut dagImport',
+      pin/rm pin/update pin/ls repo/stat id version name/resolve
+      block/get block/stat cat dag/export dag/get dag/resolve dag/stat files/stat get ls refs resolve`,
+    pins: 'pin/add add block/put dag/put dag/import',
   },
 }
 const TABLES: Readonly<Record<ApiName, Readonly<Record<string, RouteDefinition>>>> = {
   api: REST,
   pinningService: PINNING_SERVICE,
   ipfsProxy: {
-    ...PROXY.PIN_COMMANDS,
-    ...PROXY.UPLOAD_COMMANDS,
-    ...PROXY.PUT_COMMANDS,
-    ...PROXY.REPO_COMMANDS,
-    ...PROXY.IDENTITY_COMMANDS,
-    ...PROXY.READ_COMMANDS,
-    ...Object.fromEntries(PROXY.KUBO_COMMANDS.map((route) => [route.path.slice('/api/v0/'.length), route])),
+    ...Object.fromEntries(Object.entries(COMMANDS).map(([name, command]) => [name, toRoute(name, command)])),
+    ...Object.fromEntries(KUBO_ROUTES.map((route) => [route.path.slice('/api/v0/'.length), route])),
   },
 }
 const ROUTES = Object.entries(TABLES).flatMap(([api, table]) =>

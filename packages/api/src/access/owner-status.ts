@@ -1,5 +1,6 @@
 /** The status of the pins of one owner. */
 import type { AbortOptions, GlobalPinInfo, PinStatusOptions, StatusFilter } from '@pinset/interface'
+import { inBatches } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { findOwn, openOwnView, type Owned } from './owner-view.ts'
@@ -27,7 +28,7 @@ export async function recoverOwn(owned: Owned, cid: CID, options: PinStatusOptio
 /** Like `Cluster.statusAll`. */
 export async function* ownStatuses(owned: Owned, filter: StatusFilter = {}): AsyncGenerator<GlobalPinInfo> {
   const { statuses, cids, signal } = filter
-  for await (const batch of batchesOf(candidates(owned, filter))) {
+  for await (const batch of inBatches(candidates(owned, filter), INFOS_IN_BATCH)) {
     const own = await narrowed(owned, batch, signal)
     for (const [at, { cid }] of batch.entries()) {
       const info = own[at] ?? (cids && unpinned(owned, cid, filter))
@@ -60,19 +61,7 @@ async function hasLargeShare({ cluster, owner }: Owned, options: PinStatusOption
 async function pageOf(owned: Owned, after: CID | undefined, options: PinStatusOptions): Promise<readonly CID[]> {
   await using view = await openOwnView(owned, options)
   const range = { limit: CIDS_IN_PAGE, signal: options.signal, ...(after && { after }) }
-  const cids: CID[] = []
-  for await (const { pin } of view.pins(range)) cids.push(pin.cid)
-  return cids
-}
-
-async function* batchesOf(infos: AsyncIterable<GlobalPinInfo>): AsyncGenerator<readonly GlobalPinInfo[]> {
-  let batch: GlobalPinInfo[] = []
-  for await (const info of infos) {
-    if (batch.push(info) < INFOS_IN_BATCH) continue
-    yield batch
-    batch = []
-  }
-  if (batch.length > 0) yield batch
+  return await Array.fromAsync(view.pins(range), ({ pin }) => pin.cid)
 }
 
 /** The infos with the name and the options of the owner. Undefined: the owner does not pin this CID. */

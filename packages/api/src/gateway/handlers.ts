@@ -1,6 +1,6 @@
 /** The gateway on the listener of the API. Pinned web pages never share the origin of the API, and `fetch-metadata.ts` refuses their calls. */
 import { isReadable } from '../access/owner-content.ts'
-import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
+import type { ApiResponse, Call } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { isSite, searchOf, siteAddressOf } from './addresses.ts'
 import { contentPathFrom } from './content-path.ts'
@@ -12,8 +12,8 @@ type GatewayCall = Omit<Call, 'params' | 'query'>
 
 const PRIVATE = { isPublic: false }
 
-export async function file(call: GatewayCall, { cluster }: EndpointContext): Promise<ApiResponse<never>> {
-  const { headers, raw } = call
+export async function file(call: GatewayCall): Promise<ApiResponse<never>> {
+  const { cluster, headers, raw } = call
   const path = contentPathFrom(raw.url ?? '')
   const site = siteAddressOf(headers, path)
   if (site !== undefined && formatOf(new URLSearchParams(searchOf(raw.url)), headers.accept) === undefined)
@@ -22,9 +22,9 @@ export async function file(call: GatewayCall, { cluster }: EndpointContext): Pro
 }
 
 /** Always in a sandbox, because the address of a site has no signature. */
-export async function signedFile(call: GatewayCall, { cluster }: EndpointContext): Promise<ApiResponse<never>> {
+export async function signedFile(call: GatewayCall): Promise<ApiResponse<never>> {
   const path = contentPathFrom(call.raw.url ?? '')
-  const { scope, onlyOwner: owner, signal } = call
+  const { cluster, scope, onlyOwner: owner, signal } = call
   if (owner !== undefined && (scope === 'add' || !(await isReadable({ cluster, owner }, path.cid, { signal }))))
     throw new ForbiddenError('the user who made this link has removed the pin, or may not read it; ask for a new link')
   const response = await serve(call, { ...path, origin: 'signed' }, cluster.content, PRIVATE)

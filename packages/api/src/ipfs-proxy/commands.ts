@@ -1,81 +1,131 @@
 /**
- * The commands of Kubo's RPC API that the IPFS proxy takes. `KUBO_COMMANDS` are passed on, if the peer uses a Kubo. All commands that are not
- * here are refused, because they control the node or its machine. `effectiveOptions` has the options that are refused, or that only clients use.
+ * The commands of Kubo's RPC API that the IPFS proxy takes, with their options. Source: https://docs.ipfs.tech/reference/kubo/rpc/, Kubo 0.43.
+ *
+ * An option that is not in this table is refused. So are all commands that are not here, because they control the node or its machine.
  */
-import {
-  bytes,
-  type RouteDefinition,
-  FLAG,
-  json,
-  KUBO_JSON,
-  lines,
-  number,
-  type Options,
-  post,
-  TEXT,
-  UNIXFS_OPTIONS,
-  word,
-} from '@pinset/endpoints'
-import type { Permission } from '@pinset/interface'
+import type { Options, Policy, RouteDefinition } from '@pinset/endpoints'
+import { bytes, DURATION, FLAG, number, post, TEXT, UNIXFS_OPTIONS, word } from '@pinset/endpoints'
 
-import { API_PATH, GLOBAL_OPTIONS } from './options.ts'
+export const API_PATH = '/api/v0/'
 
-/**
- * `arg` may come several times, so the handlers read it from the URL. The first argument may be in the URL and the others in the body, if they come
- * from the standard input of `ipfs`.
- */
-const PATHS = { body: 'upload', response: json(KUBO_JSON) } as const
-
-export const PIN_COMMANDS = {
-  pinAdd: post({
-    ...PATHS,
-    path: '/api/v0/pin/add',
-    summary: 'Pin in the cluster',
-    scope: 'add',
-    // The command does not wait for the content, so it has no progress before its result.
-    query: { ...GLOBAL_OPTIONS, recursive: FLAG, name: TEXT, progress: FLAG },
-  }),
-  pinRm: post({
-    ...PATHS,
-    path: '/api/v0/pin/rm',
-    summary: 'Unpin in the cluster',
-    scope: 'pin',
-    query: { ...GLOBAL_OPTIONS, recursive: FLAG },
-  }),
-  pinUpdate: post({
-    ...PATHS,
-    path: '/api/v0/pin/update',
-    summary: 'Pin a new version with the options of the old one, and unpin the old one',
-    scope: 'pin',
-    query: { ...GLOBAL_OPTIONS, unpin: FLAG },
-  }),
-  pinLs: post({
-    ...PATHS,
-    path: '/api/v0/pin/ls',
-    summary: 'List the pinset',
-    scope: 'list',
-    deadline: 'none',
-    stream: 'list',
-    query: {
-      ...GLOBAL_OPTIONS,
-      type: word(['all', 'recursive', 'direct', 'indirect']),
-      name: TEXT,
-      names: FLAG,
-      stream: FLAG,
-    },
-    response: lines(KUBO_JSON),
-  }),
+export interface Command extends Policy {
+  /** The options that the handler implements. `arg` may come several times, so the handlers read it from the URL. */
+  readonly query?: Options
+  /** The long name for each short name. */
+  readonly aliases?: Readonly<Record<string, string>>
+  /** Clients send these options, but they change nothing in Kubo's JSON response. Most of them select files or format the output on the client. */
+  readonly inert?: readonly string[]
+  /**
+   * `kubo-rpc-client` 7 also puts its own settings into the URL, as `NAME` or `NAME=VALUE`. Kubo does not know them, and they ask for nothing:
+   * for example, `path` is also a part of the argument.
+   */
+  readonly ofJsClient?: readonly string[]
+  /** The reason why the option must be off. */
+  readonly refused?: Readonly<Record<string, string>>
+  /** Most commands have a body: an upload, or the arguments after the first one, if they come from the standard input of `ipfs`. */
+  readonly hasNoBody?: true
+  readonly takesSeveralPaths?: true
 }
 
-const UPLOAD = { scope: 'add', deadline: 'none', stream: 'upload', body: 'upload', response: lines(KUBO_JSON) } as const
+/** The options of all commands. `offline` forbids the search for blocks. */
+export const GLOBAL = {
+  query: { 'cid-base': TEXT, 'upgrade-cidv0-in-output': FLAG, offline: FLAG, timeout: DURATION },
+  aliases: { c: 'config', D: 'debug', enc: 'encoding', h: 'help', L: 'offline', local: 'offline' },
+  inert: ['api', 'api-auth', 'config', 'config-file', 'debug', 'help', 'repo-dir', 'stream-channels'],
+  ofJsClient: ['headers', 'preload', 'signal'],
+}
 
-export const UPLOAD_COMMANDS = {
-  add: post({
-    ...UPLOAD,
-    path: '/api/v0/add',
-    summary: 'Add files and directories, and pin them in the cluster',
+const ANNOUNCED = 'the peers announce public pins by themselves, and never announce private pins'
+const PROVIDE = { 'fast-provide-root': ANNOUNCED, 'fast-provide-dag': ANNOUNCED, 'fast-provide-wait': ANNOUNCED }
+const FETCH = { ...PROVIDE, offline: 'the peers fetch the blocks of a pin that they do not have' }
+const BIG_BLOCK = { 'allow-big-block': 'other peers cannot fetch blocks of more than 2 MiB' }
+const FILESTORE = 'the peers keep copies of the content, not references to files on your disk'
+const MTIME = 'use --preserve-mtime to keep the dates of the files'
+
+const BYTES = number(0, Number.MAX_SAFE_INTEGER)
+const UPLOAD = { scope: 'add', stream: 'upload' } as const
+const READ = { scope: 'read', deadline: 'none' } as const
+/** A command that may read many blocks counts as a file in the limits. */
+const LONG_READ = { scope: 'read', stream: 'file' } as const
+
+/** Commands that read the content at the paths in their arguments. */
+export const READ_COMMANDS = {
+  'block/get': { ...READ, ofJsClient: ['local-resolve', 'path'] },
+  'block/stat': READ,
+  cat: {
+    ...LONG_READ,
+    takesSeveralPaths: true,
+    query: { offset: BYTES, length: BYTES },
+    aliases: { l: 'length', o: 'offset', p: 'progress' },
+    inert: ['progress'],
+  },
+  'dag/export': { ...LONG_READ, query: { 'local-only': FLAG }, aliases: { p: 'progress' }, inert: ['progress'] },
+  'dag/get': { ...READ, query: { 'output-codec': TEXT } },
+  'dag/resolve': { ...READ, ofJsClient: ['path'] },
+  'dag/stat': { ...LONG_READ, takesSeveralPaths: true, query: { progress: FLAG }, aliases: { p: 'progress' } },
+  'files/stat': {
+    ...LONG_READ,
+    query: { 'with-local': FLAG },
+    aliases: { f: 'flush' },
+    inert: ['flush', 'format', 'hash', 'size'],
+  },
+  get: {
+    ...LONG_READ,
+    query: { archive: FLAG, compress: FLAG, 'compression-level': number(1, 9) },
+    aliases: { a: 'archive', C: 'compress', l: 'compression-level', o: 'output', p: 'progress' },
+    inert: ['output', 'progress'],
+  },
+  ls: {
+    ...LONG_READ,
+    takesSeveralPaths: true,
+    query: { 'resolve-type': FLAG, size: FLAG, stream: FLAG },
+    aliases: { l: 'long', s: 'stream', v: 'headers' },
+    inert: ['headers', 'long'],
+  },
+  refs: {
+    ...LONG_READ,
+    takesSeveralPaths: true,
     query: {
-      ...GLOBAL_OPTIONS,
+      format: TEXT,
+      edges: FLAG,
+      unique: FLAG,
+      recursive: FLAG,
+      'max-depth': number(-1, Number.MAX_SAFE_INTEGER),
+    },
+    aliases: { e: 'edges', r: 'recursive', u: 'unique' },
+  },
+  // These options apply only to names of IPNS.
+  resolve: {
+    ...READ,
+    aliases: { dhtrc: 'dht-record-count', dhtt: 'dht-timeout', r: 'recursive' },
+    inert: ['dht-record-count', 'dht-timeout', 'recursive'],
+  },
+} satisfies Record<string, Command>
+
+/** The commands that Pinset implements. */
+export const COMMANDS = {
+  ...READ_COMMANDS,
+  'pin/add': {
+    scope: 'add',
+    // The command does not wait for the content, so it has no progress before its result.
+    query: { recursive: FLAG, name: TEXT, progress: FLAG },
+    aliases: { n: 'name', r: 'recursive' },
+    ofJsClient: ['lock', 'stream'],
+    refused: FETCH,
+  },
+  'pin/rm': { scope: 'pin', query: { recursive: FLAG }, aliases: { r: 'recursive' } },
+  'pin/update': { scope: 'pin', query: { unpin: FLAG }, refused: FETCH },
+  'pin/ls': {
+    scope: 'list',
+    stream: 'list',
+    query: { type: word(['all', 'recursive', 'direct', 'indirect']), name: TEXT, names: FLAG, stream: FLAG },
+    aliases: { n: 'name', q: 'quiet', s: 'stream', t: 'type' },
+    inert: ['quiet'],
+    ofJsClient: ['paths'],
+  },
+  add: {
+    ...UPLOAD,
+    query: {
       ...UNIXFS_OPTIONS,
       silent: FLAG,
       trickle: FLAG,
@@ -84,109 +134,82 @@ export const UPLOAD_COMMANDS = {
       'pin-name': TEXT,
       'only-hash': FLAG,
     },
-  }),
-  dagImport: post({
+    ofJsClient: ['block-write-concurrency', 'file-import-concurrency'],
+    aliases: {
+      E: 'empty-dirs',
+      H: 'hidden',
+      n: 'only-hash',
+      p: 'progress',
+      q: 'quiet',
+      Q: 'quieter',
+      r: 'recursive',
+      s: 'chunker',
+      t: 'trickle',
+      w: 'wrap-with-directory',
+    },
+    inert: [
+      'dereference-args',
+      'dereference-symlinks',
+      'hidden',
+      'ignore',
+      'ignore-rules-path',
+      'inline-limit',
+      'quiet',
+      'quieter',
+      'recursive',
+      'stdin-name',
+    ],
+    refused: {
+      ...PROVIDE,
+      fscache: FILESTORE,
+      inline: 'content inside of a CID has no block that the peers could pin',
+      mode: 'use --preserve-mode to keep the permissions of the files',
+      mtime: MTIME,
+      'mtime-nsecs': MTIME,
+      nocopy: FILESTORE,
+      'to-files': 'the files of MFS belong to one IPFS node; use --pin-name to give a name',
+    },
+  },
+  'dag/import': {
     ...UPLOAD,
-    path: '/api/v0/dag/import',
-    summary: 'Import CAR files, and pin their roots in the cluster unless `pin-roots=false`',
-    query: { ...GLOBAL_OPTIONS, 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG },
-  }),
-}
-
-export const PUT_COMMANDS = {
-  blockPut: post({
+    query: { 'pin-roots': FLAG, 'local-only': FLAG, stats: FLAG },
+    inert: ['silent'],
+    refused: { ...PROVIDE, ...BIG_BLOCK },
+  },
+  'block/put': {
     ...UPLOAD,
-    path: '/api/v0/block/put',
-    summary: 'Store a block; with `pin=true`, pin it in the cluster',
-    query: { ...GLOBAL_OPTIONS, pin: FLAG, 'cid-codec': TEXT, format: TEXT, mhtype: TEXT, mhlen: number(-1, 128) },
-  }),
-  dagPut: post({
+    query: { pin: FLAG, 'cid-codec': TEXT, format: TEXT, mhtype: TEXT, mhlen: number(-1, 128) },
+    aliases: { f: 'format' },
+    ofJsClient: ['version=1'],
+    refused: BIG_BLOCK,
+  },
+  'dag/put': {
     ...UPLOAD,
-    path: '/api/v0/dag/put',
-    summary: 'Store an IPLD node; with `pin=true`, pin it in the cluster',
-    query: { ...GLOBAL_OPTIONS, pin: FLAG, 'input-codec': TEXT, 'store-codec': TEXT, hash: TEXT },
-  }),
-}
-
-export const REPO_COMMANDS = {
-  repoStat: post({
-    path: '/api/v0/repo/stat',
-    summary: 'The storage of all IPFS nodes together',
+    query: { pin: FLAG, 'input-codec': TEXT, 'store-codec': TEXT, hash: TEXT },
+    ofJsClient: ['version=1'],
+    refused: BIG_BLOCK,
+  },
+  'repo/stat': {
     scope: 'list',
-    query: { ...GLOBAL_OPTIONS, 'size-only': FLAG },
-    response: json(KUBO_JSON),
-  }),
-  repoGc: post({
-    path: '/api/v0/repo/gc',
-    summary: 'Delete what no pin needs from all IPFS nodes',
+    hasNoBody: true,
+    query: { 'size-only': FLAG },
+    aliases: { H: 'human', s: 'size-only' },
+    inert: ['human'],
+  },
+  'repo/gc': {
     scope: 'admin',
     deadline: 'none',
+    hasNoBody: true,
     // The errors of the peers are always in the stream.
-    query: { ...GLOBAL_OPTIONS, silent: FLAG, 'stream-errors': FLAG },
-    response: lines(KUBO_JSON),
-  }),
-}
-
-/** A Kubo answers these itself. The command line of Kubo needs `version` before other commands. */
-export const IDENTITY_COMMANDS = {
-  id: post({
-    ...PATHS,
-    path: '/api/v0/id',
-    summary: 'The id and the addresses of the IPFS node of this peer',
-    scope: 'list',
-    // A Kubo may search for the node that the argument names.
-    deadline: 'none',
-    query: { ...GLOBAL_OPTIONS, 'peerid-base': TEXT },
-  }),
-  version: post({
-    ...PATHS,
-    path: '/api/v0/version',
-    summary: 'The version of the IPFS node',
-    scope: 'list',
-    query: GLOBAL_OPTIONS,
-  }),
-}
-
-const BYTES = number(0, Number.MAX_SAFE_INTEGER)
-/** A command that may read many blocks counts as a file in the limits. */
-const FILE = { stream: 'file' } as const
-
-/** Commands that read the content at the paths in their arguments. */
-export const READ_COMMANDS = {
-  blockGet: readCommand('block/get', {}),
-  blockStat: readCommand('block/stat', {}),
-  cat: readCommand('cat', { offset: BYTES, length: BYTES }, FILE),
-  dagExport: readCommand('dag/export', { 'local-only': FLAG }, FILE),
-  dagGet: readCommand('dag/get', { 'output-codec': TEXT }),
-  dagResolve: readCommand('dag/resolve', {}),
-  dagStat: readCommand('dag/stat', { progress: FLAG }, FILE),
-  filesStat: readCommand('files/stat', { 'with-local': FLAG }, FILE),
-  get: readCommand('get', { archive: FLAG, compress: FLAG, 'compression-level': number(1, 9) }, FILE),
-  ls: readCommand('ls', { 'resolve-type': FLAG, size: FLAG, stream: FLAG }, FILE),
-  refs: readCommand(
-    'refs',
-    { format: TEXT, edges: FLAG, unique: FLAG, recursive: FLAG, 'max-depth': number(-1, Number.MAX_SAFE_INTEGER) },
-    FILE,
-  ),
-  resolve: readCommand('resolve', {}),
-}
-
-function readCommand<Query extends Options>(
-  name: string,
-  options: Query,
-  limit?: typeof FILE,
-): RouteDefinition<string, typeof GLOBAL_OPTIONS & Query> {
-  const query = { ...GLOBAL_OPTIONS, ...options }
-  return post({
-    ...PATHS,
-    ...limit,
-    path: `${API_PATH}${name}`,
-    summary: 'Read content',
-    scope: 'read',
-    deadline: 'none',
-    query,
-  })
-}
+    query: { silent: FLAG, 'stream-errors': FLAG },
+    aliases: { q: 'quiet' },
+    inert: ['quiet'],
+  },
+  // A Kubo answers the next two commands itself. It may search for the node that the argument of `id` names.
+  id: { scope: 'list', deadline: 'none', query: { 'peerid-base': TEXT }, aliases: { f: 'format' }, inert: ['format'] },
+  // The command line of Kubo needs `version` before other commands.
+  version: { scope: 'list', aliases: { n: 'number' }, inert: ['all', 'commit', 'number', 'repo'] },
+} satisfies Record<string, Command>
 
 /** Commands that change or inspect this one node. */
 const ADMIN_COMMANDS = [
@@ -209,26 +232,14 @@ const ADMIN_COMMANDS = [
   'swarm/*',
 ]
 
-export const KUBO_COMMANDS: readonly RouteDefinition[] = [
-  kuboCommand('name/resolve', 'list'),
-  ...ADMIN_COMMANDS.map((name) => kuboCommand(name, 'admin')),
+/** Passed on to the Kubo of this peer, if it has one. */
+export const KUBO_ROUTES: readonly RouteDefinition[] = [
+  toRoute('name/resolve', { scope: 'list', deadline: 'none' }),
+  ...ADMIN_COMMANDS.map((name) => toRoute(name, { scope: 'admin', deadline: 'none' })),
 ]
 
-function kuboCommand(name: string, scope: Permission): RouteDefinition {
-  return post({
-    path: `${API_PATH}${name}`,
-    summary: 'Passed on to the Kubo of this peer',
-    scope,
-    deadline: 'none',
-    body: 'upload',
-    response: bytes('*/*'),
-  })
+/** Without options, because only `withKuboOptions` and Kubo can read them. The handlers return the JSON of Kubo themselves. */
+export function toRoute(name: string, { query: _options, hasNoBody, ...policy }: Command): RouteDefinition {
+  const body = hasNoBody ? {} : { body: 'upload' as const }
+  return post(`${API_PATH}${name}`, { ...policy, ...body, summary: name, response: bytes('*/*') })
 }
-
-/** Every other command. */
-export const REFUSED: RouteDefinition = post({
-  path: `${API_PATH}*`,
-  summary: 'Refused',
-  scope: 'list',
-  response: json(KUBO_JSON),
-})

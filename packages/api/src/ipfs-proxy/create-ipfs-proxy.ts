@@ -6,30 +6,23 @@ import type { IncomingMessage } from 'node:http'
 import { unescape } from 'node:querystring'
 
 import type { ApiInit } from '../api-init.ts'
-import { type Endpoint, endpointsOf, type ApiDefinition } from '../endpoint.ts'
+import type { ApiDefinition, Endpoint } from '../endpoint.ts'
 import type { Failure } from '../failure.ts'
 import type { Api, ApiComponents } from '../server/api.ts'
 import { createServer } from '../server/create-server.ts'
 import { refusedCommand } from './absent-commands.ts'
-import {
-  IDENTITY_COMMANDS,
-  KUBO_COMMANDS,
-  PIN_COMMANDS,
-  PUT_COMMANDS,
-  REFUSED,
-  REPO_COMMANDS,
-  UPLOAD_COMMANDS,
-} from './commands.ts'
+import { COMMANDS, KUBO_ROUTES, toRoute } from './commands.ts'
 import { DAG_HANDLERS } from './dags.ts'
 import { FILE_HANDLERS } from './files.ts'
-import { IDENTITY_HANDLERS } from './identity.ts'
-import { withKuboOptions } from './options.ts'
+import { NODE_HANDLERS } from './node.ts'
+import { type CommandName, withKuboOptions } from './options.ts'
 import { passOn } from './pass-on.ts'
 import { PIN_HANDLERS } from './pins.ts'
 import { createPutHandlers } from './puts.ts'
-import { createReadEndpoints } from './reads.ts'
-import { REPO_HANDLERS } from './repo.ts'
+import { createReadHandlers } from './reads.ts'
 import { UPLOAD_HANDLERS } from './uploads.ts'
+
+const OTHER_COMMANDS = toRoute('*', { scope: 'list', hasNoBody: true })
 
 /** @param components.ipfs - a Kubo, for the commands that Pinset does not implement. Without it, they are refused with a reason. */
 export function createIpfsProxy(
@@ -37,19 +30,16 @@ export function createIpfsProxy(
   init?: ApiInit,
 ): Api {
   const { cluster, ipfs: kubo } = components
-  const implemented = [
-    ...endpointsOf(PIN_COMMANDS, PIN_HANDLERS),
-    ...endpointsOf(UPLOAD_COMMANDS, UPLOAD_HANDLERS),
-    ...endpointsOf(PUT_COMMANDS, createPutHandlers(cluster)),
-    ...endpointsOf(REPO_COMMANDS, REPO_HANDLERS),
-    ...createReadEndpoints({ ...FILE_HANDLERS, ...DAG_HANDLERS }, kubo),
-    ...(kubo === undefined ? endpointsOf(IDENTITY_COMMANDS, IDENTITY_HANDLERS) : []),
-  ]
-  const passedOn = [...KUBO_COMMANDS, ...(kubo === undefined ? [] : Object.values(IDENTITY_COMMANDS))]
+  const reads = createReadHandlers({ ...FILE_HANDLERS, ...DAG_HANDLERS }, kubo)
+  const handlers = { ...PIN_HANDLERS, ...UPLOAD_HANDLERS, ...createPutHandlers(cluster), ...NODE_HANDLERS, ...reads }
+  const passedOn = (route: Endpoint['route']): Endpoint => ({ route, handle: (call) => passOn(kubo, call) })
+  const isForKubo = (name: CommandName): boolean => kubo !== undefined && (name === 'id' || name === 'version')
   const endpoints: readonly Endpoint[] = [
-    ...implemented.map(withKuboOptions),
-    ...passedOn.map((route): Endpoint => ({ route, handle: (call, context) => passOn(kubo, call, context) })),
-    { route: REFUSED, handle: ({ params }) => Promise.reject(refusedCommand(String(params['*' as never]))) },
+    ...(Object.keys(COMMANDS) as CommandName[]).map((name) =>
+      isForKubo(name) ? passedOn(toRoute(name, COMMANDS[name])) : withKuboOptions(name, handlers),
+    ),
+    ...KUBO_ROUTES.map(passedOn),
+    { route: OTHER_COMMANDS, handle: ({ params }) => Promise.reject(refusedCommand(String(params['*' as never]))) },
   ]
   const definition: ApiDefinition = {
     setting: 'api.ipfsProxy',

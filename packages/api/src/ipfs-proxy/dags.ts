@@ -16,27 +16,29 @@ import { InvalidRequestError, messageOf } from '@pinset/interface'
 import { ExpansionLimit } from '@pinset/unixfs'
 import type { CID } from 'multiformats/cid'
 
+import { json } from '../endpoint.ts'
 import { createCidFormat } from './cid-base.ts'
+import { valuesResponse } from './options.ts'
 import { MISSING, parsePath } from './path-reader.ts'
-import { bytesResponse, type Read, type ReadHandlers, valuesResponse } from './reads.ts'
+import { bytesResponse, type Read, type ReadHandlers } from './reads.ts'
 
 const PROGRESS_BLOCKS = 1000
 /** Each block that a command has visited needs about 85 bytes of memory. */
 const MAX_REMEMBERED_BLOCKS = 2_000_000
 
 export const DAG_HANDLERS = {
-  async blockGet({ paths: [path], reader }) {
+  async 'block/get'({ paths: [path], reader }) {
     const { cid } = await reader.locate(path)
     return bytesResponse('application/vnd.ipld.raw', await reader.getBlock(cid))
   },
 
-  async blockStat({ paths: [path], reader, formatCid }) {
+  async 'block/stat'({ paths: [path], reader, formatCid }) {
     const { cid } = await reader.locate(path)
-    return { kind: 'json', value: { Key: formatCid(cid), Size: (await reader.getBlock(cid)).byteLength } }
+    return json({ Key: formatCid(cid), Size: (await reader.getBlock(cid)).byteLength })
   },
 
-  async dagGet({ paths: [path], query, reader }) {
-    const output = codecOf(query['output-codec'] ?? 'dag-json')
+  async 'dag/get'({ paths: [path], query, reader }) {
+    const output = codecOf(query.outputCodec ?? 'dag-json')
     const { cid, remainder } = await reader.locate(path)
     const input = codecOf(cid.code)
     const block = await reader.getBlock(cid)
@@ -49,10 +51,10 @@ export const DAG_HANDLERS = {
     }
   },
 
-  async dagResolve({ paths: [path], reader }) {
+  async 'dag/resolve'({ paths: [path], reader }) {
     const { cid, remainder } = await reader.locate(path)
     // The client applies `cid-base` to a link of dag-json.
-    return { kind: 'json', value: { Cid: { '/': cid.toString() }, RemPath: toPath(remainder) } }
+    return json({ Cid: { '/': cid.toString() }, RemPath: toPath(remainder) })
   },
 
   async resolve({ paths: [path], query, reader, formatCid }) {
@@ -60,20 +62,20 @@ export const DAG_HANDLERS = {
     const { namespace, root, rootText } = parsePath(path)
     // Without `cid-base`, the result has the version and the base of the argument.
     const [prefix] = root.version === 1 ? rootText : ''
-    const format = query['cid-base'] === undefined ? createCidFormat(prefix, root.version === 1) : formatCid
-    return { kind: 'json', value: { Path: toPath([namespace, format(cid), ...remainder]) } }
+    const format = query.cidBase === undefined ? createCidFormat(prefix, root.version === 1) : formatCid
+    return json({ Path: toPath([namespace, format(cid), ...remainder]) })
   },
 
-  dagExport: (read) => bytesResponse('application/vnd.ipld.car', archive(read)),
-  dagStat: (read) => valuesResponse(statistics(read)),
+  'dag/export': (read) => bytesResponse('application/vnd.ipld.car', archive(read)),
+  'dag/stat': (read) => valuesResponse(statistics(read)),
   refs: (read) => valuesResponse(references(read)),
 } satisfies Partial<ReadHandlers>
 
 const toPath = (names: readonly string[]): string => names.map((name) => `/${name}`).join('')
 
 /** With `local-only`, the archive leaves out the blocks that this peer lacks. */
-async function* archive({ paths: [path], query, reader }: Read<'dagExport'>): AsyncGenerator<Uint8Array> {
-  const isLocal = query['local-only'] === true
+async function* archive({ paths: [path], query, reader }: Read<'dag/export'>): AsyncGenerator<Uint8Array> {
+  const isLocal = query.localOnly === true
   const root = await reader.resolve(path, isLocal || query.offline)
   // The header comes after the first block is read, so that a missing root has an HTTP status.
   for await (const block of distinctBlocks(isLocal ? reader.getStoredBlock : reader.getBlock, root)) {
@@ -83,7 +85,7 @@ async function* archive({ paths: [path], query, reader }: Read<'dagExport'>): As
 }
 
 /** The sizes of the DAGs. A block counts once in each DAG, and once in the totals. Only the last value has `Ratio`. */
-async function* statistics({ paths, query, reader, formatCid }: Read<'dagStat'>): AsyncGenerator {
+async function* statistics({ paths, query, reader, formatCid }: Read<'dag/stat'>): AsyncGenerator {
   const DagStats: { readonly Cid: string; Size: number; NumBlocks: number }[] = []
   const all = new CidSet()
   let [UniqueBlocks, TotalSize] = [0, 0]
@@ -136,7 +138,7 @@ interface Edge {
 
 /** The links, depth first. Like Kubo, this fetches each block that it lists, and reports a failure as a last value with `Err`. */
 async function* references({ paths, query, reader, formatCid }: Read<'refs'>): AsyncGenerator {
-  const { edges = false, format = '<dst>', recursive = false, 'max-depth': wantedDepth = -1, unique = false } = query
+  const { edges = false, format = '<dst>', recursive = false, maxDepth: wantedDepth = -1, unique = false } = query
   if (edges && format !== '<dst>')
     throw new InvalidRequestError('edges is a format of its own; leave out format or edges')
   const template = edges ? '<src> -> <dst>' : format

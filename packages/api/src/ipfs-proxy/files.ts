@@ -17,9 +17,10 @@ import {
 import { pipeline, Readable } from 'node:stream'
 import { constants, createGzip } from 'node:zlib'
 
-import type { ApiResponse } from '../endpoint.ts'
+import { type ApiResponse, json } from '../endpoint.ts'
+import { valuesResponse } from './options.ts'
 import { MISSING, parsePath, type PathReader } from './path-reader.ts'
-import { bytesResponse, type Read, type ReadHandlers, valuesResponse } from './reads.ts'
+import { bytesResponse, type Read, type ReadHandlers } from './reads.ts'
 
 /** The entries of `ls` without `stream` are sorted in memory. */
 const MAX_SORTED_LINKS = 100_000
@@ -29,7 +30,7 @@ const LINK_TYPES = { unknown: 0, directory: 1, file: 2, symlink: 4 } as const
 /** The bits for the type in `FileMode` of Go. */
 const GO_MODE_TYPES = { directory: 2 ** 31, file: 0, symlink: 2 ** 27 } as const
 
-export const FILE_HANDLERS = { cat, get, ls, filesStat } satisfies Partial<ReadHandlers>
+export const FILE_HANDLERS = { cat, get, ls, 'files/stat': filesStat } satisfies Partial<ReadHandlers>
 
 async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> {
   const { offset = 0, length = Number.MAX_SAFE_INTEGER } = query
@@ -54,7 +55,7 @@ async function cat({ paths, query, reader }: Read<'cat'>): Promise<ApiResponse> 
 }
 
 async function get({ paths: [path], query, reader }: Read<'get'>): Promise<ApiResponse> {
-  const { archive = false, compress = false, 'compression-level': level = constants.Z_DEFAULT_COMPRESSION } = query
+  const { archive = false, compress = false, compressionLevel: level = constants.Z_DEFAULT_COMPRESSION } = query
   const { rootText, names } = parsePath(path)
   const cid = await reader.resolve(path)
   const root = await readNode(reader.getBlock, cid)
@@ -88,7 +89,7 @@ async function ls(read: Read<'ls'>): Promise<ApiResponse> {
     }
     Objects.push({ Hash, Links: links.sort((a, b) => a.name.compare(b.name)).map(({ link }) => link) })
   }
-  return { kind: 'json', value: { Objects } }
+  return json({ Objects })
 }
 
 /** The entries of a directory, or the parts of a file. */
@@ -110,7 +111,7 @@ async function describeLink(
   { query, reader, formatCid }: Read<'ls'>,
   { name, cid, dagBytes }: Link,
 ): Promise<ListedLink> {
-  const isDescribed = query['resolve-type'] !== false || query.size !== false
+  const isDescribed = query.resolveType !== false || query.size !== false
   const block = cid.code === DAG_PB && isDescribed ? await readNode(reader.getBlock, cid) : undefined
   const isRaw = cid.code === RAW
   return {
@@ -149,25 +150,24 @@ function goTimeOf(block: UnixfsNode | undefined): string {
   return `${text.slice(0, 19)}${`.${String(nanoseconds).padStart(9, '0')}`.replace(/\.?0*$/u, '')}Z`
 }
 
-async function filesStat({ paths: [path], query, reader, formatCid }: Read<'filesStat'>): Promise<ApiResponse> {
+async function filesStat({ paths: [path], query, reader, formatCid }: Read<'files/stat'>): Promise<ApiResponse> {
   const cid = await reader.resolve(path)
   if (cid.code !== RAW && cid.code !== DAG_PB) throw new InvalidRequestError('not unixfs node (proto or raw)')
   const bytes = await reader.getBlock(cid)
   const block = decodeNode(cid, bytes)
   const mode = goModeOf(block) || (block.kind === 'symlink' ? GO_MODE_TYPES.symlink + 0o777 : 0)
   const [Mtime, MtimeNsecs] = mtimeOf(block)
-  const value = {
+  return json({
     Hash: formatCid(cid),
     Size: sizeOf(block),
     CumulativeSize: block.dagBytes,
     Blocks: blockLinks(cid, bytes).length,
     Type: block.kind === 'directory' ? 'directory' : 'file',
-    ...(query['with-local'] === true && (await measureLocal(reader, path))),
+    ...(query.withLocal === true && (await measureLocal(reader, path))),
     ...(mode !== 0 && { Mode: mode.toString(8).padStart(4, '0') }),
     ...(Mtime !== 0 && { Mtime }),
     ...(MtimeNsecs !== 0 && { MtimeNsecs }),
-  }
-  return { kind: 'json', value }
+  })
 }
 
 /** How much of the DAG this peer stores. As in `CumulativeSize`, a block counts once for each link to it. */

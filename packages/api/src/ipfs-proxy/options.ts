@@ -1,66 +1,108 @@
 /** Reads the options and arguments of Kubo's commands. Kubo ignores an option that it does not know; the proxy refuses it. */
-import { DURATION, FLAG, type QueryOf, type RouteDefinition, TEXT } from '@pinset/endpoints'
+import { listProperties, type Options } from '@pinset/endpoints'
+import { InvalidRequestError } from '@pinset/interface'
 
-import type { Call, Endpoint, EndpointContext } from '../endpoint.ts'
+import type { ApiResponse, Call, Endpoint } from '../endpoint.ts'
+import { searchOf } from '../gateway/addresses.ts'
 import { parseQuery } from '../server/query.ts'
-import { bodyChunks } from '../upload/body-chunks.ts'
-import { bodyArguments } from './body-arguments.ts'
+import { type BodyCall, bodyChunks, readWhole } from '../upload/body-chunks.ts'
+import { boundaryOf, multipartParts } from '../upload/multipart.ts'
 import { createCidFormat, type FormatCid } from './cid-base.ts'
-import { effectiveOptions } from './kubo-options.ts'
+import { type Command, COMMANDS, GLOBAL, toRoute } from './commands.ts'
 
-export const API_PATH = '/api/v0/'
+export type CommandName = keyof typeof COMMANDS
+
+type OwnOptions<Name extends CommandName> = (typeof COMMANDS)[Name] extends { query: infer Own extends Options }
+  ? Own
+  : {}
+
+/** One call of a command. `CommandCall<'version'>` has only the options of all commands. */
+export interface CommandCall<Name extends CommandName = 'version'> extends Call<
+  string,
+  typeof GLOBAL.query & OwnOptions<Name>
+> {
+  /** Writes a CID as the option `cid-base` says. */
+  readonly formatCid: FormatCid
+}
+
+export type CommandHandlers<Name extends CommandName> = {
+  readonly [Each in Name]: (call: CommandCall<Each>) => Promise<ApiResponse> | ApiResponse
+}
+
 const MAX_TIMER_MS = 2 ** 31 - 1
+/** About 16,000 CIDs. */
+const MAX_ARGUMENT_BYTES = 1024 * 1024
 
-/** Options of all commands. `offline` forbids the search for blocks. */
-export const GLOBAL_OPTIONS = { 'cid-base': TEXT, 'upgrade-cidv0-in-output': FLAG, offline: FLAG, timeout: DURATION }
-
-type GlobalQuery = QueryOf<typeof GLOBAL_OPTIONS>
-
-/** Gives the handler of the endpoint its options as Kubo reads them, and a signal that ends at the option `timeout`. */
-export function withKuboOptions(endpoint: Endpoint): Endpoint {
-  const { route } = endpoint
+/** Gives the handler of a command its options as Kubo reads them, and a signal that ends at the option `timeout`. */
+export function withKuboOptions(name: CommandName, handlers: CommandHandlers<CommandName>): Endpoint {
+  const command: Command = COMMANDS[name]
+  const route = toRoute(name, command)
+  const options = { ...GLOBAL.query, ...command.query }
+  const withOptions = { ...route, query: options, properties: listProperties(options) }
   return {
     route,
-    handle(call, context) {
-      const options = [...effectiveOptions(commandOf(route), searchOf(call))]
-      // In Kubo, a flag without a value is on.
-      const search = new URLSearchParams(
-        options.map(([name, value]): [string, string] => [name, value || valueOfBare(route, name)]),
-      )
-      const query: GlobalQuery = parseQuery(search.toString(), route, false)
-      cidFormatOf({ query })
+    handle(call) {
+      const search = effectiveOptions(command, options, readSearch(call))
+      const query: CommandCall['query'] = parseQuery(search.toString(), withOptions, false)
+      const formatCid = createCidFormat(query.cidBase, query.upgradeCidv0InOutput)
       const { timeout } = query
       const limit = timeout === undefined ? [] : [AbortSignal.timeout(Math.min(Math.max(timeout, 0), MAX_TIMER_MS))]
-      return endpoint.handle({ ...call, query, signal: AbortSignal.any([call.signal, ...limit]) }, context)
+      return handlers[name]({ ...call, query, formatCid, signal: AbortSignal.any([call.signal, ...limit]) })
     },
   }
 }
 
-function valueOfBare({ query }: RouteDefinition, name: string): string {
-  const isText = Object.hasOwn(query, name) && query[name]?.schema.safeParse('true').data !== true
-  return isText ? '' : 'true'
+/**
+ * The options of a call that its command has to implement, by their long names.
+ *
+ * @throws {InvalidRequestError} for an option that Pinset does not support. The message has the reason.
+ */
+function effectiveOptions(command: Command, options: Options, query: URLSearchParams): URLSearchParams {
+  const { aliases = {}, inert = [], ofJsClient = [], refused = {} } = command
+  const unused = new Set(['arg', ...GLOBAL.inert, ...GLOBAL.ofJsClient, ...inert, ...ofJsClient])
+  const effective = new URLSearchParams()
+  for (const [given, value] of query) {
+    const name = findOwn(aliases, given) ?? findOwn(GLOBAL.aliases, given) ?? given
+    const reason = findOwn(refused, name)
+    if (name === 'encoding') {
+      if (value !== 'json') throw new InvalidRequestError('option encoding is not supported, except for json')
+    } else if (reason !== undefined) {
+      if (!/^(?:0|f|false)$/iu.test(value)) throw new InvalidRequestError(`option ${name} is not supported: ${reason}`)
+    } else if (!unused.has(name) && !unused.has(`${name}=${value}`)) {
+      const option = findOwn(options, name)
+      // In Kubo, a flag without a value is on.
+      const isFlag = option === undefined || option.schema.safeParse('true').data === true
+      effective.append(name, value === '' && isFlag ? 'true' : value)
+    }
+  }
+  return effective
 }
 
-/** The name of a command, such as `pin/add`. */
-export function commandOf({ path }: RouteDefinition): string {
-  return path.slice(API_PATH.length)
+function findOwn<Value>(record: Readonly<Record<string, Value>>, name: string): Value | undefined {
+  return Object.hasOwn(record, name) ? record[name] : undefined
 }
 
-/** @throws {InvalidRequestError} for an unknown `cid-base`. */
-export function cidFormatOf({ query }: { readonly query: GlobalQuery }): FormatCid {
-  return createCidFormat(query['cid-base'], query['upgrade-cidv0-in-output'])
+export function readSearch({ raw }: Pick<Call, 'raw'>): URLSearchParams {
+  return new URLSearchParams(searchOf(raw.url))
 }
 
-export function searchOf({ raw: { url = '' } }: Pick<Call, 'raw'>): URLSearchParams {
-  return new URLSearchParams(url.includes('?') ? url.slice(url.indexOf('?')) : '')
+/**
+ * The arguments in the URL, and then those that `ipfs` has read from its standard input. It sends them as lines in a multipart body.
+ *
+ * @throws {InvalidRequestError} for a malformed body, and for more than 1 MiB.
+ */
+export async function readArguments(call: BodyCall): Promise<readonly string[]> {
+  const { 'content-type': type = '' } = call.headers
+  const inUrl = readSearch(call).getAll('arg')
+  if (!type.startsWith('multipart/')) return inUrl
+  let text = ''
+  for await (const { body } of multipartParts(bodyChunks(call), boundaryOf(type), { maxParts: 1 }))
+    text = String(await readWhole(body, MAX_ARGUMENT_BYTES, 'the arguments have more than 1 MiB; use several commands'))
+  const lines = text.split('\n').map((line) => line.trim())
+  return [...inUrl, ...lines.filter((line) => line !== '')]
 }
 
-/** The arguments in the URL, and then those in the body. */
-export async function argumentsOf(
-  call: Pick<Call, 'headers' | 'raw' | 'signal'>,
-  { limits }: EndpointContext,
-): Promise<readonly string[]> {
-  const { headers, raw, signal } = call
-  const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
-  return [...searchOf(call).getAll('arg'), ...(await bodyArguments(body, headers['content-type']))]
+/** A response with one line for each value, as Kubo sends it. @param heartbeat - for a command that may be silent for a long time. */
+export function valuesResponse(items: AsyncIterable<unknown>, { heartbeat = false } = {}): ApiResponse {
+  return { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, heartbeat, items }
 }

@@ -2,12 +2,11 @@
 import { InvalidRequestError, type IpfsResponse, type IpfsRpc } from '@pinset/interface'
 import { Readable } from 'node:stream'
 
-import type { ApiResponse, Call, EndpointContext } from '../endpoint.ts'
-import { bodyChunks } from '../upload/body-chunks.ts'
+import type { ApiResponse, Call } from '../endpoint.ts'
+import { type BodyCall, bodyChunks } from '../upload/body-chunks.ts'
 import { absentCommand } from './absent-commands.ts'
-import { API_PATH, searchOf } from './options.ts'
-
-type KuboCall = Pick<Call, 'raw' | 'headers' | 'signal'>
+import { API_PATH } from './commands.ts'
+import { readSearch } from './options.ts'
 
 /** The node needs them to read the request, and to refuse web pages. It must not see the credentials of the cluster. */
 const BODY_HEADERS = ['content-type', 'content-length', 'content-disposition']
@@ -29,20 +28,14 @@ const DROPPED_HEADERS = new Set([
  * @throws {InvalidRequestError} for any other path.
  * @throws {NotImplementedError} when there is no Kubo.
  */
-export async function passOn(
-  kubo: IpfsRpc | undefined,
-  { raw, headers, signal }: KuboCall,
-  { limits }: EndpointContext,
-): Promise<ApiResponse> {
-  const { url = '' } = raw
+export async function passOn(kubo: IpfsRpc | undefined, call: BodyCall): Promise<ApiResponse> {
+  const { url = '' } = call.raw
   if (!/^(?:\/[a-z\d-]+)+(?:\?|$)/u.test(url))
     throw new InvalidRequestError('this is not the path of a command; write arguments as ?arg=…')
   const command = url.slice(API_PATH.length)
   if (kubo === undefined) throw absentCommand(command.split('?')[0] ?? '')
-  const body = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
-  return toResponse(
-    await kubo.call({ command, headers: pick(headers, [...BODY_HEADERS, ...CLIENT_HEADERS]), body, signal }),
-  )
+  const headers = pick(call.headers, [...BODY_HEADERS, ...CLIENT_HEADERS])
+  return toResponse(await kubo.call({ command, headers, body: bodyChunks(call), signal: call.signal }))
 }
 
 /** Sends a command whose arguments the proxy has read already. Kubo gets them in the URL, and no body. */
@@ -50,9 +43,9 @@ export async function passOnPaths(
   kubo: IpfsRpc,
   name: string,
   paths: readonly string[],
-  call: KuboCall,
+  call: BodyCall,
 ): Promise<ApiResponse> {
-  const query = searchOf(call)
+  const query = readSearch(call)
   query.delete('arg')
   for (const path of paths) query.append('arg', path)
   const [command, headers] = [`${name}?${query.toString()}`, pick(call.headers, CLIENT_HEADERS)]
@@ -60,10 +53,7 @@ export async function passOnPaths(
 }
 
 function pick(headers: Call['headers'], names: readonly string[]): Record<string, string> {
-  return Object.fromEntries(names.map((name) => [name, headers[name]]).filter(([, value]) => value)) as Record<
-    string,
-    string
-  >
+  return Object.fromEntries(names.filter((name) => headers[name]).map((name) => [name, String(headers[name])]))
 }
 
 /** The response of the node, for the client. */

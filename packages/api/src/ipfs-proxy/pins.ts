@@ -1,40 +1,29 @@
 /** The commands `pin/add`, `pin/rm`, `pin/update` and `pin/ls`, with the messages of Kubo. */
-import {
-  type Cluster,
-  DEFAULT_PIN_OPTIONS,
-  InvalidRequestError,
-  type Pin,
-  type PinRecord,
-  RefusedError,
-} from '@pinset/interface'
+import type { Cluster, Pin, PinRecord } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, RefusedError } from '@pinset/interface'
 import { newestRequest, ownedBy, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { ApiResponse, Call, EndpointContext, Handlers } from '../endpoint.ts'
+import { type ApiResponse, json } from '../endpoint.ts'
 import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { cidAtPath } from '../rest/pins.ts'
 import type { FormatCid } from './cid-base.ts'
-import type { PIN_COMMANDS } from './commands.ts'
-import { argumentsOf, cidFormatOf, type GLOBAL_OPTIONS } from './options.ts'
+import { type CommandCall, type CommandHandlers, readArguments, valuesResponse } from './options.ts'
 
-type PinCall = Call<string, typeof GLOBAL_OPTIONS>
-
-const CHUNKED = { 'x-chunked-output': '1' }
 const PIECE_CHARACTERS = 65_536
 
-export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
-  async pinAdd(call, context) {
+export const PIN_HANDLERS: CommandHandlers<'pin/add' | 'pin/rm' | 'pin/update' | 'pin/ls'> = {
+  async 'pin/add'(call) {
     const { recursive = true, name = '' } = call.query
     const mode = recursive ? 'recursive' : 'direct'
-    const cids = required(await cidsOf(call, context))
-    for (const cid of cids) await keepPin(context.cluster, cid, { mode, name }, call)
+    const cids = required(await cidsOf(call))
+    for (const cid of cids) await keepPin(cid, { mode, name }, call)
     return changed(call, cids)
   },
 
-  async pinRm(call, context) {
-    const { cluster } = context
-    const { actor, onlyOwner: owner, signal } = call
-    const cids = required(await cidsOf(call, context))
+  async 'pin/rm'(call) {
+    const { cluster, actor, onlyOwner: owner, signal } = call
+    const cids = required(await cidsOf(call))
     for (const cid of cids) {
       const record = await recordOf(cluster, cid, owner, signal)
       if (call.query.recursive === false && record?.pin.mode === 'recursive')
@@ -45,13 +34,13 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     return changed(call, cids)
   },
 
-  async pinUpdate(call, context) {
-    const cids = await cidsOf(call, context)
+  /** Pins a new version with the options of the old one, and unpins the old one. */
+  async 'pin/update'(call) {
+    const cids = await cidsOf(call)
     const [from, to, ...more] = cids
     if (from === undefined || to === undefined || more.length > 0)
       throw new InvalidRequestError('pin/update takes two arguments: the path that is pinned, and the path to pin')
-    const { cluster } = context
-    const { actor, owner, signal } = call
+    const { cluster, actor, owner, signal } = call
     const { outcome } = await cluster.addVersion({ cid: to, owner, pinUpdate: from }, { actor, signal })
     const { request: next } = pinnedOrThrow(outcome, to)
     const isReplaced = call.query.unpin !== false && !from.equals(to)
@@ -62,7 +51,7 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
     return changed(call, cids)
   },
 
-  async pinLs(call, context) {
+  async 'pin/ls'(call) {
     const { type = 'all', name, stream = false } = call.query
     const names = call.query.names === true || name !== undefined
     if (type === 'indirect')
@@ -74,18 +63,18 @@ export const PIN_HANDLERS: Handlers<typeof PIN_COMMANDS> = {
       if (request === undefined || (type !== 'all' && pin.mode !== type)) return undefined
       return name === undefined ? pin : { ...pin, name: request.name }
     }
-    const cids = await cidsOf(call, context)
-    const { cluster } = context
+    const cids = await cidsOf(call)
+    const { cluster } = call
     const pins =
       cids.length > 0 ? await found(cluster, cids, listed, call.signal) : pinsOf(cluster, listed, call.signal)
     return stream
-      ? { kind: 'lines', headers: CHUNKED, emptyStatus: 200, items: lines(pins, names, cidFormatOf(call)) }
-      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names, cidFormatOf(call)) }
+      ? valuesResponse(lines(pins, names, call.formatCid))
+      : { kind: 'bytes', headers: { 'content-type': 'application/json' }, chunks: keys(pins, names, call.formatCid) }
   },
 }
 
-function changed(call: PinCall, cids: readonly CID[]): ApiResponse {
-  return { kind: 'json', value: { Pins: cids.map(cidFormatOf(call)) } }
+function changed(call: CommandCall, cids: readonly CID[]): ApiResponse {
+  return json({ Pins: cids.map(call.formatCid) })
 }
 
 function required(cids: readonly CID[]): readonly CID[] {
@@ -94,11 +83,11 @@ function required(cids: readonly CID[]): readonly CID[] {
 }
 
 /** The CIDs of all arguments. */
-async function cidsOf(call: PinCall, context: EndpointContext): Promise<readonly CID[]> {
-  const paths = (await argumentsOf(call, context)).map((path) => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/'))
+async function cidsOf(call: CommandCall): Promise<readonly CID[]> {
+  const paths = (await readArguments(call)).map((path) => path.replace(/^(?:ipfs:\/\/|(?!\/))/u, '/ipfs/'))
   if (call.query.offline === true && paths.some((path) => !/^\/ip(?:fs|ld)\/[^/]+\/*$/u.test(path)))
     throw new InvalidRequestError('option offline is not supported with a path below a CID; give the CID of the pin')
-  return await Promise.all(paths.map((path) => cidAtPath(path, call.signal, context)))
+  return await Promise.all(paths.map((path) => cidAtPath(path, call)))
 }
 
 /** @param owner - undefined: the requests of all owners. */
@@ -114,10 +103,9 @@ async function recordOf(
 
 /** Pins the CID for ever, as Kubo does. An existing request keeps its other options. */
 async function keepPin(
-  cluster: Cluster,
   cid: CID,
   { mode, name }: Pick<Pin, 'mode' | 'name'>,
-  { actor, owner, signal }: Pick<Call, 'actor' | 'owner' | 'signal'>,
+  { cluster, actor, owner, signal }: CommandCall,
 ): Promise<void> {
   for (;;) {
     const record = await recordOf(cluster, cid, owner, signal)

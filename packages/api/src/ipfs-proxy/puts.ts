@@ -3,18 +3,12 @@ import { type Block, carHeader, carSection, cidOf, codecOf, MAX_BLOCK_BYTES, mul
 import { type Cluster, IncompleteDagError, InvalidRequestError, messageOf } from '@pinset/interface'
 import { CID } from 'multiformats/cid'
 
-import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
-import { bodyChunks } from '../upload/body-chunks.ts'
-import { boundaryOf, multipartParts } from '../upload/multipart.ts'
+import { bodyChunks, bodyParts, readWhole } from '../upload/body-chunks.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { withinQuota } from '../upload/quota.ts'
-import type { PUT_COMMANDS } from './commands.ts'
 import { distinctBlocks } from './dags.ts'
-import { cidFormatOf } from './options.ts'
+import { type CommandCall, type CommandHandlers, valuesResponse } from './options.ts'
 import { PathReader } from './path-reader.ts'
-import { UPLOAD_STREAM } from './uploads.ts'
-
-type PutCall = Omit<Call, 'params' | 'query'> & { readonly query: { readonly pin?: boolean | undefined } }
 
 /** Values of the option `format` that are not names of codecs. */
 const OLD_FORMATS = new Map([
@@ -23,12 +17,13 @@ const OLD_FORMATS = new Map([
   ['cbor', 'dag-cbor'],
 ])
 const FETCH_LINKS_MS = 600_000
+const TOO_LARGE = `produced block is over ${MAX_BLOCK_BYTES} bytes: big blocks can't be exchanged with other peers`
 
 /** @param whole - the cluster with the pins of all owners. It stores the blocks, because the quota counts the body of the request already. */
-export function createPutHandlers(whole: Cluster): Handlers<typeof PUT_COMMANDS> {
+export function createPutHandlers(whole: Cluster): CommandHandlers<'block/put' | 'dag/put'> {
   return {
-    blockPut(call, context) {
-      const { format, 'cid-codec': given = 'raw', mhtype = 'sha2-256', mhlen = -1 } = call.query
+    'block/put'(call) {
+      const { format, cidCodec: given = 'raw', mhtype = 'sha2-256', mhlen = -1 } = call.query
       if (format !== undefined && given !== 'raw')
         throw new InvalidRequestError('format is an old name of cid-codec; give only one')
       const codec = format === undefined ? given : (OLD_FORMATS.get(format) ?? format)
@@ -36,33 +31,32 @@ export function createPutHandlers(whole: Cluster): Handlers<typeof PUT_COMMANDS>
         const cid = cidOf(bytes, codec, mhtype, format === 'v0' ? 0 : 1)
         return { cid: mhlen < 0 ? cid : withDigestLength({ cid, bytes }, mhlen), bytes }
       }
-      const formatCid = cidFormatOf(call)
-      const toLine = ({ cid, bytes }: Block): unknown => ({ Key: formatCid(cid), Size: bytes.byteLength })
-      return { ...UPLOAD_STREAM, items: put(whole, call, context, { toBlock, toLine }) }
+      const toLine = ({ cid, bytes }: Block): unknown => ({ Key: call.formatCid(cid), Size: bytes.byteLength })
+      return valuesResponse(put(whole, call, toBlock, toLine), { heartbeat: true })
     },
 
-    dagPut(call, context) {
-      const { 'input-codec': input = 'dag-json', 'store-codec': store = 'dag-cbor', hash = 'sha2-256' } = call.query
+    'dag/put'(call) {
+      const { inputCodec: input = 'dag-json', storeCodec: store = 'dag-cbor', hash = 'sha2-256' } = call.query
       const toBlock = (given: Uint8Array): Block => {
         const bytes = convert(given, input, store)
         return { cid: cidOf(bytes, store, hash, 1), bytes }
       }
       const toLine = ({ cid }: Block): unknown => ({ Cid: { '/': cid.toString() } })
-      return { ...UPLOAD_STREAM, items: put(whole, call, context, { toBlock, toLine }) }
+      return valuesResponse(put(whole, call, toBlock, toLine), { heartbeat: true })
     },
   }
 }
 
 async function* put(
   whole: Cluster,
-  call: PutCall,
-  { cluster, limits }: EndpointContext,
-  { toBlock, toLine }: { readonly toBlock: (bytes: Uint8Array) => Block; readonly toLine: (block: Block) => unknown },
+  call: CommandCall<'block/put'> | CommandCall<'dag/put'>,
+  toBlock: (bytes: Uint8Array) => Block,
+  toLine: (block: Block) => unknown,
 ): AsyncGenerator {
-  const { raw, headers, query, owner, onlyOwner, signal } = call
-  const chunks = bodyChunks(raw, { signal, idleMs: limits.uploadIdleMs, maxBytes: limits.maxUploadBytes })
+  const { cluster, query, owner, onlyOwner, signal } = call
+  const chunks = bodyChunks(call)
   const body = onlyOwner === undefined ? chunks : withinQuota(cluster, onlyOwner, chunks, { signal })
-  const pinRoot = createRootPinner(cluster, call)
+  const pinRoot = createRootPinner(call)
   // The root of a CAR file is protected from garbage collection until its pin is made.
   const store = async (block: Block): Promise<void> => {
     const parts =
@@ -73,10 +67,8 @@ async function* put(
     for await (const { cid } of whole.createImportStream([{ path: '', content }], { format: 'car', signal }))
       await pinRoot({ cid, owner })
   }
-  for await (const part of multipartParts(body, boundaryOf(headers['content-type']), {
-    maxParts: limits.maxUploadParts,
-  })) {
-    const block = toBlock(await readBlock(part.body))
+  for await (const part of bodyParts(call, body)) {
+    const block = toBlock(await readWhole(part.body, MAX_BLOCK_BYTES, TOO_LARGE))
     await store(block).catch(async (error: unknown) => {
       if (!(error instanceof IncompleteDagError)) throw error
       await fetchLinks(whole, block, signal)
@@ -94,20 +86,6 @@ function asImportable(block: Block): Block {
   } catch {
     return { ...block, cid: CID.createV1(RAW, block.cid.multihash) }
   }
-}
-
-async function readBlock(content: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  let size = 0
-  for await (const chunk of content) {
-    size += chunk.byteLength
-    if (size > MAX_BLOCK_BYTES)
-      throw new InvalidRequestError(
-        `produced block is over ${MAX_BLOCK_BYTES} bytes: big blocks can't be exchanged with other peers`,
-      )
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks)
 }
 
 /** Gets the blocks that a new block links to. A garbage collection may have deleted the new block, so it is not read from the node. */

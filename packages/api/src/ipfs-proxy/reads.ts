@@ -1,63 +1,47 @@
 /** Runs the commands that read content. They use checked blocks, so a Kubo with a bad disk cannot send wrong bytes through the proxy. */
-import type { QueryOf, RouteDefinition } from '@pinset/endpoints'
 import { InvalidRequestError, type IpfsRpc, messageOf } from '@pinset/interface'
 
-import type { ApiResponse, Call, Endpoint } from '../endpoint.ts'
+import type { ApiResponse, Call } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { singleLine } from '../server/send-response.ts'
 import { absentPaths } from './absent-commands.ts'
-import type { FormatCid } from './cid-base.ts'
 import { READ_COMMANDS } from './commands.ts'
-import { argumentsOf, cidFormatOf, commandOf, type GLOBAL_OPTIONS } from './options.ts'
+import { type CommandCall, type CommandHandlers, readArguments } from './options.ts'
 import { passOnPaths } from './pass-on.ts'
 import { PathReader } from './path-reader.ts'
 
 type Name = keyof typeof READ_COMMANDS
 
 /** One call of a command that reads content. */
-export interface Read<Command extends Name> {
+export interface Read<Command extends Name> extends CommandCall<Command> {
   readonly paths: readonly [string, ...string[]]
-  readonly query: QueryOf<(typeof READ_COMMANDS)[Command]['query']>
   readonly reader: PathReader
-  /** Writes a CID as the option `cid-base` says. */
-  readonly formatCid: FormatCid
 }
 
-export type ReadHandlers = {
-  readonly [Each in Name]: (read: Read<Each>) => Promise<ApiResponse> | ApiResponse
-}
-
-const TAKE_SEVERAL_PATHS: ReadonlySet<Name> = new Set(['cat', 'dagStat', 'ls', 'refs'])
+export type ReadHandlers = { readonly [Each in Name]: (read: Read<Each>) => Promise<ApiResponse> | ApiResponse }
 
 /** @param kubo - gets the calls with a path of IPNS or MFS. */
-export function createReadEndpoints(handlers: ReadHandlers, kubo: IpfsRpc | undefined): Endpoint[] {
-  return (Object.entries(READ_COMMANDS) as [Name, RouteDefinition][]).map(([name, route]) => ({
-    route,
-    async handle(call: Call<string, typeof GLOBAL_OPTIONS>, context) {
-      const paths = await argumentsOf(call, context)
-      if (paths.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
-      if (paths.length > 1 && !TAKE_SEVERAL_PATHS.has(name))
-        throw new InvalidRequestError(`too many arguments: ${paths.length}, at most 1`)
-      const foreign = findForeignNamespace(name, paths, call)
-      if (foreign !== undefined) {
-        if (kubo === undefined) throw absentPaths(foreign)
-        return await passOnPaths(kubo, commandOf(route), paths, call)
-      }
-      const reader = new PathReader(context.cluster.content, call.signal, call.query.offline)
-      try {
-        const read = { paths, query: call.query, reader, formatCid: cidFormatOf(call) }
-        return closeAfter(reader, await handlers[name](read as never))
-      } catch (error) {
-        reader[Symbol.dispose]()
-        throw error
-      }
-    },
-  }))
-}
-
-/** A response with one line for each value. */
-export function valuesResponse(items: AsyncIterable<unknown>): ApiResponse {
-  return { kind: 'lines', headers: { 'x-chunked-output': '1' }, emptyStatus: 200, items }
+export function createReadHandlers(handlers: ReadHandlers, kubo: IpfsRpc | undefined): CommandHandlers<Name> {
+  const run = async (name: Name, call: CommandCall): Promise<ApiResponse> => {
+    const paths = await readArguments(call)
+    if (paths.length === 0) throw new InvalidRequestError('argument "ipfs-path" is required')
+    if (paths.length > 1 && !('takesSeveralPaths' in READ_COMMANDS[name]))
+      throw new InvalidRequestError(`too many arguments: ${paths.length}, at most 1`)
+    const foreign = findForeignNamespace(name, paths, call)
+    if (foreign !== undefined) {
+      if (kubo === undefined) throw absentPaths(foreign)
+      return await passOnPaths(kubo, name, paths, call)
+    }
+    const reader = new PathReader(call.cluster.content, call.signal, call.query.offline)
+    try {
+      return closeAfter(reader, await handlers[name]({ ...call, paths, reader } as never))
+    } catch (error) {
+      reader[Symbol.dispose]()
+      throw error
+    }
+  }
+  const names = Object.keys(READ_COMMANDS) as Name[]
+  return Object.fromEntries(names.map((name) => [name, (call: CommandCall) => run(name, call)])) as never
 }
 
 /** @param length - for the progress bar of the client. */
@@ -82,7 +66,7 @@ function findForeignNamespace(
   paths: readonly string[],
   { scope, onlyOwner }: Pick<Call, 'scope' | 'onlyOwner'>,
 ): 'IPNS' | 'MFS' | undefined {
-  if (name === 'filesStat' && !paths.every((path) => path.startsWith('/ipfs/'))) {
+  if (name === 'files/stat' && !paths.every((path) => path.startsWith('/ipfs/'))) {
     if (scope === 'admin') return 'MFS'
     throw new ForbiddenError('only an administrator may read the files of MFS; give a path such as /ipfs/CID/photos')
   }

@@ -1,55 +1,42 @@
 /** The commands `add` and `dag/import`. What they add is pinned in the cluster. */
 import { carHeader, splitCar } from '@pinset/dag'
-import { unixfsOptionsFromQuery } from '@pinset/endpoints'
-import { type AddEntry, type AddOptions, type Cluster, InvalidRequestError } from '@pinset/interface'
+import { chosenUnixfsOptions } from '@pinset/endpoints'
+import { type AddEntry, type AddOptions, InvalidRequestError } from '@pinset/interface'
 import { versionsIn } from '@pinset/model'
 
-import type { Call, EndpointContext, Handlers } from '../endpoint.ts'
 import { addedFrom } from '../rest/content.ts'
 import { checkCanPinFiles } from '../rest/readiness.ts'
 import { entriesFromParts } from '../upload/entries.ts'
 import { asOneVersion } from '../upload/named-upload.ts'
 import { createRootPinner } from '../upload/pin-roots.ts'
 import { readAhead } from '../upload/read-ahead.ts'
-import type { UPLOAD_COMMANDS } from './commands.ts'
-import { cidFormatOf } from './options.ts'
+import { type CommandCall, type CommandHandlers, valuesResponse } from './options.ts'
 import { withProgress } from './progress.ts'
-
-type AddCall = Call<string, (typeof UPLOAD_COMMANDS)['add']['query']>
 
 /** Files without a name, such as the standard input of `ipfs`, get this path with a number. Their name in the response is their CID. */
 const UNNAMED = /^unnamed file \(\d+\)$/u
-export const UPLOAD_STREAM = {
-  kind: 'lines',
-  headers: { 'x-chunked-output': '1' },
-  emptyStatus: 200,
-  heartbeat: true,
-} as const
 
-export const UPLOAD_HANDLERS: Handlers<typeof UPLOAD_COMMANDS> = {
-  add(call, context) {
-    if (call.query['pin-name'] !== undefined && (call.query.pin === false || call.query['only-hash'] === true))
+export const UPLOAD_HANDLERS: CommandHandlers<'add' | 'dag/import'> = {
+  add(call) {
+    if (call.query.pinName !== undefined && (call.query.pin === false || call.query.onlyHash === true))
       throw new InvalidRequestError('option pin-name needs a pin; leave out pin-name, or pin=false and only-hash')
-    if (call.query.pin !== false && call.query['only-hash'] !== true) checkCanPinFiles(context.cluster)
-    const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, context, onProgress)
-    return { ...UPLOAD_STREAM, items: call.query.progress === true ? withProgress(add) : add() }
+    if (call.query.pin !== false && call.query.onlyHash !== true) checkCanPinFiles(call.cluster)
+    const add = (onProgress?: AddOptions['onProgress']): AsyncGenerator => added(call, onProgress)
+    return valuesResponse(call.query.progress === true ? withProgress(add) : add(), { heartbeat: true })
   },
 
-  dagImport(call, context) {
-    const { 'local-only': isLocal = false, 'pin-roots': isPinned = !isLocal, stats } = call.query
+  'dag/import'(call) {
+    const { localOnly: isLocal = false, pinRoots: isPinned = !isLocal, stats } = call.query
     if (isLocal && isPinned) throw new InvalidRequestError('local-only pins nothing; leave out local-only or pin-roots')
-    if (isPinned) checkCanPinFiles(context.cluster)
+    if (isPinned) checkCanPinFiles(call.cluster)
     const roots = async function* (): AsyncGenerator {
-      const pinRoot = createRootPinner(context.cluster, call)
+      const pinRoot = createRootPinner(call)
       let Stats: unknown
       const onImported: AddOptions['onImported'] = ({ blocks, blockBytes }) =>
         (Stats = { BlockCount: blocks, BlockBytesCount: blockBytes })
-      for await (const { cid, droppedBlocks, uncheckedBlocks } of addedFrom(
-        call,
-        context,
-        { format: 'car', onImported, signal: call.signal },
-        isPinned ? nameUnnamed : withoutRoots,
-      )) {
+      const options = { format: 'car', onImported, signal: call.signal } as const
+      const imported = addedFrom(call, options, isPinned ? nameUnnamed : withoutRoots)
+      for await (const { cid, droppedBlocks, uncheckedBlocks } of imported) {
         if (!isPinned) continue
         await pinRoot({ cid, owner: call.owner })
         const Root = { Cid: { '/': cid.toString() }, PinErrorMsg: '' }
@@ -57,7 +44,7 @@ export const UPLOAD_HANDLERS: Handlers<typeof UPLOAD_COMMANDS> = {
       }
       if (stats === true) yield { Stats }
     }
-    return { ...UPLOAD_STREAM, items: readAhead(roots()) }
+    return valuesResponse(readAhead(roots()), { heartbeat: true })
   },
 }
 
@@ -79,45 +66,32 @@ async function* withoutRoots(parts: Parts): AsyncGenerator<AddEntry> {
   yield { path: '', content: car() }
 }
 
-async function* added(call: AddCall, context: EndpointContext, onProgress: AddOptions['onProgress']): AsyncGenerator {
+async function* added(call: CommandCall<'add'>, onProgress: AddOptions['onProgress']): AsyncGenerator {
   const { query, signal } = call
-  const {
-    pin = true,
-    'pin-name': name,
-    'wrap-with-directory': wrapWithDirectory = false,
-    'only-hash': onlyHash = false,
-  } = query
+  const { pin = true, pinName: name, wrapWithDirectory = false, onlyHash = false } = query
   const layout = query.trickle === true ? 'trickle' : query.layout
   const options = {
-    ...unixfsOptionsFromQuery({ ...query, layout }),
+    ...chosenUnixfsOptions({ ...query, layout }),
     onlyHash,
     signal,
     ...(onProgress && {
       onProgress: (path: string, bytes: number) => onProgress(UNNAMED.test(path) ? '' : path, bytes),
     }),
   }
-  await using pinRoot = createRootPinner(context.cluster, call)
-  const entries = addedFrom(
-    call,
-    context,
-    { ...options, onProtected: pinRoot.onProtected },
-    wrapWithDirectory ? keepUnnamed : nameUnnamed,
-  )
-  const format = cidFormatOf(call)
+  await using pinRoot = createRootPinner(call)
+  const toEntries = wrapWithDirectory ? keepUnnamed : nameUnnamed
+  const entries = addedFrom(call, { ...options, onProtected: pinRoot.onProtected }, toEntries)
   for await (const { path, cid, dagBytes, isRoot, emptyBytes } of asOneVersion(entries, name)) {
     if (pin && isRoot && !onlyHash)
-      await pinRoot(
-        { cid, owner: call.owner, name: name ?? (await nameFromPath(context.cluster, path, call)) },
-        emptyBytes,
-      )
+      await pinRoot({ cid, owner: call.owner, name: name ?? (await nameFromPath(path, call)) }, emptyBytes)
     if (query.silent !== true)
-      yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: format(cid), Size: String(dagBytes) }
+      yield { Name: UNNAMED.test(path) ? cid.toString() : path, Hash: call.formatCid(cid), Size: String(dagBytes) }
   }
   await pinRoot.finish()
 }
 
 /** No name if the name belongs to a known folder, or has retention: this upload may come from another folder. */
-async function nameFromPath(cluster: Cluster, path: string, { owner, signal }: AddCall): Promise<string> {
+async function nameFromPath(path: string, { cluster, owner, signal }: CommandCall<'add'>): Promise<string> {
   if (UNNAMED.test(path) || path === '') return ''
   const name = path.toWellFormed()
   await using view = await cluster.state({ consistency: 'linearizable', signal })

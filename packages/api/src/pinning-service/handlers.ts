@@ -13,40 +13,44 @@ import {
 import { cidOfRequestId, findRequests, requestIdOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import type { Call, Handlers } from '../endpoint.ts'
+import { type Call, type Handlers, json } from '../endpoint.ts'
 import { pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import type { RequestLister } from './list-requests.ts'
 import { delegatesOf, detailsOf, pinsOf, statusOf } from './request-status.ts'
 
-type Asking = Pick<Call, 'actor' | 'owner' | 'signal'>
+type Asking = Pick<Call, 'cluster' | 'actor' | 'owner' | 'signal'>
 
 export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof PINNING_SERVICE> => ({
-  async requests({ owner, query, signal }, { cluster }) {
+  async requests({ cluster, owner, query, signal }) {
     await using view = await cluster.state({ signal })
     const { count, page } = await lister.list(cluster, view, { owner, query, signal })
     const requests = (await findRequests(view, page)).map(({ request }) => request)
-    return { kind: 'json', value: { count, results: await resultsOf(cluster, requests, signal) } }
+    return json({ count, results: await resultsOf(cluster, requests, signal) })
   },
 
-  async addRequest(call, { cluster }) {
-    return { kind: 'json', status: 202, value: await add(cluster, call.body, null, call) }
+  async addRequest(call) {
+    return { kind: 'json', status: 202, value: await add(call.body, null, call) }
   },
 
-  async request(call, { cluster }) {
-    const [request] = await find(cluster, call.params.id, call)
-    return { kind: 'json', value: resultOf(request, await cluster.status(request.cid, { signal: call.signal })) }
+  async request(call) {
+    const [request] = await find(call.params.id, call)
+    return json(resultOf(request, await call.cluster.status(request.cid, { signal: call.signal })))
   },
 
-  async replaceRequest(call, { cluster }) {
-    const [old] = await find(cluster, call.params.id, call)
-    const value = await add(cluster, call.body, old, call)
-    await cluster.rmRequest(requestIdOf(old), { successor: value.requestid, actor: call.actor, signal: call.signal })
+  async replaceRequest(call) {
+    const [old] = await find(call.params.id, call)
+    const value = await add(call.body, old, call)
+    await call.cluster.rmRequest(requestIdOf(old), {
+      successor: value.requestid,
+      actor: call.actor,
+      signal: call.signal,
+    })
     return { kind: 'json', status: 202, value }
   },
 
-  async removeRequest(call, { cluster }) {
-    const { actor, signal, params } = call
-    for (const request of await find(cluster, params.id, call)) {
+  async removeRequest(call) {
+    const { cluster, actor, signal, params } = call
+    for (const request of await find(params.id, call)) {
       const { outcome } = await cluster.unpin(request.cid, { requestId: requestIdOf(request), actor, signal })
       if (outcome.kind === 'not-pinned') throw noRequest(params.id)
       unpinnedOrThrow(outcome, request.cid)
@@ -57,9 +61,8 @@ export const pinningServiceHandlers = (lister: RequestLister): Handlers<typeof P
 
 /** The request with this id. As in IPFS Cluster, the id may be a CID: then all requests for it, the newest first. */
 async function find(
-  cluster: Cluster,
   id: string,
-  { owner, signal }: Asking,
+  { cluster, owner, signal }: Asking,
 ): Promise<readonly [StoredRequest, ...StoredRequest[]]> {
   const ofId = cidOfRequestId(id)
   const cid = ofId ?? tryCid(id)
@@ -88,10 +91,9 @@ function noRequest(id: string): NotFoundError {
 
 /** @param replaced - the new request gets the options of this request, except the expiry. */
 async function add(
-  cluster: Cluster,
   { cid, name, origins, meta }: WantedPin,
   replaced: StoredRequest | null,
-  { actor, owner, signal }: Asking,
+  { cluster, actor, owner, signal }: Asking,
 ): Promise<RequestResult> {
   const old = replaced === null ? DEFAULT_PIN_OPTIONS : optionsToInherit(replaced)
   const wanted = {
@@ -119,7 +121,7 @@ async function resultsOf(
   cluster: Cluster,
   requests: readonly StoredRequest[],
   signal: AbortSignal,
-): Promise<readonly RequestResult[]> {
+): Promise<RequestResult[]> {
   const pins = await pinsOf(cluster, requests, signal)
   return requests.flatMap((request) => {
     const info = pins.get(request.cid.toString())

@@ -1,11 +1,11 @@
-import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
-import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
-import { findRequests, requestIdOf } from '@pinset/model'
 /**
  * Lists and counts requests. It reads an index, and only the pins of the response.
  *
  * A client asks for the next page with the time of the last request, in milliseconds. So a page never ends inside one millisecond.
  */
+import type { PINNING_SERVICE, QueryOf, RequestStatus } from '@pinset/endpoints'
+import type { Cluster, IndexedRequest, PinsetView } from '@pinset/interface'
+import { findRequests, inBatches, requestIdOf } from '@pinset/model'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 
@@ -26,6 +26,7 @@ interface RequestList {
 }
 
 const DEFAULT_LIMIT = 10
+const DEFAULT_STATUS: readonly RequestStatus[] = ['pinned']
 /** A page is longer than its limit if all its requests have the same time, but not longer than this. */
 const MAX_PAGE_SIZE = 10_000
 /** Members report the status of this many pins at a time. */
@@ -48,7 +49,7 @@ export class RequestLister {
 
   async list(cluster: Cluster, view: PinsetView, asked: Asked): Promise<RequestList> {
     const { owner, query, signal } = asked
-    const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = ['pinned'] } = query
+    const { before, after, limit = DEFAULT_LIMIT, cid, name, match, meta, status = DEFAULT_STATUS } = query
     const unfinished = await unfinishedPins(this.#whole, signal)
     // With a silent peer, the status also depends on the allocations, which no index has.
     const statuses = unfinished?.silent.size === 0 ? unfinished.statuses : null
@@ -56,9 +57,9 @@ export class RequestLister {
     const basis = JSON.stringify([view.revision, owner, after, name, match, meta, status, cid?.map(String)])
     const keyOf = (beforeMs: number | undefined): string => hash('sha256', `${basis}${beforeMs}`)
     const known = this.#counts.get(keyOf(before))
-    const indexed = byIndex(view, asked, status, statuses)
+    const indexed = byIndex(view, asked, statuses)
     const isEnough = statuses !== null && meta === undefined
-    const requests = isEnough ? indexed : byPin(cluster, view, indexed, { meta, status, unfinished }, signal)
+    const requests = isEnough ? indexed : byPin(cluster, view, indexed, asked, unfinished)
     const page: IndexedRequest[] = []
     let next: IndexedRequest | undefined
     let count = 0
@@ -89,11 +90,10 @@ function nameFilter({ name, match = 'exact' }: Query): (name: string) => boolean
 async function* byIndex(
   view: PinsetView,
   asked: Asked,
-  status: readonly RequestStatus[],
   unfinished: ReadonlyMap<string, RequestStatus> | null,
 ): AsyncGenerator<IndexedRequest> {
   const { owner, query, signal } = asked
-  const { before = Infinity, after = -Infinity } = query
+  const { before = Infinity, after = -Infinity, status = DEFAULT_STATUS } = query
   const hasName = nameFilter(query)
   /** The ids of the requests that wait for a successor. Their times spare most requests the hash of their id. */
   const replaced = new Set<string | number>()
@@ -130,12 +130,8 @@ async function* byPin(
   cluster: Cluster,
   view: PinsetView,
   requests: AsyncIterable<IndexedRequest>,
-  {
-    meta = {},
-    status,
-    unfinished,
-  }: Pick<Query, 'meta'> & { readonly status: readonly RequestStatus[]; readonly unfinished: Unfinished | null },
-  signal: AbortSignal,
+  { query: { meta = {}, status = DEFAULT_STATUS }, signal }: Asked,
+  unfinished: Unfinished | null,
 ): AsyncGenerator<IndexedRequest> {
   const wanted = Object.entries(meta)
   const fitting = async (some: readonly IndexedRequest[]): Promise<readonly IndexedRequest[]> => {
@@ -153,12 +149,5 @@ async function* byPin(
       return info !== undefined && status.includes(statusOf(info))
     })
   }
-  let some: IndexedRequest[] = []
-  for await (const request of requests) {
-    some.push(request)
-    if (some.length < READ_TOGETHER) continue
-    yield* await fitting(some)
-    some = []
-  }
-  yield* await fitting(some)
+  for await (const some of inBatches(requests, READ_TOGETHER)) yield* await fitting(some)
 }

@@ -1,11 +1,11 @@
-import type { RequestStatus } from '@pinset/endpoints'
-import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
 /**
  * The status of requests, from the status of their pins on the peers.
  *
  * A request is pinned as soon as one peer has the whole content, because the other peers then copy it from there. So it also stays pinned while a new
  * or repaired peer fetches its copy.
  */
+import type { RequestStatus } from '@pinset/endpoints'
+import type { Cluster, GlobalPinInfo, IndexedRequest, PeerId, Pin, PinInfo, PinStatus } from '@pinset/interface'
 import { countCopies, countStatuses, FETCHING_STATUSES } from '@pinset/model'
 
 const MAX_DELEGATES = 20

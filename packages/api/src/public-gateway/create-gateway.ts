@@ -54,7 +54,7 @@ export interface GatewayInit extends Omit<ApiInit, 'tls'>, Pick<Policy, 'maxHeap
 
 /** Here, `maxConcurrentFiles` counts only large responses. Further responses wait instead of failing. */
 const DEFAULTS = { ...API_DEFAULTS, port: 9098, maxConnections: 1024, maxConcurrentFiles: 128 }
-const ROUTE = get({ path: '/*', summary: 'Public content', scope: 'read', deadline: 'content', response: bytes('*/*') })
+const ROUTE = get('/*', { summary: 'Public content', scope: 'read', deadline: 'content', response: bytes('*/*') })
 const HEADERS = { ...DEFAULT_HEADERS, ...CORS_HEADERS }
 const METHODS = ['GET', 'HEAD', 'OPTIONS']
 

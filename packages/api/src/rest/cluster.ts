@@ -2,7 +2,7 @@
 import { type CLUSTER, openApi, REST } from '@pinset/endpoints'
 import { InvalidRequestError } from '@pinset/interface'
 
-import { type Handlers, revisionHeader } from '../endpoint.ts'
+import { done, type Handlers, json } from '../endpoint.ts'
 import { NotReadyError } from '../failure.ts'
 import { probeReadiness } from './readiness.ts'
 
@@ -17,45 +17,34 @@ function revisionFrom(id: string): number {
 let description: string | undefined
 
 export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
-  cluster(_call, { cluster }) {
-    return { kind: 'json', value: cluster.clusterStatus() }
-  },
+  cluster: ({ cluster }) => json(cluster.clusterStatus()),
+  verify: async ({ cluster, signal }) => json(await cluster.verify({ signal })),
+  copies: async ({ cluster, signal }) => json(await cluster.copies({ signal })),
 
-  async verify({ signal }, { cluster }) {
-    return { kind: 'json', value: await cluster.verify({ signal }) }
-  },
-
-  async copies({ signal }, { cluster }) {
-    return { kind: 'json', value: await cluster.copies({ signal }) }
-  },
-
-  async setReplication({ query, signal }, { cluster }) {
+  async setReplication({ cluster, query, signal }) {
     const { min = query.max, max = min } = query
     if (min === undefined || max === undefined)
       throw new InvalidRequestError('give the options min and max, such as min=2&max=3')
-    const { revision } = await cluster.setReplication({ min, max }, { signal })
-    return { kind: 'json', headers: revisionHeader({ revision }), value: { min, max } }
+    return json({ min, max }, await cluster.setReplication({ min, max }, { signal }))
   },
 
-  async setDefaultVisibility({ query: { visibility }, signal }, { cluster }) {
+  async setDefaultVisibility({ cluster, query: { visibility }, signal }) {
     if (visibility === undefined)
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
-    return { kind: 'empty', headers: revisionHeader(await cluster.setDefaultVisibility(visibility, { signal })) }
+    return done(await cluster.setDefaultVisibility(visibility, { signal }))
   },
 
-  async transferLeadership({ query, signal }, { cluster }) {
-    return { kind: 'json', value: { leader: await cluster.transferLeadership(query.to ?? null, { signal }) } }
+  async transferLeadership({ cluster, query, signal }) {
+    return json({ leader: await cluster.transferLeadership(query.to ?? null, { signal }) })
   },
 
-  async newSecret({ signal }, { cluster }) {
-    return { kind: 'empty', headers: revisionHeader(await cluster.newSecret({ signal })) }
-  },
+  newSecret: async ({ cluster, signal }) => done(await cluster.newSecret({ signal })),
 
-  async metrics({ signal }, { cluster }) {
+  async metrics({ cluster, signal }) {
     return { kind: 'text', headers: { 'content-type': METRICS_TYPE }, text: await cluster.metrics({ signal }) }
   },
 
-  events({ query, headers, signal }, { cluster }) {
+  events({ cluster, query, headers, signal }) {
     const last = headers['last-event-id']
     const after = last === undefined ? query.after : revisionFrom(String(last))
     return {
@@ -67,14 +56,14 @@ export const CLUSTER_HANDLERS: Handlers<typeof CLUSTER> = {
 
   health: () => ({ kind: 'empty' }),
 
-  async ready({ isAnonymous }, { cluster }) {
+  async ready({ cluster, isAnonymous }) {
     const reason = await probeReadiness(cluster)
     if (reason !== null)
       throw new NotReadyError(isAnonymous ? 'this peer is not ready; send a token to see why' : reason)
-    return { kind: 'json', value: { ready: true } }
+    return json({ ready: true })
   },
 
-  description(_call, { cluster }) {
+  description({ cluster }) {
     description ??= JSON.stringify(openApi(REST, { title: 'Pinset', version: cluster.version() }))
     return { kind: 'text', text: description }
   },

@@ -2,7 +2,7 @@
 import type { HEALTH, MonitorMetric } from '@pinset/endpoints'
 import { NotFoundError, type PeerId, type PeerInfo } from '@pinset/interface'
 
-import type { Handlers } from '../endpoint.ts'
+import { type Handlers, json } from '../endpoint.ts'
 
 /** Null: the peer does not tell. */
 type Value = number | string | null
@@ -21,45 +21,42 @@ const DEFAULT_TAGS = { group: 'default' }
 const VALID_MS = 30_000
 
 export const HEALTH_HANDLERS: Handlers<typeof HEALTH> = {
-  async graph({ signal }, { cluster }) {
+  async graph({ cluster, signal }) {
     const links = await cluster.links({ signal })
     const withIpfs = links.filter(({ ipfsId }) => ipfsId !== '')
-    return {
-      kind: 'json',
-      value: {
-        self: cluster.clusterStatus().peerId,
-        names: Object.fromEntries(links.map(({ peerId, name }) => [peerId, name])),
-        clusterLinks: Object.fromEntries(links.map(({ peerId, members }) => [peerId, members])),
-        trust: Object.fromEntries(links.map(({ peerId }) => [peerId, true])),
-        ipfsIds: Object.fromEntries(withIpfs.map(({ peerId, ipfsId }) => [peerId, ipfsId])),
-        ipfsLinks: Object.fromEntries(withIpfs.map(({ ipfsId, ipfsNodes }) => [ipfsId, ipfsNodes])),
-      },
-    }
+    return json({
+      self: cluster.clusterStatus().peerId,
+      names: Object.fromEntries(links.map(({ peerId, name }) => [peerId, name])),
+      clusterLinks: Object.fromEntries(links.map(({ peerId, members }) => [peerId, members])),
+      trust: Object.fromEntries(links.map(({ peerId }) => [peerId, true])),
+      ipfsIds: Object.fromEntries(withIpfs.map(({ peerId, ipfsId }) => [peerId, ipfsId])),
+      ipfsLinks: Object.fromEntries(withIpfs.map(({ ipfsId, ipfsNodes }) => [ipfsId, ipfsNodes])),
+    })
   },
 
-  alerts(_call, { cluster }) {
+  alerts({ cluster }) {
     const alerts = cluster.alerts().map(({ peerId, kind, ...alert }) => ({
       ...metricOf(kind ?? (alert.message === undefined ? 'ping' : 'ipfs_connection'), peerId, null, alert.triggeredMs),
       ...alert,
     }))
-    return { kind: 'json', value: alerts }
+    return json(alerts)
   },
 
-  bandwidth: (_call, { cluster }) => ({ kind: 'json', value: cluster.traffic() }),
+  bandwidth: ({ cluster }) => json(cluster.traffic()),
 
-  async monitorNames({ signal }, { cluster }) {
+  async monitorNames({ cluster, signal }) {
     const tags = new Set(Object.keys(DEFAULT_TAGS))
     for await (const info of cluster.peers({ signal })) for (const tag of Object.keys(info.tags)) tags.add(tag)
-    return { kind: 'json', value: [...METRICS.keys(), ...[...tags].map((tag) => `${TAG}${tag}`)] }
+    return json([...METRICS.keys(), ...[...tags].map((tag) => `${TAG}${tag}`)])
   },
 
-  async monitorMetric({ params: { name }, signal }, { cluster }) {
+  async monitorMetric({ cluster, params: { name }, signal }) {
     const read = name.startsWith(TAG) ? (info: PeerInfo) => tagOf(info, name.slice(TAG.length)) : METRICS.get(name)
     if (read === undefined) throw new NotFoundError(`the metrics are ${[...METRICS.keys(), `${TAG}NAME`].join(', ')}`)
     const value: MonitorMetric[] = []
     for await (const info of cluster.peers({ signal }))
       value.push(metricOf(name, info.id, info.error === '' ? read(info) : null, Date.now()))
-    return { kind: 'json', value }
+    return json(value)
   },
 }
 

@@ -26,7 +26,7 @@ const POLICY = [
 ].join('; ')
 
 export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
-  async page({ headers }, { page }) {
+  async page({ headers, settings: { page } }) {
     const vary = { vary: 'accept' }
     if (headers.accept?.includes('text/html') !== true)
       return { kind: 'text', headers: { ...vary, 'content-type': 'text/plain; charset=utf-8' }, text: OVERVIEW }
@@ -39,7 +39,7 @@ export const PAGE_HANDLERS: Handlers<typeof PAGE> = {
     })
   },
 
-  async pageFile({ params }, { page }) {
+  async pageFile({ params, settings: { page } }) {
     // The name of such a file changes with its content.
     const forever = { 'cache-control': 'public, max-age=31536000, immutable' }
     return await fileResponse(page, `assets/${params.name}`, forever)

@@ -9,7 +9,7 @@ const CID_BEGINNING = /^(?:b$|ba$|ba[e-h]|Q$|Qm)/u
 type PinFilters = QueryOf<typeof PIN_FILTERS>
 
 /** True if the options select all pins. */
-export function selectsAll({ name, search, allocation, after, 'meta-*': metadata }: PinFilters): boolean {
+export function selectsAll({ name, search, allocation, after, metadata }: PinFilters): boolean {
   return [name, search, allocation, after, metadata].every((option) => option === undefined)
 }
 
@@ -17,7 +17,7 @@ export function selectsAll({ name, search, allocation, after, 'meta-*': metadata
 export async function* selectedPins(
   view: PinsetView,
   filters: PinFilters,
-  { limit = Infinity, signal }: AbortOptions & { readonly limit?: number } = {},
+  { signal }: AbortOptions,
 ): AsyncGenerator<Pin> {
   const { name, after, search = '' } = filters
   const isSelected = matcher(filters)
@@ -28,16 +28,10 @@ export async function* selectedPins(
     ...(name === undefined ? {} : { select: { by: 'name' as const, name } }),
     ...(after === undefined ? {} : { after }),
   }
-  let count = 0
-  for await (const { pin } of view.pins(range)) {
-    if (!isSelected(pin)) continue
-    yield pin
-    count += 1
-    if (count >= limit) return
-  }
+  for await (const { pin } of view.pins(range)) if (isSelected(pin)) yield pin
 }
 
-function matcher({ search = '', allocation, 'meta-*': metadata = {} }: PinFilters): (pin: Pin) => boolean {
+function matcher({ search = '', allocation, metadata = {} }: PinFilters): (pin: Pin) => boolean {
   const words = search.toLowerCase()
   const mayBeCid = CID_BEGINNING.test(search)
   const wanted = Object.entries(metadata)

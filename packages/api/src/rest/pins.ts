@@ -1,128 +1,80 @@
 /** Handlers that pin, unpin and list the pinset. */
 import { chosenPinOptions, cidFromText, exportedRequests, type PINS } from '@pinset/endpoints'
-import {
-  DEFAULT_PIN_OPTIONS,
-  type ExportedRequest,
-  InvalidRequestError,
-  IpfsError,
-  NotFoundError,
-  type Pin,
-  type ReadOptions,
-  type WriteOptions,
-} from '@pinset/interface'
-import { ownedBy, requestIdOf, visibilityOf } from '@pinset/model'
+import type { Pin, WriteOptions } from '@pinset/interface'
+import { DEFAULT_PIN_OPTIONS, InvalidRequestError, IpfsError, NotFoundError } from '@pinset/interface'
+import { requestIdOf, take, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { type ApiResponse, type Call, type EndpointContext, type Handlers, revisionHeader } from '../endpoint.ts'
+import { type ApiResponse, type Call, type Handlers, json } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
-import { notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
-import { bodyChunks } from '../upload/body-chunks.ts'
+import { findPin, notPinned, pinnedOrThrow, unpinnedOrThrow } from '../outcomes.ts'
 import { pinList } from '../upload/pin-list.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
 import { chosenOptions, selectedOwner } from './requests.ts'
+import { listView, readOptions } from './views.ts'
 
 type PinCall = Call<string, (typeof PINS)['pin']['query']>
 type UnpinCall = Call<string, (typeof PINS)['unpin']['query']>
 
 export const PIN_HANDLERS: Handlers<typeof PINS> = {
-  pin: (call, context) => pin(call.params.cid, call, context),
-  pinIpfsPath: async (call, context) => pin(await cidAt('ipfs', call, context), call, context),
-  pinIpnsPath: async (call, context) => pin(await cidAt('ipns', call, context), call, context),
-  pinIpldPath: async (call, context) => pin(await cidAt('ipld', call, context), call, context),
-  unpin: (call, context) => unpin(call.params.cid, call, context),
-  unpinIpfsPath: async (call, context) => unpin(await cidAt('ipfs', call, context), call, context),
-  unpinIpnsPath: async (call, context) => unpin(await cidAt('ipns', call, context), call, context),
-  unpinIpldPath: async (call, context) => unpin(await cidAt('ipld', call, context), call, context),
+  pin: (call) => pin(call.params.cid, call),
+  pinIpfsPath: async (call) => pin(await cidAt('ipfs', call), call),
+  pinIpnsPath: async (call) => pin(await cidAt('ipns', call), call),
+  pinIpldPath: async (call) => pin(await cidAt('ipld', call), call),
+  unpin: (call) => unpin(call.params.cid, call),
+  unpinIpfsPath: async (call) => unpin(await cidAt('ipfs', call), call),
+  unpinIpnsPath: async (call) => unpin(await cidAt('ipns', call), call),
+  unpinIpldPath: async (call) => unpin(await cidAt('ipld', call), call),
 
-  async setVisibility(call, { cluster }) {
-    const { visibility } = call.query
+  async setVisibility({ cluster, params: { cid }, query: { visibility }, actor, signal }) {
     if (visibility === undefined)
       throw new InvalidRequestError('give the option visibility=public or visibility=private')
-    const { actor, onlyOwner, signal } = call
     // Content is private only if all its requests are, so look again after the changes.
     for (;;) {
-      const [found] = (await cluster.find([call.params.cid], { consistency: 'linearizable', signal })).records
-      const record = onlyOwner === undefined ? found : ownedBy(found, onlyOwner)
-      if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
+      const record = await findPin(cluster, cid, { consistency: 'linearizable', signal })
       const others = record.requests.filter((request) => visibilityOf(request) !== visibility)
-      if (others.length === 0) return { kind: 'json', value: record.pin }
-      for (const request of others)
-        await cluster.changeRequest(requestIdOf(request), { visibility }, { actor, onlyOwner, signal })
+      if (others.length === 0) return json(record.pin)
+      for (const request of others) await cluster.changeRequest(requestIdOf(request), { visibility }, { actor, signal })
     }
   },
 
-  async visibility(call, { cluster }) {
-    const [record] = (await cluster.find([call.params.cid], readOptions(call))).records
-    if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
-    return { kind: 'json', value: await cluster.visibility(call.params.cid, readOptions(call)) }
+  async visibility(call) {
+    await findPin(call.cluster, call.params.cid, readOptions(call))
+    return json(await call.cluster.visibility(call.params.cid, readOptions(call)))
   },
 
-  pinMany({ query, raw, actor, scope, owner, onlyOwner, signal }, { cluster, limits }) {
-    const { adopt, replace, 'dry-run': dryRun, 'unchanged-since': unchangedSince } = query
-    if (adopt === true && scope !== 'admin')
+  pinMany(call) {
+    if (call.query.adopt === true && call.scope !== 'admin')
       throw new ForbiddenError('only an administrator may take over the pins of the IPFS nodes; leave out --adopt')
-    const options = chosenPinOptions(query, Date.now())
-    cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
-    const { uploadIdleMs: idleMs, maxUploadBytes: maxBytes } = limits
-    return {
-      kind: 'lines',
-      items: pinList(
-        cluster,
-        options,
-        {
-          owners: { fallback: owner, forced: query.owner },
-          body: (reading) => bodyChunks(raw, { signal: AbortSignal.any([signal, reading]), idleMs, maxBytes }),
-        },
-        { actor, signal, unchangedSince, replace, dryRun, adopt, onlyOwner },
-      ),
-      heartbeat: true,
-    }
+    const options = chosenPinOptions(call.query, Date.now())
+    call.cluster.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, ...options })
+    return { kind: 'lines', items: pinList(call, options), heartbeat: true }
   },
 
-  async exportRequests(call, { cluster }) {
-    const { onlyOwner: owner, signal } = call
-    const view = await cluster.state(readOptions(call))
-    const requests = async function* (): AsyncGenerator<ExportedRequest> {
-      await using open = view
-      for await (const record of open.pins({ signal, ...(owner !== undefined && { select: { by: 'owner', owner } }) }))
-        for (const request of exportedRequests(record)) if (request.owner === (owner ?? request.owner)) yield request
-    }
-    return { kind: 'lines', headers: revisionHeader(view), items: requests() }
-  },
+  exportRequests: (call) =>
+    listView(call, async function* (view) {
+      for await (const record of view.pins({ signal: call.signal }))
+        for (const request of exportedRequests(record)) yield request
+    }),
 
-  async pins(call, { cluster }) {
-    const { filter = ['all'], limit = Infinity, ...filters } = call.query
+  pins(call) {
+    const { filter = ['all'], limit } = call.query
     const isWanted = filter.includes('all') || filter.includes('pin')
-    const view = await cluster.state(readOptions(call))
-    const pins = async function* (): AsyncGenerator<Pin> {
-      await using open = view
-      if (isWanted) yield* selectedPins(open, filters, { limit, signal: call.signal })
-    }
-    return { kind: 'lines', headers: revisionHeader(view), items: pins() }
+    return listView(call, (view) => (isWanted ? take(selectedPins(view, call.query, call), limit) : []))
   },
 
-  async countPins(call, { cluster }) {
-    await using view = await cluster.state(readOptions(call))
+  async countPins(call) {
+    await using view = await call.cluster.state(readOptions(call))
     let count = 0
     if (selectsAll(call.query) && call.onlyOwner === undefined) ({ count } = view)
-    else for await (const _ of selectedPins(view, call.query, { signal: call.signal })) count += 1
-    return { kind: 'json', headers: revisionHeader(view), value: { count } }
+    else for await (const _ of selectedPins(view, call.query, call)) count += 1
+    return json({ count }, view)
   },
 
-  async getPin(call, { cluster }) {
-    const found = await cluster.find([call.params.cid], readOptions(call))
-    const [record] = found.records
-    if (record === undefined) throw await notPinned(cluster, call.params.cid, call)
-    return {
-      kind: 'json',
-      headers: { ...revisionHeader(found), 'x-pinset-modified-index': String(record.modifiedIndex) },
-      value: record.pin,
-    }
+  async getPin(call) {
+    const found = await findPin(call.cluster, call.params.cid, readOptions(call))
+    return json(found.pin, found, { 'x-pinset-modified-index': String(found.modifiedIndex) })
   },
-}
-
-export function readOptions({ query, signal }: Call<string, (typeof PINS)['getPin']['query']>): ReadOptions {
-  return { signal, minRevision: query['min-revision'], consistency: query.consistency }
 }
 
 const UUID_V7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/iu
@@ -132,42 +84,41 @@ function writeOptions({ query, headers, actor, signal }: PinCall | UnpinCall): W
   if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || !UUID_V7.test(idempotencyKey))) {
     throw new InvalidRequestError('header Idempotency-Key is invalid; it takes a UUID of version 7')
   }
-  return { actor, signal, ifModifiedIndex: query['if-modified-index'], idempotencyKey: idempotencyKey?.toLowerCase() }
+  return { actor, signal, ifModifiedIndex: query.ifModifiedIndex, idempotencyKey: idempotencyKey?.toLowerCase() }
 }
 
-async function pin(cid: CID, call: PinCall, { cluster }: EndpointContext): Promise<ApiResponse<Pin>> {
+async function pin(cid: CID, call: PinCall): Promise<ApiResponse<Pin>> {
+  const { cluster } = call
   const { ifNewest, ...given } = chosenOptions(call)
   const options = writeOptions(call)
-  const isVersion = call.query['new-version'] === true || ifNewest !== undefined || given.pinUpdate !== undefined
+  const isVersion = call.query.newVersion === true || ifNewest !== undefined || given.pinUpdate !== undefined
   const committed = isVersion
-    ? await cluster.addVersion({ ...given, cid, ifNewest }, { ...options, onlyAdds: call.scope === 'add' })
+    ? await cluster.addVersion({ ...given, cid, ifNewest }, options)
     : await cluster.pin({ ...DEFAULT_PIN_OPTIONS, ...given, cid }, options)
   const outcome = pinnedOrThrow(committed.outcome, cid)
-  const headers = {
-    ...revisionHeader(committed),
+  return json(outcome.pin, committed, {
     'x-pinset-modified-index': String(outcome.modifiedIndex),
     'x-pinset-request': requestIdOf(outcome.request),
     ...('version' in outcome && { 'x-pinset-version': String(outcome.version) }),
-  }
-  return { kind: 'json', headers, value: outcome.pin }
+  })
 }
 
-async function unpin(cid: CID, call: UnpinCall, { cluster }: EndpointContext): Promise<ApiResponse<Pin>> {
+async function unpin(cid: CID, call: UnpinCall): Promise<ApiResponse<Pin>> {
+  const { cluster } = call
   const { owner, successor } = call.query
   const committed = await cluster.unpin(cid, { ...writeOptions(call), owner: selectedOwner(call, owner), successor })
   if (committed.outcome.kind === 'not-pinned') throw await notPinned(cluster, cid, call)
-  return { kind: 'json', headers: revisionHeader(committed), value: unpinnedOrThrow(committed.outcome, cid).pin }
+  return json(unpinnedOrThrow(committed.outcome, cid).pin, committed)
 }
 
-function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>, context: EndpointContext): Promise<CID> {
-  return cidAtPath(`/${namespace}/${call.params['*']}`, call.signal, context)
+function cidAt(namespace: 'ipfs' | 'ipns' | 'ipld', call: Call<'/*'>): Promise<CID> {
+  return cidAtPath(`/${namespace}/${call.params['*']}`, call)
 }
 
 /** Finds the CID before anything is written to the log, because an IPNS name may change. The IPFS node must be quick enough. */
 export async function cidAtPath(
   given: string,
-  signal: AbortSignal,
-  { cluster, limits }: EndpointContext,
+  { cluster, settings, signal }: Pick<Call, 'cluster' | 'settings' | 'signal'>,
 ): Promise<CID> {
   const [namespace = '', root = '', ...names] = given.split('/').filter((name) => name !== '')
   if (namespace !== 'ipns') {
@@ -175,7 +126,7 @@ export async function cidAtPath(
     if (names.length === 0) return cid
   }
   const path = ['', namespace, root, ...names].join('/')
-  const limit = AbortSignal.timeout(limits.findContentMs)
+  const limit = AbortSignal.timeout(settings.findContentMs)
   try {
     return await cluster.content.resolve(path, { signal: AbortSignal.any([signal, limit]) })
   } catch (error) {
@@ -184,7 +135,7 @@ export async function cidAtPath(
       throw new NotFoundError(`nothing was changed: ${error.message}${listed}`, { cause: error })
     }
     if (!limit.aborted || signal.aborted) throw error
-    const message = `nothing was changed: no IPFS node that this peer can reach found ${path} within ${limits.findContentMs / 1000} s; check the path, and whether a node that has it is running`
+    const message = `nothing was changed: no IPFS node that this peer can reach found ${path} within ${settings.findContentMs / 1000} s; check the path, and whether a node that has it is running`
     throw new IpfsError(message, { cause: error })
   }
 }

@@ -1,85 +1,58 @@
 /** Handlers for pin requests, names and versions. */
-import {
-  chosenPinOptions,
-  cidFromText,
-  type QueryOf,
-  type REQUESTS,
-  type PIN_OPTIONS,
-  type VERSION_OPTIONS,
-} from '@pinset/endpoints'
-import { InvalidRequestError, type ListedName, type ListedRequest, type VersionRequest } from '@pinset/interface'
-import { listNames, listRequests, type NameFilter, namesOf, toListedRequest } from '@pinset/model'
+import type { PIN_OPTIONS, QueryOf, REQUESTS, VERSION_OPTIONS } from '@pinset/endpoints'
+import { chosenPinOptions, cidFromText, pickVersionOptions } from '@pinset/endpoints'
+import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
+import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 
-import { type Call, type Handlers, revisionHeader } from '../endpoint.ts'
+import { type Call, type Handlers, json, lines } from '../endpoint.ts'
 import { ForbiddenError } from '../failure.ts'
 import { pinnedOrThrow } from '../outcomes.ts'
+import { listView } from './views.ts'
 
 type Caller = Pick<Call, 'owner' | 'onlyOwner'>
 
 export const REQUEST_HANDLERS: Handlers<typeof REQUESTS> = {
-  async requests(call, { cluster }) {
-    const { query, signal } = call
-    const { name, cid, limit = Infinity, 'min-revision': minRevision, consistency } = query
-    const owner = selectedOwner(call, query.owner)
-    const view = await cluster.state({ minRevision, consistency, signal })
-    const requests = async function* (): AsyncGenerator<ListedRequest> {
-      await using open = view
-      let count = 0
-      for await (const request of listRequests(open, { owner, name, cid, signal })) {
-        yield request
-        count += 1
-        if (count >= limit) return
-      }
-    }
-    return { kind: 'lines', headers: revisionHeader(view), items: requests() }
+  requests(call) {
+    const { name, cid, limit } = call.query
+    const owner = selectedOwner(call, call.query.owner)
+    return listView(call, (view) => take(listRequests(view, { owner, name, cid, signal: call.signal }), limit))
   },
 
-  async names({ query, signal }, { cluster }) {
-    const { search, cids, 'after-name': afterName, limit = Infinity, 'min-revision': minRevision, consistency } = query
+  names(call) {
+    const { search, cids, afterName, limit } = call.query
     if (cids !== undefined && (search ?? afterName) !== undefined)
       throw new InvalidRequestError('the option cids selects the names; leave out search and after-name')
     const after = afterName === undefined ? undefined : positionOf(afterName)
-    const view = await cluster.state({ minRevision, consistency, signal })
-    const names = async function* (): AsyncGenerator<ListedName> {
-      await using open = view
-      const all =
-        cids === undefined
-          ? listNames(open, { search, after, signal })
-          : (await open.find(cids)).flatMap((record) => (record === undefined ? [] : namesOf(record)))
-      let count = 0
-      for await (const name of all) {
-        yield name
-        count += 1
-        if (count >= limit) return
-      }
-    }
-    return { kind: 'lines', headers: revisionHeader(view), items: names() }
+    return listView(call, async function* (view) {
+      if (cids === undefined) yield* take(listNames(view, { search, after, signal: call.signal }), limit)
+      else yield* (await view.find(cids)).flatMap((record) => (record ? namesOf(record) : [])).slice(0, limit)
+    })
   },
 
-  async changeRequest({ params, query, actor, onlyOwner, signal }, { cluster }) {
+  async changeRequest({ cluster, params, query, actor, signal }) {
     const change = { ...chosenPinOptions(query, Date.now()), keep: query.keep, source: query.source }
-    const changed = await cluster.changeRequest(params.id, change, { actor, onlyOwner, signal })
-    return { kind: 'json', headers: revisionHeader(changed), value: changed.request }
+    const changed = await cluster.changeRequest(params.id, change, { actor, signal })
+    return json(changed.request, changed)
   },
 
-  async rmRequest({ params, query: { successor }, actor, onlyOwner, signal }, { cluster }) {
-    const removed = await cluster.rmRequest(params.id, { successor, actor, onlyOwner, signal })
-    return { kind: 'json', headers: revisionHeader(removed), value: removed.request }
+  async rmRequest({ cluster, params, query: { successor }, actor, signal }) {
+    const removed = await cluster.rmRequest(params.id, { successor, actor, signal })
+    return json(removed.request, removed)
   },
 
-  prune(call, { cluster }) {
-    const { name = '', keep = 1, 'dry-run': dryRun } = call.query
+  prune(call) {
+    const { name = '', keep = 1, dryRun } = call.query
     const target = { owner: ownerOf(call, call.query.owner), name, keep, dryRun }
-    return { kind: 'lines', items: cluster.prune(target, { actor: call.actor, signal: call.signal }) }
+    return lines(call.cluster.prune(target, { actor: call.actor, signal: call.signal }))
   },
 
-  async rollback(call, { cluster }) {
-    const { name = '', version, 'if-newest': ifNewest } = call.query
+  async rollback(call) {
+    const { name = '', version, ifNewest } = call.query
     const target = { owner: ownerOf(call, call.query.owner), name, version, ifNewest }
-    const committed = await cluster.rollback(target, { actor: call.actor, signal: call.signal })
+    const committed = await call.cluster.rollback(target, { actor: call.actor, signal: call.signal })
     const added = pinnedOrThrow(committed.outcome, JSON.stringify(name))
     const value = toListedRequest({ request: added.request, record: added }, added.version)
-    return { kind: 'json', headers: revisionHeader(committed), value }
+    return json(value, committed)
   },
 }
 
@@ -105,7 +78,6 @@ export function selectedOwner({ onlyOwner }: Caller, asked: string | undefined):
 export function chosenOptions(
   call: Caller & { readonly query: QueryOf<typeof PIN_OPTIONS & typeof VERSION_OPTIONS> },
 ): Omit<VersionRequest, 'cid'> {
-  const { owner, keep, source, 'new-source': isNewSource, partial: isPartial, 'if-newest': ifNewest } = call.query
-  const options = chosenPinOptions(call.query, Date.now())
-  return { ...options, owner: ownerOf(call, owner), keep, source, isNewSource, isPartial, ifNewest }
+  const { query } = call
+  return { ...chosenPinOptions(query, Date.now()), ...pickVersionOptions(query), owner: ownerOf(call, query.owner) }
 }

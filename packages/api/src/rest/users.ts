@@ -2,12 +2,12 @@
 import type { USERS } from '@pinset/endpoints'
 import { type Cluster, LOCAL_USER, type OwnerUsage, type UserWithUsage } from '@pinset/interface'
 
-import { type Handlers, revisionHeader } from '../endpoint.ts'
+import { done, type Handlers, json, lines } from '../endpoint.ts'
 
 const UNUSED = { pins: 0, bytes: 0, unknownSizes: 0, maxPins: null, maxBytes: null }
 
 export const USER_HANDLERS: Handlers<typeof USERS> = {
-  users({ query: { name }, signal }, { cluster }) {
+  users({ cluster, query: { name }, signal }) {
     const users = async function* (): AsyncGenerator<UserWithUsage> {
       if (name !== undefined) {
         const user = cluster.users.find(name)
@@ -18,29 +18,26 @@ export const USER_HANDLERS: Handlers<typeof USERS> = {
       const usages = await readUsages(cluster)
       for (const user of cluster.users.list()) yield { ...(usages.get(user.owner) ?? UNUSED), ...user }
     }
-    return { kind: 'lines', items: users() }
+    return lines(users())
   },
 
-  async addUser({ body, signal }, { cluster }) {
+  async addUser({ cluster, body, signal }) {
     const added = await cluster.users.add(body, { signal })
-    return { kind: 'json', headers: revisionHeader(added), value: added }
+    return json(added, added)
   },
 
-  async me({ actor, scope, owner, signal }, { cluster }) {
-    return { kind: 'json', value: { ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope } }
+  async me({ cluster, actor, scope, owner, signal }) {
+    return json({ ...(await readUsage(cluster, owner, signal)), name: actor || LOCAL_USER, scope })
   },
 
-  async setQuota({ params, body, signal }, { cluster }) {
+  async setQuota({ cluster, params, body, signal }) {
     const changed = await cluster.users.setQuota(params.name, body, { signal })
     const usage = await readUsage(cluster, changed.user.owner, signal)
-    return { kind: 'json', headers: revisionHeader(changed), value: { ...usage, ...changed.user } }
+    return json({ ...usage, ...changed.user }, changed)
   },
 
-  async rmUser({ params, signal }, { cluster }) {
-    return { kind: 'empty', headers: revisionHeader(await cluster.users.remove(params.name, { signal })) }
-  },
-
-  token: ({ token }) => ({ kind: 'json', value: { token } }),
+  rmUser: async ({ cluster, params, signal }) => done(await cluster.users.remove(params.name, { signal })),
+  token: ({ token }) => json({ token }),
 }
 
 async function readUsage(cluster: Cluster, owner: string, signal: AbortSignal): Promise<OwnerUsage> {

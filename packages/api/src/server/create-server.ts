@@ -22,7 +22,6 @@ import { deadlines } from '../plugins/deadlines.ts'
 import { defaultHeaders } from '../plugins/default-headers.ts'
 import { fetchMetadata } from '../plugins/fetch-metadata.ts'
 import { gracefulShutdown } from '../plugins/graceful-shutdown.ts'
-import { heartbeats } from '../plugins/heartbeats.ts'
 import { metrics } from '../plugins/metrics.ts'
 import { rateLimit } from '../plugins/rate-limit.ts'
 import { requestContext } from '../plugins/request-context.ts'
@@ -100,7 +99,6 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
   app.register(concurrencyLimits, options)
   app.register(deadlines, options)
   app.register(slowReaders, options)
-  app.register(heartbeats, options)
   app.register(fastifyStatic, { serve: false, cacheControl: false, contentType: false, acceptRanges: false })
   app.register(routes, { ...options, definition })
   return app

@@ -1,5 +1,5 @@
 /** Reads the query of a request as IPFS Cluster does: the first of several equal names counts, and an empty value means that the option is missing. */
-import type { RouteDefinition } from '@pinset/endpoints'
+import type { Options, Parameter, RouteDefinition } from '@pinset/endpoints'
 import { InvalidRequestError, messageOf } from '@pinset/interface'
 
 import type { Call } from '../endpoint.ts'
@@ -17,22 +17,26 @@ export function parseQuery(text: string, route: RouteDefinition, ignoresUnknown:
   for (const [name, value] of new URLSearchParams(text)) {
     if (name.startsWith('meta-') && name !== 'meta-' && Object.hasOwn(known, 'meta-*')) {
       metadata.unshift([name.slice('meta-'.length), value])
-    } else if (value !== '' && !Object.hasOwn(query, name)) {
-      const parameter = Object.hasOwn(known, name) ? known[name] : undefined
-      if (parameter !== undefined) query[name] = read(name, () => parameter.read(value))
-      else if (!ignoresUnknown) throw unknownOption(name, route)
+    } else if (value !== '') {
+      const property = route.properties.get(name)
+      if (property !== undefined && !Object.hasOwn(query, property)) query[property] = read(name, known, value)
+      else if (property === undefined && !ignoresUnknown) throw unknownOption(name, route)
     }
   }
-  if (metadata.length > 0) query['meta-*'] = Object.fromEntries(metadata)
+  if (metadata.length > 0) query['metadata'] = Object.fromEntries(metadata)
   return query
 }
 
-function read(name: string, parse: () => unknown): unknown {
+function read(name: string, known: Options, text: string): unknown {
+  const option = known[name] as Parameter<unknown>
+  let value: unknown
   try {
-    return parse()
+    value = option.read(text)
   } catch (error) {
     throw new InvalidRequestError(`option ${name} is invalid: ${messageOf(error)}`, { cause: error })
   }
+  if (value !== true || option.refusal === undefined) return value
+  throw new InvalidRequestError(`option ${name} is not supported: ${option.refusal}`)
 }
 
 function unknownOption(name: string, { method, path, query }: RouteDefinition): InvalidRequestError {

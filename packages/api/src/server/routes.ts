@@ -29,7 +29,7 @@ export const SCHEMA_COMPILERS = {
 
 /** The Fastify plugin with the routes of `options.definition`. */
 export const routes = fastifyPlugin<Options>(async (app, options) => {
-  const { definition, cluster, logger, page, heartbeatMs } = options
+  const { definition, cluster, logger, heartbeatMs } = options
   const sending = { logger, heartbeatMs }
   const toRoute = (endpoint: Endpoint): RouteOptions => ({
     method: methodsOf(endpoint.route),
@@ -37,26 +37,16 @@ export const routes = fastifyPlugin<Options>(async (app, options) => {
     config: { route: endpoint.route },
     schema: schemaOf(endpoint.route, definition),
     async handler(request, reply) {
-      const { params, query, body = null, headers, raw, user, token, isAnonymous, abortController } = request
+      const { params, query, body = null, headers, raw, user, token, isAnonymous } = request
+      const { signal } = request.abortController
       const actor = user === null || user.name === LOCAL_USER ? '' : user.name
       const scope = user?.scope ?? 'admin'
       const owner = user?.owner ?? ''
-      const call = {
-        params,
-        query,
-        body,
-        headers,
-        raw,
-        actor,
-        scope,
-        owner,
-        onlyOwner: seesAllOwners(scope) ? undefined : owner,
-        token,
-        isAnonymous,
-        signal: abortController.signal,
-      } as Call
-      const seen = call.onlyOwner === undefined ? cluster : createOwnerCluster(cluster, call)
-      return await sendResponse(reply, await endpoint.handle(call, { cluster: seen, limits: options, page }), sending)
+      const onlyOwner = seesAllOwners(scope) ? undefined : owner
+      const caller = { actor, scope, owner, onlyOwner, token, isAnonymous }
+      const seen = onlyOwner === undefined ? cluster : createOwnerCluster(cluster, caller)
+      const call = { params, query, body, headers, raw, ...caller, signal, cluster: seen, settings: options } as Call
+      return await sendResponse(reply, await endpoint.handle(call), sending)
     },
   })
   const hasJsonBody = ({ route }: Endpoint): boolean => route.body !== null && route.body !== 'upload'

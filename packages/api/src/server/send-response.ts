@@ -20,7 +20,7 @@ import { PassThrough } from 'node:stream'
 import type { ApiResponse } from '../endpoint.ts'
 import { effectOf, toFailure } from '../failure.ts'
 import { isProxied } from '../plugins/fetch-metadata.ts'
-import { ResponseStream } from '../plugins/response-stream.ts'
+import { ResponseStream } from './response-stream.ts'
 
 interface SendInit {
   readonly logger: Logger
@@ -162,7 +162,7 @@ async function sendLines(
   const body = new ResponseStream()
   const hasProxy = isProxied(raw)
   body.isHeld = () => hasProxy && route?.stream === 'upload' && !raw.complete
-  if (heartbeat) reply.heartbeat = framing.heartbeat
+  if (heartbeat) sendHeartbeats(reply, body, framing.heartbeat, init)
   if (early === null) body.append(framing.heartbeat)
   // `reply.trailer()` would write the name in lower case, unlike IPFS Cluster.
   reply.header('trailer', 'X-Stream-Error')
@@ -185,6 +185,14 @@ async function sendLines(
       body.finish()
     })
   return body
+}
+
+/** Sends this text whenever the stream was idle for `heartbeatMs`, because clients and proxies close idle connections. */
+function sendHeartbeats(reply: FastifyReply, body: ResponseStream, text: string, { heartbeatMs }: SendInit): void {
+  const timer = setInterval(() => body.append(text), heartbeatMs)
+  // Before the pipe, a listener for `data` would start the stream.
+  reply.raw.once('pipe', () => body.on('data', () => timer.refresh()))
+  reply.onClose(() => clearInterval(timer))
 }
 
 async function sendBytes(

@@ -1,6 +1,8 @@
 /** Reads the headers of a file or directory in an upload. `partHead` of `@pinset/model` writes them. */
-import { type AddEntry, type FileAttributes, InvalidRequestError, pathFromBytes, pathToBytes } from '@pinset/interface'
+import { type AddEntry, type FileAttributes, pathFromBytes, pathToBytes } from '@pinset/interface'
 import { SPECIAL_MODE_BITS } from '@pinset/model'
+
+import { readWhole } from './body-chunks.ts'
 
 /** No operating system has longer paths. */
 const MAX_LINK_BYTES = 32_768
@@ -22,13 +24,8 @@ export async function entryOfPart(
 ): Promise<AddEntry> {
   if (type === 'application/x-directory') return { path, attributes }
   if (type !== 'application/symlink') return { path, content, attributes }
-  let target = Buffer.alloc(0)
-  for await (const bytes of content) {
-    target = Buffer.concat([target, bytes])
-    if (target.length > MAX_LINK_BYTES)
-      throw new InvalidRequestError(`the target of the symbolic link ${path} has more than ${MAX_LINK_BYTES} bytes`)
-  }
-  return { path, linkTarget: pathFromBytes(target), attributes }
+  const tooLong = `the target of the symbolic link ${path} has more than ${MAX_LINK_BYTES} bytes`
+  return { path, linkTarget: pathFromBytes(await readWhole(content, MAX_LINK_BYTES, tooLong)), attributes }
 }
 
 export function parsePartHead(headers: ReadonlyMap<string, string>): PartHead {

@@ -5,38 +5,33 @@
  * not a list of pins. If the list replaces the pinset, it ends at the first wrong line, because the pin of that line must not be removed. Its last line
  * must have a line break, because otherwise the list may be cut off.
  */
-import { listedPinReader, type ListOwners } from '@pinset/endpoints'
+import { listedPinReader, type PINS } from '@pinset/endpoints'
 import {
-  type Cluster,
   InvalidRequestError,
   type ListedPin,
   LOCAL_USER,
   messageOf,
-  type PinListOptions,
   type PinListProgress,
   type PinOptions,
 } from '@pinset/interface'
 import { readLines } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
+import type { Call } from '../endpoint.ts'
+import { bodyChunks } from './body-chunks.ts'
+
+type ListCall = Call<string, typeof PINS.pinMany.query>
+
 const MAX_LINE_CHARACTERS = 262_144
 const MAX_REFUSED = 1000
 
-interface ListInit {
-  readonly owners: ListOwners
-  /** The bytes of the list. Reading ends when the signal is aborted. */
-  readonly body: (signal: AbortSignal) => AsyncIterable<Uint8Array>
-}
-
 /** @param pinOptions - apply to all pins. */
-export async function* pinList(
-  cluster: Cluster,
-  pinOptions: Partial<PinOptions>,
-  { owners, body }: ListInit,
-  options: PinListOptions,
-): AsyncGenerator<PinListProgress> {
+export async function* pinList(call: ListCall, pinOptions: Partial<PinOptions>): AsyncGenerator<PinListProgress> {
+  const { cluster, actor, onlyOwner, signal } = call
+  const { adopt, replace, dryRun, unchangedSince, owner: forced } = call.query
+  const options = { actor, signal, unchangedSince, replace, dryRun, adopt, onlyOwner }
   const reading = new AbortController()
-  const read = listedPinReader(pinOptions, owners)
+  const read = listedPinReader(pinOptions, { fallback: call.owner, forced })
   let refused: PinListProgress['refused'][number][] = []
   let refusedCount = 0
   let last: Omit<PinListProgress, 'refused' | 'skipped'> = { recorded: 0, changed: 0, revision: 0 }
@@ -48,13 +43,13 @@ export async function* pinList(
     hasNews = true
   }
   const requests = async function* (): AsyncGenerator<ListedPin & { readonly line: number }> {
-    const lines = readLines(body(reading.signal), {
+    const lines = readLines(bodyChunks({ ...call, signal: AbortSignal.any([signal, reading.signal]) }), {
       maxCharacters: MAX_LINE_CHARACTERS,
       isStrict: true,
       toError: (problem) => new InvalidRequestError(`${problem}; check that this is the right file`),
     })
     for await (const { text, line, isComplete } of lines) {
-      if (options.replace === true && !isComplete) {
+      if (replace === true && !isComplete) {
         throw new InvalidRequestError(
           `nothing was unpinned, because the list may be cut off: line ${line} has no line break at its end; if the list is complete, add one`,
         )
@@ -72,9 +67,9 @@ export async function* pinList(
           hasNews = true
           continue
         }
-        checkOwner(request, options)
+        checkOwner(request, onlyOwner)
       } catch (error) {
-        if (options.replace === true && options.dryRun !== true)
+        if (replace === true && dryRun !== true)
           throw new InvalidRequestError(`nothing was unpinned, because line ${line} is wrong: ${messageOf(error)}`)
         refuse(line, messageOf(error))
         continue
@@ -105,7 +100,7 @@ export async function* pinList(
   if (hasNews) yield report()
 }
 
-function checkOwner({ owner }: ListedPin, { onlyOwner }: PinListOptions): void {
+function checkOwner({ owner }: ListedPin, onlyOwner: string | undefined): void {
   if (onlyOwner === undefined || owner === onlyOwner) return
   throw new InvalidRequestError(
     `only an administrator may import the pins of another owner; to make them your own, add --owner ${onlyOwner || LOCAL_USER}`,

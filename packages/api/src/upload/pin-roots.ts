@@ -1,6 +1,6 @@
 /** Pins the roots of an upload. Each is a new version of its name. */
 import type { AddedRoot } from '@pinset/endpoints'
-import type { Cluster, PeerId, Pin, StoredRequest, VersionRequest } from '@pinset/interface'
+import type { PeerId, Pin, StoredRequest, VersionRequest } from '@pinset/interface'
 import { requestIdOf } from '@pinset/model'
 
 import type { Call } from '../endpoint.ts'
@@ -19,10 +19,7 @@ interface RootPinner extends AsyncDisposable {
 }
 
 /** Creates the function for one upload. The roots of a CAR file with a name get one date, so that they never replace each other. */
-export function createRootPinner(
-  cluster: Cluster,
-  { actor, scope, signal }: Pick<Call, 'actor' | 'scope' | 'signal'>,
-): RootPinner {
+export function createRootPinner({ cluster, actor, signal }: Pick<Call, 'cluster' | 'actor' | 'signal'>): RootPinner {
   const options = { actor, signal, isUpload: true }
   let first: StoredRequest | undefined
   const deferred: (() => Promise<void>)[] = []
@@ -39,7 +36,7 @@ export function createRootPinner(
     }
     const { outcome } = await cluster.addVersion(
       { ...root, mode: 'recursive' },
-      { ...options, emptyBytes, onlyAdds: scope === 'add', deferRetention: (retain) => void deferred.push(retain) },
+      { ...options, emptyBytes, deferRetention: (retain) => void deferred.push(retain) },
     )
     const { pin, request, version, isAdded, wasPinned } = pinnedOrThrow(outcome, cid)
     first = request

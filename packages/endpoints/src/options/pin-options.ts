@@ -1,13 +1,15 @@
 /** Options of pins in the query of a request. IPFS Cluster has the same options. */
-import { InvalidRequestError, LOCAL_USER, type PinOptions, type VersionOptions } from '@pinset/interface'
+import { InvalidRequestError, LOCAL_USER, type PinOptions } from '@pinset/interface'
+import { nameToOwner, ownerToName } from '@pinset/model'
 
-import type { QueryOf } from '../declare.ts'
+import { createPicker, type QueryOf } from '../declare.ts'
 import {
   about,
   CID_TEXT,
   DURATION,
   FACTOR,
   FLAG,
+  named,
   number,
   ORIGIN,
   parsedText,
@@ -24,13 +26,16 @@ export const VISIBILITY = word(['private', 'public'])
 /** The query options that describe a pin, by their names in the URL. */
 export const PIN_OPTIONS = {
   replication: about('How many peers keep the content. -1: all. Sets both numbers below', FACTOR),
-  'replication-min': about('The smallest number of peers that must have the content', FACTOR),
-  'replication-max': about('The largest number of peers that keep the content', FACTOR),
+  'replication-min': named(
+    'replicationFactorMin',
+    about('The smallest number of peers that must have the content', FACTOR),
+  ),
+  'replication-max': named('replicationFactorMax', about('The largest number of peers that keep the content', FACTOR)),
   name: about('A name for people', TEXT),
   mode: about('Keep all blocks, or only the first', word(['recursive', 'direct'])),
   'user-allocations': about('Ids of peers that should keep the content', values(PEER_ID)),
-  'expire-at': about('When the pin may be removed', TIME),
-  'expire-in': about('How long the pin stays', DURATION),
+  'expire-at': named('expireAtMs', about('When the pin may be removed', TIME)),
+  'expire-in': named('expireInMs', about('How long the pin stays', DURATION)),
   origins: about('Addresses of IPFS nodes that have the content', values(ORIGIN)),
   visibility: about(
     'Whether IPFS nodes outside of the cluster get the content. Default: as in the version before; otherwise private if the content was added',
@@ -44,23 +49,19 @@ export const PIN_OPTIONS = {
     'An older version of the content. The new version gets its name and options, except the expiry',
     CID_TEXT,
   ),
-  'meta-*': about('Any text for your own programs, such as `meta-owner=alice`', TEXT),
+  'meta-*': named('metadata', about('Any text for your own programs, such as `meta-owner=alice`', TEXT)),
 }
 
 /** An empty option counts as missing, so the administrators need a name in a query. */
-export const OWNER = parsedText(
-  {},
-  (text) => (text === LOCAL_USER ? '' : text),
-  (owner) => owner || LOCAL_USER,
-)
+const OWNER = parsedText({}, nameToOwner, ownerToName)
 
 /** The query options of a request that IPFS Cluster does not have. */
 export const VERSION_OPTIONS = {
   owner: about(`For administrators: whose requests are meant. \`${LOCAL_USER}\`: those of the administrators`, OWNER),
   keep: about('How many complete versions of the name stay. 0: all. Later versions inherit it', number(0, 1_000_000)),
   source: about('The folder that was added, as `host:/absolute/path`', TEXT),
-  'new-source': about('Add the version although the newest one has another `source`', FLAG),
-  partial: about('Some files could not be read. Such a version replaces no other', FLAG),
+  'new-source': named('isNewSource', about('Add the version although the newest one has another `source`', FLAG)),
+  partial: named('isPartial', about('Some files could not be read. Such a version replaces no other', FLAG)),
   'if-newest': about(
     'Add the version only if the newest one has this CID. `none`: only if the name is new',
     parsedText(
@@ -71,13 +72,9 @@ export const VERSION_OPTIONS = {
   ),
 }
 
-/** Writes the options of a version into a query. */
-export function versionOptionsToQuery(options: VersionOptions): QueryOf<typeof VERSION_OPTIONS> {
-  const { owner, keep, source, isNewSource, isPartial, ifNewest } = options
-  return { owner, keep, source, 'new-source': isNewSource, partial: isPartial, 'if-newest': ifNewest }
-}
-
-type PinQuery = QueryOf<typeof PIN_OPTIONS>
+/** Copies only the options of `VERSION_OPTIONS`. */
+export const pickVersionOptions = createPicker(VERSION_OPTIONS)
+const pickPinOptions = createPicker(PIN_OPTIONS)
 
 /**
  * Only the options that the query names.
@@ -85,41 +82,13 @@ type PinQuery = QueryOf<typeof PIN_OPTIONS>
  * @param nowMs - the time from which `expire-in` counts.
  * @throws {InvalidRequestError} when the pin would expire at once, or the metadata is reserved. The cluster checks the other limits.
  */
-export function chosenPinOptions(query: PinQuery, nowMs: number): Partial<PinOptions> {
-  const both = query.replication
-  const expireInMs = query['expire-in']
+export function chosenPinOptions(query: QueryOf<typeof PIN_OPTIONS>, nowMs: number): Partial<PinOptions> {
+  const { replication, expireInMs, shardSize: _ignored, ...options } = pickPinOptions(query)
   if (expireInMs !== undefined && expireInMs < 1000)
     throw new InvalidRequestError('option expire-in is invalid: it takes a duration of at least 1s')
-  const expireAtMs =
-    query['expire-at'] === undefined && expireInMs !== undefined ? nowMs + expireInMs : query['expire-at']
-  const metadata = query['meta-*']
-  const options: { readonly [Name in keyof PinOptions]: PinOptions[Name] | undefined } = {
-    replicationFactorMin: both ?? query['replication-min'],
-    replicationFactorMax: both ?? query['replication-max'],
-    name: query.name,
-    mode: query.mode,
-    userAllocations: query['user-allocations'],
-    expireAtMs,
-    metadata,
-    pinUpdate: query['pin-update'],
-    origins: query.origins,
-    visibility: query.visibility,
-  }
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined))
-}
-
-/** Writes pin options for `chosenPinOptions`. */
-export function pinOptionsToQuery(options: Partial<PinOptions>): PinQuery {
   return {
-    'replication-min': options.replicationFactorMin,
-    'replication-max': options.replicationFactorMax,
-    name: options.name,
-    mode: options.mode,
-    'user-allocations': options.userAllocations,
-    'expire-at': options.expireAtMs ?? undefined,
-    'meta-*': options.metadata,
-    'pin-update': options.pinUpdate ?? undefined,
-    origins: options.origins,
-    visibility: options.visibility,
+    ...(expireInMs !== undefined && { expireAtMs: nowMs + expireInMs }),
+    ...options,
+    ...(replication !== undefined && { replicationFactorMin: replication, replicationFactorMax: replication }),
   }
 }

@@ -2,61 +2,46 @@
  * The endpoints of the IPFS Pinning Service API 1.0.0 (https://ipfs.github.io/pinning-services-api-spec). `ipfs pin remote` uses them.
  */
 import { InvalidRequestError } from '@pinset/interface'
-import type { CID } from 'multiformats/cid'
 import * as z from 'zod/mini'
 
 import { EMPTY, get, json, post, remove } from '../declare.ts'
 import { cid, integer, text, textRecord, texts, TIME_DOCS } from '../fields.ts'
-import { format, omitEmpty } from '../format.ts'
+import { format, type Infer, omitEmpty } from '../format.ts'
 import { CID_TEXT, number, parsedText, TEXT, values, word } from '../parameter.ts'
 
 /** What a user wants to be pinned. */
-export interface WantedPin {
-  readonly cid: CID
-  readonly name: string
-  /** Addresses of IPFS nodes that have the content. */
-  readonly origins: readonly string[]
-  readonly meta: Readonly<Record<string, string>>
-}
+export type WantedPin = Infer<typeof WANTED_PIN>
+const WANTED_PIN = format(
+  z.object({
+    cid,
+    name: omitEmpty(text, ''),
+    /** Addresses of IPFS nodes that have the content. */
+    origins: omitEmpty(texts, []),
+    meta: omitEmpty(textRecord, {}),
+  }),
+)
 
-/** The statuses of a request in the IPFS Pinning Service API. */
-export const REQUEST_STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
-/** One of `REQUEST_STATUSES`. */
+const REQUEST_STATUSES = ['queued', 'pinning', 'pinned', 'failed'] as const
+/** The status of a request in the IPFS Pinning Service API. */
 export type RequestStatus = (typeof REQUEST_STATUSES)[number]
 
 /** A request and its status: `PinStatus` in the specification. */
-export interface RequestResult {
-  readonly requestid: string
-  readonly status: RequestStatus
-  /** A time with milliseconds. Only requests from an import, or from one upload, may have the same. */
-  readonly created: string
-  readonly pin: WantedPin
-  /** Addresses of the IPFS nodes that will hold the pin. The client connects to them to send its content. */
-  readonly delegates: readonly string[]
-  readonly info: Readonly<Record<string, string>>
-}
-
-/** One page of requests: `PinResults` in the specification. */
-export interface RequestPage {
-  /** The number of all requests that fit the query. */
-  readonly count: number
-  readonly results: readonly RequestResult[]
-}
-
-const WANTED_PIN = format<WantedPin>(
-  z.object({ cid, name: omitEmpty(text, ''), origins: omitEmpty(texts, []), meta: omitEmpty(textRecord, {}) }),
-)
-
-const RESULT = format<RequestResult>(
+export type RequestResult = Infer<typeof RESULT>
+const RESULT = format(
   z.object({
     requestid: text,
     status: z.enum(REQUEST_STATUSES),
+    /** A time with milliseconds. Only requests from an import, or from one upload, may have the same. */
     created: text,
     pin: WANTED_PIN.schema,
+    /** Addresses of the IPFS nodes that will hold the pin. The client connects to them to send its content. */
     delegates: texts,
     info: textRecord,
   }),
 )
+
+/** One page of requests: `PinResults` in the specification. `count` is the number of all requests that fit the query. */
+const PAGE = format(z.object({ count: integer, results: z.array(RESULT.schema) }))
 
 const RFC3339 = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d{1,3})(\d*))?(Z|[+-]\d\d:\d\d)$/u
 
@@ -89,8 +74,7 @@ const META = parsedText(
 
 /** The endpoints of the IPFS Pinning Service API. */
 export const PINNING_SERVICE = {
-  requests: get({
-    path: '/pins',
+  requests: get('/pins', {
     summary: 'Requests of the user, the newest first',
     scope: 'list',
     query: {
@@ -103,16 +87,15 @@ export const PINNING_SERVICE = {
       limit: number(1, 1000),
       meta: META,
     },
-    response: json(format<RequestPage>(z.object({ count: integer, results: z.array(RESULT.schema) }))),
+    response: json(PAGE),
   }),
-  addRequest: post({ path: '/pins', summary: 'Pin a CID', scope: 'add', body: WANTED_PIN, response: json(RESULT) }),
-  request: get({ path: '/pins/:id', summary: 'One request', scope: 'list', response: json(RESULT) }),
-  replaceRequest: post({
-    path: '/pins/:id',
+  addRequest: post('/pins', { summary: 'Pin a CID', scope: 'add', body: WANTED_PIN, response: json(RESULT) }),
+  request: get('/pins/:id', { summary: 'One request', scope: 'list', response: json(RESULT) }),
+  replaceRequest: post('/pins/:id', {
     summary: 'Pin another CID instead',
     scope: 'pin',
     body: WANTED_PIN,
     response: json(RESULT),
   }),
-  removeRequest: remove({ path: '/pins/:id', summary: 'Delete a request', scope: 'pin', response: EMPTY }),
+  removeRequest: remove('/pins/:id', { summary: 'Delete a request', scope: 'pin', response: EMPTY }),
 }

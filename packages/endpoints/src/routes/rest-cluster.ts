@@ -20,58 +20,50 @@ import {
   REPLICATION,
 } from '../own-formats.ts'
 import { about, FACTOR, FLAG, PEER_ID, TEXT, REVISION } from '../parameter.ts'
-import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, type MonitorMetric, PEER, TRAFFIC } from '../peer-formats.ts'
+import { ALERT, CONNECT_GRAPH, MONITOR_METRIC, PEER, TRAFFIC } from '../peer-formats.ts'
 
 /** The endpoints that show, invite, add and remove peers. */
 export const PEERS = {
-  id: get({ path: '/id', summary: 'This peer', scope: 'list', response: json(PEER) }),
-  version: get({
-    path: '/version',
+  id: get('/id', { summary: 'This peer', scope: 'list', response: json(PEER) }),
+  version: get('/version', {
     summary: 'The version of this peer',
     scope: 'list',
     response: json(format(z.object({ version: text }))),
   }),
-  peers: get({
-    path: '/peers',
+  peers: get('/peers', {
     summary: 'Every peer of the cluster, asked in parallel',
     scope: 'list',
     response: lines(PEER),
   }),
-  identify: get({
-    path: '/peers/identify',
+  identify: get('/peers/identify', {
     summary: 'Who answers at a multiaddr',
     scope: 'admin',
     query: { address: about('The address of a peer, such as `/ip4/10.0.0.4/tcp/9096/p2p/12D3KooW…`', TEXT) },
     response: json(PEER_IDENTITY),
   }),
-  invitations: get({
-    path: '/invitations',
+  invitations: get('/invitations', {
     summary: 'Invitations that still work',
     scope: 'admin',
     response: lines(INVITATION),
   }),
-  invite: post({
-    path: '/invitations',
+  invite: post('/invitations', {
     summary: 'Create an invitation. Its `token` contains the secret of the cluster',
     scope: 'admin',
     body: NEW_INVITATION,
     response: json(CREATED_INVITATION),
   }),
-  rmInvitation: remove({
-    path: '/invitations/:name',
+  rmInvitation: remove('/invitations/:name', {
     summary: 'Take back the invitations with this name or id',
     scope: 'admin',
     response: EMPTY,
   }),
-  addPeer: post({
-    path: '/peers',
+  addPeer: post('/peers', {
     summary: 'Admit the peer that answers at a multiaddr',
     scope: 'admin',
     body: format(z.object({ address: z.prefault(text, ''), peer_id: z.prefault(text, '') })),
     response: json(PEER),
   }),
-  rmPeer: remove({
-    path: '/peers/:peer',
+  rmPeer: remove('/peers/:peer', {
     summary: 'Remove a peer, after others have its pins',
     scope: 'admin',
     deadline: 'none',
@@ -81,15 +73,13 @@ export const PEERS = {
     },
     response: lines(REMOVAL_PROGRESS),
   }),
-  changeMember: post({
-    path: '/peers/:peer/settings',
+  changeMember: post('/peers/:peer/settings', {
     summary: 'Set whether a peer votes, and whether it may be away',
     scope: 'admin',
     body: MEMBER_SETTINGS,
     response: EMPTY,
   }),
-  rebalance: post({
-    path: '/rebalance',
+  rebalance: post('/rebalance', {
     summary: 'Give pins to the peers that a new allocation would choose',
     scope: 'admin',
     deadline: 'none',
@@ -100,26 +90,22 @@ export const PEERS = {
 
 /** The endpoints for the state, the settings and the events of the cluster. */
 export const CLUSTER = {
-  cluster: get({
-    path: '/cluster',
+  cluster: get('/cluster', {
     summary: 'The state of the cluster as this peer sees it',
     scope: 'list',
     response: json(CLUSTER_STATUS),
   }),
-  verify: get({
-    path: '/cluster/verify',
+  verify: get('/cluster/verify', {
     summary: 'Whether all members have the same pinset',
     scope: 'list',
     response: json(PINSET_AGREEMENT),
   }),
-  copies: get({
-    path: '/cluster/copies',
+  copies: get('/cluster/copies', {
     summary: 'How many pins lack copies, and how many have no copy that can be reached',
     scope: 'list',
     response: json(COPY_COUNTS),
   }),
-  setReplication: post({
-    path: '/cluster/replication',
+  setReplication: post('/cluster/replication', {
     summary: 'Set how many peers hold new pins that have no replication factors of their own',
     scope: 'admin',
     query: {
@@ -128,51 +114,43 @@ export const CLUSTER = {
     },
     response: json(REPLICATION),
   }),
-  setDefaultVisibility: post({
-    path: '/cluster/visibility',
+  setDefaultVisibility: post('/cluster/visibility', {
     summary: 'Set whether added content is private or public, unless its upload says so',
     scope: 'admin',
     query: { visibility: about('For content that is added from now on', VISIBILITY) },
     response: EMPTY,
   }),
-  transferLeadership: post({
-    path: '/cluster/leader',
+  transferLeadership: post('/cluster/leader', {
     summary: 'Let another peer lead',
     scope: 'admin',
     query: { to: about('The peer that should lead. Default: the one with the newest log', PEER_ID) },
     response: json(format(z.object({ leader: z.nullable(peerId) }))),
   }),
-  newSecret: post({
-    path: '/cluster/secret',
+  newSecret: post('/cluster/secret', {
     summary: 'Give the cluster a new secret. The old one works until all members have the new one',
     scope: 'admin',
     response: EMPTY,
   }),
-  metrics: get({
-    path: '/metrics',
+  metrics: get('/metrics', {
     summary: 'The metrics of this peer, for Prometheus',
     scope: 'read',
     response: bytes('text/plain'),
   }),
-  events: get({
-    path: '/events',
+  events: get('/events', {
     summary: 'Everything that happens in the cluster',
     scope: 'list',
-    deadline: 'none',
     stream: 'event-stream',
     query: { after: about('For `GET /events`: begin with the first change after this revision', REVISION) },
     response: events(EVENT),
   }),
-  health: get({ path: '/health', summary: 'The process responds', scope: 'open', response: EMPTY }),
-  ready: get({
-    path: '/ready',
+  health: get('/health', { summary: 'The process responds', scope: 'open', response: EMPTY }),
+  ready: get('/ready', {
     summary:
       'The peer is a member, has a leader and has applied what was committed. The reason for a 503 needs a token',
     scope: 'open',
     response: json(format(z.object({ ready: z.boolean() }))),
   }),
-  description: get({
-    path: '/openapi.json',
+  description: get('/openapi.json', {
     summary: 'A description of all endpoints in OpenAPI 3.1',
     scope: 'open',
     response: json(format<object>(z.record(text, z.unknown()))),
@@ -181,49 +159,42 @@ export const CLUSTER = {
 
 /** What `ipfs-cluster-ctl health` asks for. */
 export const HEALTH = {
-  graph: get({
-    path: '/health/graph',
+  graph: get('/health/graph', {
     summary: 'Which peers and IPFS nodes are connected',
     scope: 'list',
     response: json(CONNECT_GRAPH),
   }),
-  alerts: get({
-    path: '/health/alerts',
+  alerts: get('/health/alerts', {
     summary:
       'When other peers stopped answering, could not exchange content, or had a broken IPFS node or damaged copies',
     scope: 'list',
     response: json(format(z.array(ALERT.schema))),
   }),
-  bandwidth: get({
-    path: '/health/bandwidth',
+  bandwidth: get('/health/bandwidth', {
     summary: 'How much this peer has received and sent, by protocol',
     scope: 'list',
     response: json(TRAFFIC),
   }),
-  monitorNames: get({
-    path: '/monitor/metrics',
+  monitorNames: get('/monitor/metrics', {
     summary: 'The names of the metrics below. `GET /metrics` has many more',
     scope: 'list',
     response: json(format(texts)),
   }),
-  monitorMetric: get({
-    path: '/monitor/metrics/:name',
+  monitorMetric: get('/monitor/metrics/:name', {
     summary: 'One metric of all peers: `ping`, `freespace`, `pinqueue` or `tag:NAME`',
     scope: 'list',
-    response: json(format<readonly MonitorMetric[]>(z.array(MONITOR_METRIC.schema))),
+    response: json(format(z.array(MONITOR_METRIC.schema))),
   }),
 }
 
 /** The endpoints that serve the web page. */
 export const PAGE = {
-  page: get({
-    path: '/',
+  page: get('/', {
     summary: 'The web page; for programs, a list of the endpoints',
     scope: 'open',
     response: bytes('*/*'),
   }),
-  pageFile: get({
-    path: '/assets/:name',
+  pageFile: get('/assets/:name', {
     summary: 'A script, a style sheet or a picture of the web page',
     scope: 'open',
     response: bytes('*/*'),

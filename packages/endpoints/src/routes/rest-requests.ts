@@ -1,48 +1,42 @@
-/** The endpoints for pin requests, names and versions. IPFS Cluster does not have them. */
-import type { ListedName, ListedRequest } from '@pinset/interface'
+/** The endpoints for pin requests, names, versions, domains and sizes. IPFS Cluster does not have them. */
+import { type DomainStatus, type ListedName, type ListedRequest, type Usage, USAGE_GROUPS } from '@pinset/interface'
 import * as z from 'zod/mini'
 
 import { get, json, lines, post, remove } from '../declare.ts'
-import { cid, integer, peerIds, text, unixTime } from '../fields.ts'
-import { format, renamed } from '../format.ts'
+import { cid, integer, peerId, peerIds, text, unixTime } from '../fields.ts'
+import { type Json, message, optional } from '../format.ts'
 import { OPTION_FIELDS } from '../formats.ts'
 import { PIN_OPTIONS, VERSION_OPTIONS } from '../options/pin-options.ts'
 import { READ_OPTIONS } from '../options/read-options.ts'
-import { about, CID_TEXT, FLAG, number, TEXT, values } from '../parameter.ts'
+import { about, CID_TEXT, FLAG, number, TEXT, values, word } from '../parameter.ts'
 
 /** A pin request. Its options have the same names as those of a pin. */
-export const LISTED_REQUEST = format<ListedRequest>(
-  renamed({
-    id: text,
-    owner: text,
-    version: integer,
-    created: ['createdMs', unixTime],
-    ...OPTION_FIELDS,
-    keep: integer,
-    source: text,
-    partial: ['isPartial', z.boolean()],
-    successor: z.nullable(text),
-    bytes: z.nullable(integer),
-    allocations: peerIds,
-  }),
-  'Request',
-)
+export const LISTED_REQUEST: Json<ListedRequest> = message('Request', {
+  id: text,
+  owner: text,
+  version: integer,
+  created: ['createdMs', unixTime],
+  ...OPTION_FIELDS,
+  keep: integer,
+  source: text,
+  partial: ['isPartial', z.boolean()],
+  successor: z.nullable(text),
+  bytes: z.nullable(integer),
+  allocations: peerIds,
+})
 
-const LISTED_NAME = format<ListedName>(
-  renamed({
-    name: text,
-    owner: text,
-    versions: integer,
-    id: text,
-    cid,
-    created: ['createdMs', unixTime],
-    partial: ['isPartial', z.boolean()],
-    bytes: z.nullable(integer),
-    allocations: peerIds,
-    visibility: z.enum(['private', 'public']),
-  }),
-  'Name',
-)
+const LISTED_NAME: Json<ListedName> = message('Name', {
+  name: text,
+  owner: text,
+  versions: integer,
+  id: text,
+  cid,
+  created: ['createdMs', unixTime],
+  partial: ['isPartial', z.boolean()],
+  bytes: z.nullable(integer),
+  allocations: peerIds,
+  visibility: z.enum(['private', 'public']),
+})
 
 const { owner, keep, source, 'if-newest': ifNewest } = VERSION_OPTIONS
 const { name: _name, 'pin-update': _update, 'shard-size': _size, ...CHANGEABLE } = PIN_OPTIONS
@@ -50,11 +44,9 @@ const NAME = { name: about('The name of the versions', TEXT), owner }
 
 /** The endpoints that list and change requests. */
 export const REQUESTS = {
-  requests: get({
-    path: '/requests',
+  requests: get('/requests', {
     summary: 'The pin requests by name and owner, the newest version first. Requests without a name come last',
     scope: 'list',
-    deadline: 'none',
     stream: 'list',
     query: {
       ...READ_OPTIONS,
@@ -64,25 +56,21 @@ export const REQUESTS = {
     },
     response: lines(LISTED_REQUEST),
   }),
-  changeRequest: post({
-    path: '/requests/:id',
+  changeRequest: post('/requests/:id', {
     summary: 'Change the given options of a request. Its name and date stay',
     scope: 'pin',
     query: { ...CHANGEABLE, keep, source },
     response: json(LISTED_REQUEST),
   }),
-  rmRequest: remove({
-    path: '/requests/:id',
+  rmRequest: remove('/requests/:id', {
     summary: 'Remove one request. The CID stays pinned while it has others',
     scope: 'pin',
     query: { successor: about('The id of another request. This one stays until the other is verified', TEXT) },
     response: json(LISTED_REQUEST),
   }),
-  names: get({
-    path: '/names',
+  names: get('/names', {
     summary: 'Each name with its newest version, by name and owner. CIDs without a name come last',
     scope: 'list',
-    deadline: 'none',
     stream: 'list',
     query: {
       ...READ_OPTIONS,
@@ -93,11 +81,9 @@ export const REQUESTS = {
     },
     response: lines(LISTED_NAME),
   }),
-  prune: post({
-    path: '/names/prune',
+  prune: post('/names/prune', {
     summary: 'Remove the old versions of a name, as soon as the newest complete version is verified',
     scope: 'pin',
-    deadline: 'none',
     stream: 'list',
     query: {
       ...NAME,
@@ -106,8 +92,7 @@ export const REQUESTS = {
     },
     response: lines(LISTED_REQUEST),
   }),
-  rollback: post({
-    path: '/names/rollback',
+  rollback: post('/names/rollback', {
     summary: 'Add a new version with the content of an old one',
     scope: 'pin',
     query: {
@@ -119,5 +104,59 @@ export const REQUESTS = {
       'if-newest': ifNewest,
     },
     response: json(LISTED_REQUEST),
+  }),
+}
+
+/** A domain, and what the asked peer serves there. */
+export const DOMAIN: Json<DomainStatus> = message('Domain', {
+  domain: text,
+  owner: text,
+  name: text,
+  served: z.nullable(z.object({ cid, version: integer })),
+  problem: text,
+})
+
+/** The endpoints that publish names under domains. */
+export const DOMAINS = {
+  domains: get('/domains', {
+    summary: 'The published names by domain, each with the version that this peer serves',
+    scope: 'list',
+    query: NAME,
+    response: lines(DOMAIN),
+  }),
+  publish: post('/domains/:domain', {
+    summary: 'Serve a name under a domain. Its newest version and all later versions become public',
+    scope: 'admin',
+    query: { ...NAME, replace: about('For `/domains/{domain}`: also if the domain serves another name', FLAG) },
+    response: json(DOMAIN),
+  }),
+  unpublish: remove('/domains/:domain', {
+    summary: 'Stop serving a domain. The versions stay pinned and public',
+    scope: 'admin',
+    response: json(DOMAIN),
+  }),
+}
+
+/** The size of the pins of one name, owner or peer. */
+export const USAGE_LINE: Json<Usage> = message('Usage', {
+  name: optional(text),
+  owner: optional(text),
+  peer: ['peerId', optional(peerId)],
+  pins: integer,
+  bytes: integer,
+  unknown_sizes: integer,
+  max_bytes: optional(integer),
+  disk_bytes: optional(integer),
+  free_bytes: optional(integer),
+})
+
+/** The endpoint that sums sizes. */
+export const USAGE = {
+  usage: get('/usage', {
+    summary: 'The sum of the sizes of pins. Blocks that several CIDs share count for each of them',
+    scope: 'list',
+    stream: 'list',
+    query: { ...READ_OPTIONS, by: about('One line for each name (default), owner or peer', word(USAGE_GROUPS)) },
+    response: lines(USAGE_LINE),
   }),
 }

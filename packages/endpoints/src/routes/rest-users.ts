@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 
 import { EMPTY, get, json, lines, post, remove } from '../declare.ts'
 import { integer, text, time, unixTime } from '../fields.ts'
-import { convert, format, renamed } from '../format.ts'
+import { convert, format, type Json, message, renamed } from '../format.ts'
 import { about, TEXT } from '../parameter.ts'
 import { ZERO_TIME } from '../values.ts'
 
@@ -30,55 +30,46 @@ export const ADDED_USER = format<AddedUser>(
 /** The user who makes the request. */
 export const ME = format<Omit<UserWithUsage, 'createdMs' | 'expireAtMs'>>(renamed({ ...IDENTITY, ...USAGE }))
 const QUOTA = format<QuotaChange>(renamed(LIMITS), 'Quota')
-const NEW_USER = format<NewUser>(
-  renamed({
-    name: text,
-    scope,
-    owner: z.optional(text),
-    password: z.optional(text),
-    expire_at: ['expireAtMs', z.prefault(time, ZERO_TIME)],
-    ...LIMITS,
-  }),
-  'NewUser',
-)
+const NEW_USER: Json<NewUser> = message('NewUser', {
+  name: text,
+  scope,
+  owner: z.optional(text),
+  password: z.optional(text),
+  expire_at: ['expireAtMs', z.prefault(time, ZERO_TIME)],
+  ...LIMITS,
+})
 
 /** The endpoints for users, their tokens and their quotas. */
 export const USERS = {
-  users: get({
-    path: '/users',
+  users: get('/users', {
     summary: 'Everybody who has a token, with the usage and the quota of their owners',
     scope: 'admin',
     query: { name: about('Only the user with this name', TEXT) },
     response: lines(USER),
   }),
-  addUser: post({
-    path: '/users',
+  addUser: post('/users', {
     summary: 'Add a user. Only this response contains the token',
     scope: 'admin',
     body: NEW_USER,
     response: json(ADDED_USER),
   }),
-  me: get({
-    path: '/users/me',
+  me: get('/users/me', {
     summary: 'Who you are, what you may do, and how much of your quota you use',
     scope: 'list',
     response: json(ME),
   }),
-  setQuota: post({
-    path: '/users/:name/quota',
+  setQuota: post('/users/:name/quota', {
     summary: "Change the quota of a user's owner. A missing limit stays, and null removes a limit",
     scope: 'admin',
     body: QUOTA,
     response: json(USER),
   }),
-  rmUser: remove({
-    path: '/users/:name',
+  rmUser: remove('/users/:name', {
     summary: 'Remove a user and its token. The pins stay',
     scope: 'admin',
     response: EMPTY,
   }),
-  token: post({
-    path: '/token',
+  token: post('/token', {
     summary: 'The token of the caller, for clients that begin with basic authentication',
     scope: 'list',
     response: json(format(z.object({ token: text }))),

@@ -18,6 +18,7 @@ import {
   CID_TEXT,
   DURATION,
   FLAG,
+  named,
   number,
   parsedText,
   PEER_ID,
@@ -27,11 +28,9 @@ import {
   REVISION,
 } from '../parameter.ts'
 import { STATUS_FILTER } from '../status-filter.ts'
-import { cidFromText } from '../values.ts'
+import { cidFromText, toCid } from '../values.ts'
 import { PEERS, CLUSTER, HEALTH, PAGE } from './rest-cluster.ts'
-import { DOMAINS } from './rest-domains.ts'
-import { REQUESTS } from './rest-requests.ts'
-import { USAGE } from './rest-usage.ts'
+import { DOMAINS, REQUESTS, USAGE } from './rest-requests.ts'
 import { USERS } from './rest-users.ts'
 
 const WRITE_OPTIONS = {
@@ -48,7 +47,7 @@ const BLOCK_CIDS = parsedText(
     if (texts.length > MAX_BLOCKS_ASKED) throw new RangeError(`it takes at most ${MAX_BLOCKS_ASKED} values`)
     return texts.map(cidFromText)
   },
-  (cids) => cids.map(cidText).join(','),
+  (cids) => cids.map(toCid).map(cidText).join(','),
 )
 const LOCAL = { local: about('Ask only this peer', FLAG) }
 
@@ -66,6 +65,8 @@ const UNPIN_QUERY = {
   owner: VERSION_OPTIONS.owner,
   successor: about('A pinned newer version. The pin stays until enough peers have verified all of it', CID_TEXT),
 }
+const PIN_WRITE = { scope: 'add', query: PIN_QUERY, response: json(PIN) } as const
+const UNPIN_WRITE = { scope: 'pin', query: UNPIN_QUERY, response: json(PIN) } as const
 
 const PIN_TYPES = about(
   'For `GET /allocations`: types of pins. Pinset has only `pin`',
@@ -78,53 +79,31 @@ export const PIN_FILTERS = {
   name: about('Only pins with exactly this name. Quick in any pinset', TEXT),
   search: about('Only pins whose name contains this text, or whose CID begins with it', TEXT),
   allocation: about('Only pins that this peer has to keep', PEER_ID),
-  'meta-*': about('Only pins with this metadata', TEXT),
+  'meta-*': named('metadata', about('Only pins with this metadata', TEXT)),
   after: about('Only pins after this CID', CID_TEXT),
 }
 
 /** The endpoints that read and change the pinset. */
 export const PINS = {
-  pin: post({ path: '/pins/:cid', summary: 'Pin a CID', scope: 'add', query: PIN_QUERY, response: json(PIN) }),
-  pinIpfsPath: post({
-    path: '/pins/ipfs/*',
-    summary: 'Pin what is at an IPFS path now',
-    scope: 'add',
-    query: PIN_QUERY,
-    response: json(PIN),
-  }),
-  pinIpnsPath: post({
-    path: '/pins/ipns/*',
-    summary: 'Pin what is at an IPNS path now',
-    scope: 'add',
-    query: PIN_QUERY,
-    response: json(PIN),
-  }),
-  pinIpldPath: post({
-    path: '/pins/ipld/*',
-    summary: 'Pin what is at a path of linked data',
-    scope: 'add',
-    query: PIN_QUERY,
-    response: json(PIN),
-  }),
-  setVisibility: post({
-    path: '/pins/:cid/visibility',
+  pin: post('/pins/:cid', { ...PIN_WRITE, summary: 'Pin a CID' }),
+  pinIpfsPath: post('/pins/ipfs/*', { ...PIN_WRITE, summary: 'Pin what is at an IPFS path now' }),
+  pinIpnsPath: post('/pins/ipns/*', { ...PIN_WRITE, summary: 'Pin what is at an IPNS path now' }),
+  pinIpldPath: post('/pins/ipld/*', { ...PIN_WRITE, summary: 'Pin what is at a path of linked data' }),
+  setVisibility: post('/pins/:cid/visibility', {
     summary: 'Make a pin public or private, and change nothing else',
     scope: 'pin',
     query: { visibility: about('Whether IPFS nodes outside of the cluster get the content', VISIBILITY) },
     response: json(PIN),
   }),
-  visibility: get({
-    path: '/pins/:cid/visibility',
+  visibility: get('/pins/:cid/visibility', {
     summary: 'Whether the content of a pin is public, also through another pin or a folder that contains it',
     scope: 'list',
     query: READ_OPTIONS,
     response: json(CONTENT_VISIBILITY),
   }),
-  pinMany: post({
-    path: '/pins',
+  pinMany: post('/pins', {
     summary: 'Pin a list that has one CID or pin per line',
     scope: 'pin',
-    deadline: 'none',
     stream: 'upload',
     query: {
       ...PIN_OPTIONS,
@@ -141,63 +120,32 @@ export const PINS = {
     uploadType: 'application/octet-stream',
     response: lines(PIN_LIST_PROGRESS),
   }),
-  exportRequests: get({
-    path: '/state',
+  exportRequests: get('/state', {
     summary: 'All pin requests at one revision, as a list for `POST /pins`',
     scope: 'read',
-    deadline: 'none',
     stream: 'list',
     query: READ_OPTIONS,
     response: lines(EXPORTED_REQUEST),
   }),
-  unpin: remove({
-    path: '/pins/:cid',
-    summary: 'Unpin a CID',
-    scope: 'pin',
-    query: UNPIN_QUERY,
-    response: json(PIN),
-  }),
-  unpinIpfsPath: remove({
-    path: '/pins/ipfs/*',
-    summary: 'Unpin what is at an IPFS path now',
-    scope: 'pin',
-    query: UNPIN_QUERY,
-    response: json(PIN),
-  }),
-  unpinIpnsPath: remove({
-    path: '/pins/ipns/*',
-    summary: 'Unpin what is at an IPNS path now',
-    scope: 'pin',
-    query: UNPIN_QUERY,
-    response: json(PIN),
-  }),
-  unpinIpldPath: remove({
-    path: '/pins/ipld/*',
-    summary: 'Unpin what is at a path of linked data',
-    scope: 'pin',
-    query: UNPIN_QUERY,
-    response: json(PIN),
-  }),
-  pins: get({
-    path: '/allocations',
+  unpin: remove('/pins/:cid', { ...UNPIN_WRITE, summary: 'Unpin a CID' }),
+  unpinIpfsPath: remove('/pins/ipfs/*', { ...UNPIN_WRITE, summary: 'Unpin what is at an IPFS path now' }),
+  unpinIpnsPath: remove('/pins/ipns/*', { ...UNPIN_WRITE, summary: 'Unpin what is at an IPNS path now' }),
+  unpinIpldPath: remove('/pins/ipld/*', { ...UNPIN_WRITE, summary: 'Unpin what is at a path of linked data' }),
+  pins: get('/allocations', {
     summary: 'The pinset, in the order of its CIDs',
     scope: 'list',
-    deadline: 'none',
     stream: 'list',
     query: { ...READ_OPTIONS, ...PIN_FILTERS, filter: PIN_TYPES, limit: PIN_LIMIT },
     response: lines(PIN),
   }),
-  countPins: get({
-    path: '/allocations/count',
+  countPins: get('/allocations/count', {
     summary: 'How many pins there are',
     scope: 'list',
-    deadline: 'none',
     stream: 'list',
     query: { ...READ_OPTIONS, ...PIN_FILTERS },
     response: json(format(z.object({ count: z.int() }))),
   }),
-  getPin: get({
-    path: '/allocations/:cid',
+  getPin: get('/allocations/:cid', {
     summary: 'One pin of the pinset',
     scope: 'list',
     query: READ_OPTIONS,
@@ -207,11 +155,9 @@ export const PINS = {
 
 /** The endpoints that show the status of pins on each peer, and retry failed pins. */
 export const STATUS = {
-  statusAll: get({
-    path: '/pins',
+  statusAll: get('/pins', {
     summary: 'The status of every pin on every peer',
     scope: 'list',
-    deadline: 'none',
     stream: 'list',
     query: {
       ...READ_OPTIONS,
@@ -224,25 +170,25 @@ export const STATUS = {
     },
     response: lines(PIN_STATUS),
   }),
-  status: get({
-    path: '/pins/:cid',
+  status: get('/pins/:cid', {
     summary: 'The status of one pin on every peer',
     scope: 'list',
-    query: { ...READ_OPTIONS, ...LOCAL, 'peer-timeout': about('Wait at most this long for each peer', DURATION) },
+    query: {
+      ...READ_OPTIONS,
+      ...LOCAL,
+      'peer-timeout': named('peerTimeoutMs', about('Wait at most this long for each peer', DURATION)),
+    },
     response: json(PIN_STATUS),
   }),
-  recover: post({
-    path: '/pins/:cid/recover',
+  recover: post('/pins/:cid/recover', {
     summary: 'Try a failed pin again',
     scope: 'add',
     query: LOCAL,
     response: json(PIN_STATUS),
   }),
-  recoverAll: post({
-    path: '/pins/recover',
+  recoverAll: post('/pins/recover', {
     summary: 'Try every failed pin again',
     scope: 'add',
-    deadline: 'none',
     stream: 'list',
     query: LOCAL,
     response: lines(PIN_STATUS),
@@ -260,15 +206,14 @@ const FILE_QUERY = {
   filename: about('The name for a download', TEXT),
   download: about('`true` lets the browser save the file', TEXT),
 }
+const FILE = { deadline: 'content', stream: 'file', forPages: true, query: FILE_QUERY, response: bytes('*/*') } as const
 
 /** The endpoints that add, read, verify and delete content. */
 export const CONTENT = {
-  add: post({
-    path: '/add',
+  add: post('/add', {
     summary:
       'Add files and directories (multipart) or one CAR file (`application/vnd.ipld.car`), then pin what was added',
     scope: 'add',
-    deadline: 'none',
     stream: 'upload',
     query: {
       ...PIN_OPTIONS,
@@ -279,8 +224,7 @@ export const CONTENT = {
     body: 'upload',
     response: lines(ADDED),
   }),
-  has: post({
-    path: '/ipfs/has',
+  has: post('/ipfs/has', {
     summary: `Which of up to ${MAX_CIDS_ASKED} DAGs the IPFS node of this peer stores completely`,
     scope: 'add',
     isReadOnly: true,
@@ -289,40 +233,23 @@ export const CONTENT = {
     body: format(z.object({ cids: cidList(MAX_CIDS_ASKED) })),
     response: lines(format(z.object({ has: z.readonly(z.array(z.boolean())) }))),
   }),
-  file: get({
-    path: '/ipfs/*',
-    summary: 'A file, a directory or a web page; also as an archive',
-    scope: 'read',
-    deadline: 'content',
-    stream: 'file',
-    forPages: true,
-    query: FILE_QUERY,
-    response: bytes('*/*'),
-  }),
-  signedFile: get({
-    path: '/signed/:signature/ipfs/*',
+  file: get('/ipfs/*', { ...FILE, summary: 'A file, a directory or a web page; also as an archive', scope: 'read' }),
+  signedFile: get('/signed/:signature/ipfs/*', {
+    ...FILE,
     summary: 'The same for whoever has the link, without a token',
     scope: 'link',
-    deadline: 'content',
-    stream: 'file',
-    forPages: true,
-    query: FILE_QUERY,
-    response: bytes('*/*'),
   }),
-  list: get({
-    path: '/ls/*',
+  list: get('/ls/*', {
     summary: 'The entries of a directory; a file is its own only entry',
     scope: 'read',
     deadline: 'content',
     stream: 'list',
     response: lines(LINK),
   }),
-  blocks: get({
-    path: '/blocks',
+  blocks: get('/blocks', {
     summary:
       'Several blocks, in order. Each has its length before it, in four bytes (big-endian). A missing or damaged block is empty',
     scope: 'read',
-    deadline: 'none',
     stream: 'file',
     query: {
       cids: about(`At most ${MAX_BLOCKS_ASKED} CIDs, with commas between them`, BLOCK_CIDS),
@@ -331,16 +258,14 @@ export const CONTENT = {
     },
     response: bytes('application/octet-stream'),
   }),
-  collectGarbage: post({
-    path: '/ipfs/gc',
+  collectGarbage: post('/ipfs/gc', {
     summary: 'Delete what no pin needs from the IPFS nodes',
     scope: 'admin',
     deadline: 'none',
     query: LOCAL,
     response: lines(GARBAGE),
   }),
-  verifyContent: post({
-    path: '/ipfs/verify',
+  verifyContent: post('/ipfs/verify', {
     summary: 'Compare the content on all disks with its hashes, and fetch damaged blocks from other peers',
     scope: 'admin',
     deadline: 'none',

@@ -4,7 +4,7 @@ import type { CID } from 'multiformats/cid'
 import type { Domains } from '../domain.ts'
 import type { ClusterEvent, WatchOptions } from '../events.ts'
 import type { Invitations } from '../invitation.ts'
-import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions } from '../options.ts'
+import type { AbortOptions, ReadOptions, RemoveOptions, WriteOptions, Written } from '../options.ts'
 import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
@@ -262,11 +262,7 @@ export interface ClusterPeers {
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
   /** As `Consensus.changeMember`. */
-  changeMember(
-    peerId: PeerId,
-    settings: MemberSettingsChange,
-    options?: AbortOptions,
-  ): Promise<{ readonly revision: number }>
+  changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
   /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
@@ -284,9 +280,9 @@ export interface ClusterPins {
    *
    * @throws {RefusedError} when the cluster has fewer peers than `min`.
    */
-  setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<{ readonly revision: number }>
+  setReplication(factors: ReplicationFactors, options?: AbortOptions): Promise<Written>
   /** Sets whether added content is private or public, unless its upload says so. Existing pins do not change. */
-  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<{ readonly revision: number }>
+  setDefaultVisibility(visibility: Visibility, options?: AbortOptions): Promise<Written>
   /** Throws the errors that `pin` would throw for these options, to find them before an upload. @throws {InvalidRequestError} {RefusedError} */
   checkPinOptions(options: PinOptions): void
   /**
@@ -389,7 +385,7 @@ export interface Cluster extends ClusterPeers, ClusterPins, ClusterVersions, Clu
    *
    * @throws {RefusedError} when the last change is not complete, because a member is away.
    */
-  newSecret(options?: AbortOptions): Promise<{ readonly revision: number }>
+  newSecret(options?: AbortOptions): Promise<Written>
   /** The leader, the members and the quorum, as this peer sees them. Reads only memory. */
   clusterStatus(): ClusterStatus
   /** The metrics of this peer in the text format of Prometheus. */

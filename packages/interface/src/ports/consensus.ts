@@ -3,7 +3,7 @@ import type { CID } from 'multiformats/cid'
 
 import type { Domain, DomainChange } from '../domain.ts'
 import type { PinsetChange } from '../events.ts'
-import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable } from '../options.ts'
+import type { AbortOptions, PinManyOptions, ReadOptions, RemoveOptions, Startable, Written } from '../options.ts'
 import type { MemberStatus } from '../peer.ts'
 import type { Membership, MembershipAt, MultiaddrText, PeerId, ReplicationFactors, SettingsChange } from '../peer.ts'
 import type {
@@ -313,10 +313,7 @@ export interface Consensus extends Startable {
    * @throws {RefusedError} when the peer belongs to another cluster, or still takes part with another database.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */
-  addPeer(
-    address: MultiaddrText,
-    options?: AbortOptions,
-  ): Promise<{ readonly peerId: PeerId; readonly revision: number }>
+  addPeer(address: MultiaddrText, options?: AbortOptions): Promise<Written & { readonly peerId: PeerId }>
   /**
    * Removes a peer from the membership. Resolves when this is committed.
    *
@@ -324,17 +321,13 @@ export interface Consensus extends Startable {
    * @throws {RefusedError} when the peer is the last voter, or too few of the other voters are reachable. Nothing was proposed.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */
-  rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<{ readonly revision: number }>
+  rmPeer(peerId: PeerId, options?: RemoveOptions): Promise<Written>
   /**
    * Changes the settings of a member. Resolves when this is committed. A member loses its vote at once, and gets a vote when it has caught up.
    *
    * @throws the same errors as `rmPeer`.
    */
-  changeMember(
-    peerId: PeerId,
-    settings: MemberSettingsChange,
-    options?: AbortOptions,
-  ): Promise<{ readonly revision: number }>
+  changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
 
   /**
    * Changes a setting that all members share. Resolves when the change is applied on this peer. Other replication factors do not change existing
@@ -344,7 +337,7 @@ export interface Consensus extends Startable {
    * @throws {RefusedError} when there are too many invitations, or the last change of the secret is not finished.
    * @throws {NoLeaderError} {CommitOutcomeUnknownError} as `logPin`.
    */
-  changeSettings(change: SettingsChange, options?: AbortOptions): Promise<{ readonly revision: number }>
+  changeSettings(change: SettingsChange, options?: AbortOptions): Promise<Written>
 
   /**
    * Adds or removes a user, or sets a quota. Resolves when the change is applied on this peer.

@@ -1,7 +1,7 @@
 /** The requests of one owner with one name are the versions of this name. Their dates order them. */
 import type { CID } from 'multiformats/cid'
 
-import type { WriteOptions } from '../options.ts'
+import type { WriteOptions, Written } from '../options.ts'
 import type { PeerId } from '../peer.ts'
 import type { PinWriteOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
@@ -110,10 +110,8 @@ export interface RequestWriteOptions extends Pick<WriteOptions, 'actor' | 'signa
 }
 
 /** A request after a write. */
-export interface RequestResult {
+export interface RequestResult extends Written {
   readonly request: ListedRequest
-  /** A read with this `minRevision` sees the change. */
-  readonly revision: number
 }
 
 /** Names and versions. All methods are right on a peer that lags behind, and throw the same errors as `Consensus.logPin`. */

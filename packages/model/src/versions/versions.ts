@@ -11,6 +11,7 @@ import type {
 import type { CID } from 'multiformats/cid'
 
 import { requestIdOf } from '../pin-request.ts'
+import { inBatches } from '../streams.ts'
 
 /** One read of the view has this many CIDs. */
 const PAGE_SIZE = 256
@@ -83,10 +84,8 @@ export async function* versionsIn(
   { owner, name }: Pick<RequestFilter, 'owner' | 'name'>,
   { signal }: AbortOptions = {},
 ): AsyncGenerator<FoundRequest> {
-  const page: IndexedRequest[] = []
-  for await (const indexed of view.requests({ by: 'name', owner, name }, { signal }))
-    if (page.push(indexed) === PAGE_SIZE) yield* await findRequests(view, page.splice(0))
-  yield* await findRequests(view, page)
+  for await (const page of inBatches(view.requests({ by: 'name', owner, name }, { signal }), PAGE_SIZE))
+    yield* await findRequests(view, page)
 }
 
 /** Reads the requests of these index entries, in order. */

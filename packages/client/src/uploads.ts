@@ -1,0 +1,88 @@
+/** The bodies of uploads. The usual body is a stream that reads its source while it is sent. */
+import { PIN_REQUEST, toCid } from '@pinset/endpoints'
+import { type AddSource, type AddSourceEntry, DEFAULT_PIN_OPTIONS, pathToBytes } from '@pinset/interface'
+import { encodeUpload, entriesFromSource, partHead } from '@pinset/model'
+
+import type { PinListSource } from './options.ts'
+
+const CHUNK_CHARACTERS = 65_536
+
+/** The body of a request. */
+export interface Upload {
+  /** The header `Content-Type`. */
+  readonly type: string
+  readonly body: string | Blob | ReadableStream<Uint8Array>
+  /** The error of the source, if any. `fetch` hides this error behind its own. */
+  failure?: unknown
+}
+
+/** The stream pulls the chunks. Cancelling the stream closes the source. */
+export function streamUpload(type: string, source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Upload {
+  const chunks = nonEmpty(source)
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    try {
+      const next = await chunks.next()
+      if (next.done === true) controller.close()
+      else controller.enqueue(next.value)
+    } catch (error) {
+      upload.failure = error
+      throw error
+    }
+  }
+  const cancel = async (): Promise<void> => void (await chunks.return(undefined))
+  const upload: Upload = { type, body: new ReadableStream({ pull, cancel }, { highWaterMark: 0 }) }
+  return upload
+}
+
+/** Files and directories as multipart/form-data. Browsers cannot send streams, but they can send a `Blob`, and read its files from the disk meanwhile. */
+export function multipartUpload(entries: AddSource): Upload {
+  const boundary = `pinset-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`
+  const type = `multipart/form-data; boundary=${boundary}`
+  if (isWhole(entries)) return { type, body: blobOf(entries, boundary) }
+  return streamUpload(type, encodeUpload(entriesFromSource(entries), boundary))
+}
+
+type Whole = string | Uint8Array<ArrayBuffer> | Blob
+type WholeEntry = Omit<AddSourceEntry, 'content'> & { readonly content?: Whole }
+
+/** True if nothing has to be read before the body can be sent. */
+function isWhole(entries: AddSource): entries is readonly WholeEntry[] {
+  const isSimple = (content: AddSourceEntry['content']): boolean =>
+    content === undefined || typeof content === 'string' || content instanceof Uint8Array || content instanceof Blob
+  return Array.isArray(entries) && (entries as readonly AddSourceEntry[]).every(({ content }) => isSimple(content))
+}
+
+function blobOf(entries: readonly WholeEntry[], boundary: string): Blob {
+  const parts = entries.flatMap((entry) => [
+    partHead(entry, boundary),
+    entry.content ?? new Uint8Array(pathToBytes(entry.linkTarget ?? '')),
+    '\r\n',
+  ])
+  return new Blob([...parts, `--${boundary}--\r\n`])
+}
+
+async function* nonEmpty(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const chunk of chunks) if (chunk.length > 0) yield chunk
+}
+
+/** Encodes the list for `POST /pins`. */
+export async function* encodedList(list: PinListSource): AsyncGenerator<Uint8Array, void> {
+  const encoder = new TextEncoder()
+  let held = ''
+  for await (const item of list) {
+    if (item instanceof Uint8Array) {
+      yield encoder.encode(held)
+      held = ''
+      yield item
+      continue
+    }
+    const given = typeof item === 'string' || !('cid' in item) ? { cid: item } : item
+    const isBare = Object.keys(given).length === 1
+    const pin = { ...DEFAULT_PIN_OPTIONS, ...given, cid: toCid(given.cid) }
+    held += `${isBare ? pin.cid.toString() : JSON.stringify(PIN_REQUEST.write(pin))}\n`
+    if (held.length < CHUNK_CHARACTERS) continue
+    yield encoder.encode(held)
+    held = ''
+  }
+  yield encoder.encode(held)
+}

@@ -1,0 +1,22 @@
+/** Functions on streams of items. */
+
+/** The items in order, in lists of `size`. Only the last list may be shorter, and no list is empty. */
+export async function* inBatches<Item>(items: AsyncIterable<Item>, size: number): AsyncGenerator<Item[]> {
+  const batch: Item[] = []
+  for await (const item of items) if (batch.push(item) === size) yield batch.splice(0)
+  if (batch.length > 0) yield batch
+}
+
+/** The first `limit` items, and then closes the source. @param limit - at least 1. Undefined: all items, without any cost. */
+export function take<Item>(items: AsyncIterable<Item>, limit: number | undefined): AsyncIterable<Item> {
+  return limit === undefined ? items : takeFirst(items, limit)
+}
+
+async function* takeFirst<Item>(items: AsyncIterable<Item>, limit: number): AsyncGenerator<Item> {
+  let count = 0
+  for await (const item of items) {
+    yield item
+    count += 1
+    if (count >= limit) return
+  }
+}
