@@ -53,7 +53,7 @@ describe('endpoints/content.ts', () => {
     await send(`${url}/add?raw-leaves=true&recursive=1&local=f&format=unixfs&layout=balanced&hash=sha2-256`, file)
 
     expect(cluster.calls.filter((call) => call.method === 'add').map((call) => call.options)).toMatchObject([
-      { wrapWithDirectory: false },
+      expect.not.objectContaining({ wrapWithDirectory: true }),
       { cidVersion: 1, wrapWithDirectory: true, chunker: 'size-1024' },
       { rawLeaves: true },
     ])

@@ -120,6 +120,12 @@ describe('endpoints/status.ts', () => {
     expect((await get('/pins?local=maybe')).status).toBe(400)
   })
 
+  it('GET /pins?cids lists only these pins, also together with another filter', async () => {
+    for (const each of [cid, other]) await post(`/pins/${each}?name=both`)
+
+    expect(lines(await get(`/pins?cids=${other}&name=both`)).map((info) => info['cid'])).toEqual([other])
+  })
+
   it('GET /pins?filter lists only the peers that match, and those that do not respond', async () => {
     await post(`/pins/${cid}?replication=1`)
     cluster.peersDown = [PEERS[2]]

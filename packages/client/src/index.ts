@@ -16,6 +16,7 @@ export {
   CommitOutcomeUnknownError,
   CorruptError,
   DataLossError,
+  IncompleteDagError,
   InvalidRequestError,
   IpfsError,
   LockedError,

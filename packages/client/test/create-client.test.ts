@@ -17,6 +17,14 @@ import { all, toFailure, startSharedClient, withServer } from './client-fixture.
 const { client, cluster, url } = await startSharedClient()
 
 describe('create-client.ts', () => {
+  it('requests() with an empty name lists only the requests without a name', async () => {
+    await client.pin(await cidOf('named'), { name: 'photos' })
+    for (const text of ['one', 'two']) await client.pin(await cidOf(text))
+
+    expect(await all(client.requests({ name: '' }))).toMatchObject([{ name: '' }, { name: '' }])
+    expect(await all(client.requests({ name: '', limit: 1 }))).toMatchObject([{ name: '' }])
+  })
+
   it('setReplication() changes the default of the cluster, which cluster() returns', async () => {
     expect(await client.setReplication({ min: 2, max: 3 })).toEqual({ revision: 1 })
     expect((await client.cluster()).replication).toEqual({ min: 2, max: 3 })

@@ -118,7 +118,7 @@ export type CamelCase<Name, Separator extends string = '_'> = Name extends `${in
   : Name
 
 /** `total_bytes` and `total-bytes` become `totalBytes`. */
-function toCamelCase(name: string): string {
+export function toCamelCase(name: string): string {
   return name.replaceAll(/[_-]./gu, (part) => part.slice(1).toUpperCase())
 }
 

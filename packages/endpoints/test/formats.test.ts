@@ -28,7 +28,7 @@ import {
   PIN_REQUEST,
   PIN_STATUS,
   chosenPinOptions,
-  pinOptionsToQuery,
+  listProperties,
   PROGRESS,
   STATUS_FILTER,
   statusesOf,
@@ -244,13 +244,13 @@ describe('formats.ts', () => {
 })
 
 describe('pin-options.ts', () => {
-  it('chosenPinOptions() reads the output of pinOptionsToQuery(), also as text', () => {
+  it('chosenPinOptions() reads the options that a client has written as text', () => {
     fc.assert(
       fc.property(options, (value) => {
-        const given = Object.entries(pinOptionsToQuery(value)).filter(([, item]) => item !== undefined)
-        const query = given.map(([name, item]) => {
+        const query = [...listProperties(PIN_OPTIONS)].flatMap(([name, property]) => {
           const parameter = PIN_OPTIONS[name as keyof typeof PIN_OPTIONS] as Parameter<unknown>
-          return [name, name === 'meta-*' ? item : parameter.read(parameter.write(item))]
+          const item = value[property as keyof PinOptions] ?? undefined
+          return item === undefined ? [] : [[property, name === 'meta-*' ? item : parameter.read(parameter.write(item))]]
         })
 
         expect({ ...DEFAULT_PIN_OPTIONS, ...chosenPinOptions(Object.fromEntries(query), 0) }).toEqual(value)
@@ -260,15 +260,15 @@ describe('pin-options.ts', () => {
 
   it('replication sets both factors, and expire-at wins over expire-in', () => {
     const expireAtMs = Date.UTC(2030, 0, 1)
-    const query = { replication: 3, 'replication-min': 1, 'expire-at': expireAtMs, 'expire-in': 3_600_000 }
+    const query = { replication: 3, replicationFactorMin: 1, expireAtMs, expireInMs: 3_600_000 }
 
     expect(chosenPinOptions(query, 0)).toMatchObject({
       replicationFactorMin: 3,
       replicationFactorMax: 3,
       expireAtMs,
     })
-    expect(chosenPinOptions({ 'expire-in': 3_600_000 }, 1000).expireAtMs).toBe(3_601_000)
-    expect(chosenPinOptions({ 'expire-at': null, 'expire-in': 3_600_000 }, 0).expireAtMs).toBeNull()
+    expect(chosenPinOptions({ expireInMs: 3_600_000 }, 1000).expireAtMs).toBe(3_601_000)
+    expect(chosenPinOptions({ expireAtMs: null, expireInMs: 3_600_000 }, 0).expireAtMs).toBeNull()
   })
 })
 

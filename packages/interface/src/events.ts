@@ -2,8 +2,7 @@
 import type { CID } from 'multiformats/cid'
 
 import type { AbortOptions } from './options.ts'
-import type { PeerId } from './peer.ts'
-import type { MemberStatus } from './peer.ts'
+import type { MemberStatus, PeerId } from './peer.ts'
 import type { PinRecord, StoredRequest } from './pins/pin-request.ts'
 import type { Pin } from './pins/pin.ts'
 import type { PinProgress, PinStatus } from './status.ts'

@@ -21,7 +21,7 @@ import {
   type Owned,
   ownVisibility,
 } from './owner-view.ts'
-import { pinManyOwn, pinOwn, unpinOwn, writeIf } from './owner-writes.ts'
+import { allAsOwn, pinOwn, writeIf } from './owner-writes.ts'
 
 /** Creates the cluster for one request of this user. Methods that the user may not call throw `ForbiddenError`. */
 export function createOwnerCluster(cluster: Cluster, { owner, scope }: Pick<User, 'owner' | 'scope'>): Cluster {
@@ -79,11 +79,13 @@ function pinMethods(owned: Owned, mayChange: boolean): ClusterPins {
     pin: (request, options) => (mayChange ? pinOwn : addRequest)(owned, request, options),
     pinMany(requests, options) {
       checkMayChange(mayChange, 'import a list')
-      return options?.adopt === true ? needsAdmin() : pinManyOwn(owned, requests, options)
+      if (options?.adopt === true) needsAdmin()
+      return cluster.pinMany(allAsOwn(owned, requests), { ...options, onlyOwner: owner })
     },
     async unpin(cid, options) {
       checkMayChange(mayChange, 'remove a pin')
-      return await unpinOwn(owned, cid, options)
+      const own = { ...options, owner: checkOwner(owned, options?.owner) }
+      return await writeIf(owned, cid, own, (condition) => cluster.unpin(cid, condition))
     },
     find: (cids, options) => findOwn(owned, cids, options),
     state: (options) => openOwnView(owned, options),

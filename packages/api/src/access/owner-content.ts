@@ -33,13 +33,9 @@ export function ownContent(owned: Owned, mayRead: boolean): IpfsContent {
     },
     async *blocks(cids, options = {}) {
       const { pin } = options
+      const isPin = (cid: CID): boolean => cid.toV1().equals(pin?.toV1())
       if (pin === undefined) for (const cid of cids) await check(cid, options, true)
-      else
-        await check(
-          pin,
-          options,
-          cids.every((cid) => cid.toV1().equals(pin.toV1())),
-        )
+      else await check(pin, options, cids.every(isPin))
       yield* content.blocks(cids, { ...options, within: pin })
     },
     // These two tell only what a pin of the CID would tell too. `pinset add` needs `has` to send only new blocks.

@@ -125,7 +125,7 @@ export async function countOwnPins(owned: Owned, { signal }: AbortOptions = {}):
 }
 
 /** @returns the owner. @throws {ForbiddenError} when the caller has asked for another one. */
-export function checkOwner({ owner }: Owned, asked: string | undefined): string {
+export function checkOwner({ owner }: Pick<Owned, 'owner'>, asked: string | undefined): string {
   if ((asked ?? owner) === owner) return owner
   throw new ForbiddenError('you may use only your own pins; leave out the owner, or ask an administrator')
 }

@@ -1,16 +1,5 @@
 /** The writes of one owner. They never change the requests of another owner. */
-import {
-  type Committed,
-  type ListedPin,
-  type PinListOptions,
-  type PinManyProgress,
-  type PinOutcome,
-  type PinRequest,
-  type PinWriteOptions,
-  type UnpinOptions,
-  type UnpinOutcome,
-  type WriteOptions,
-} from '@pinset/interface'
+import type { Committed, PinOutcome, PinRequest, PinWriteOptions, WriteOptions } from '@pinset/interface'
 import { ownedBy } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
@@ -26,22 +15,9 @@ export async function pinOwn(
   return await writeIf(owned, request.cid, options, (condition) => owned.cluster.pin(own, condition))
 }
 
-/** Like `Cluster.unpin`. */
-export async function unpinOwn(owned: Owned, cid: CID, options: UnpinOptions = {}): Promise<Committed<UnpinOutcome>> {
-  const owner = checkOwner(owned, options.owner)
-  return await writeIf(owned, cid, { ...options, owner }, (condition) => owned.cluster.unpin(cid, condition))
-}
-
-/** Like `Cluster.pinMany`. The list ends at a request of another owner. */
-export function pinManyOwn<Request extends ListedPin>(
-  owned: Owned,
-  requests: AsyncIterable<Request>,
-  options: PinListOptions = {},
-): AsyncIterable<PinManyProgress<Request>> {
-  const own = async function* (): AsyncGenerator<Request> {
-    for await (const request of requests) yield asOwn(owned, request)
-  }
-  return owned.cluster.pinMany(own(), { ...options, onlyOwner: owned.owner })
+/** Gives each request its owner. The list ends at a request of another owner. */
+export async function* allAsOwn<Request extends PinRequest>(owned: Owned, requests: AsyncIterable<Request>): AsyncGenerator<Request> {
+  for await (const request of requests) yield asOwn(owned, request)
 }
 
 function asOwn<Request extends PinRequest>(owned: Owned, request: Request): Request {

@@ -33,8 +33,7 @@ import { metrics } from '../plugins/metrics.ts'
 import { requestContext } from '../plugins/request-context.ts'
 import { slowReaders } from '../plugins/slow-readers.ts'
 import type { Api, ApiComponents } from '../server/api.ts'
-import { appToApi, createNodeServer } from '../server/create-server.ts'
-import { SCHEMA_COMPILERS } from '../server/routes.ts'
+import { appToApi, createNodeServer, FASTIFY_OPTIONS } from '../server/create-server.ts'
 import { sendResponse } from '../server/send-response.ts'
 import { withAdmission } from './admission.ts'
 import { DownloadLimit, isDownload } from './download-limit.ts'
@@ -85,11 +84,8 @@ export function createGateway(components: GatewayComponents, { hosts = [], ...in
   const app = fastify({
     serverFactory: (handler) => createNodeServer(withAdmission(handler), settings),
     routerOptions: { maxParamLength: MAX_HEADER_BYTES, querystringParser: () => ({}) },
-    schemaController: { compilersFactory: SCHEMA_COMPILERS },
+    ...FASTIFY_OPTIONS,
     frameworkErrors: handleError,
-    clientErrorHandler() {},
-    return503OnClosing: false,
-    exposeHeadRoutes: false,
   })
   app.setErrorHandler(handleError)
   app.setNotFoundHandler((request, reply) =>

@@ -5,7 +5,7 @@ import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
 import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 
 import { type Call, type Handlers, json, lines } from '../endpoint.ts'
-import { ForbiddenError } from '../failure.ts'
+import { checkOwner } from '../access/owner-view.ts'
 import { pinnedOrThrow } from '../outcomes.ts'
 import { listView } from './views.ts'
 
@@ -69,9 +69,7 @@ function ownerOf(call: Caller, asked: string | undefined): string {
 
 /** The owner whose requests a list or a removal selects. Undefined: all owners. @throws {ForbiddenError} */
 export function selectedOwner({ onlyOwner }: Caller, asked: string | undefined): string | undefined {
-  if (onlyOwner !== undefined && (asked ?? onlyOwner) !== onlyOwner)
-    throw new ForbiddenError('you may use only your own pins; leave out the owner, or ask an administrator')
-  return asked ?? onlyOwner
+  return onlyOwner === undefined ? asked : checkOwner({ owner: onlyOwner }, asked)
 }
 
 /** The options of a request that the query names, and its owner. */

@@ -31,6 +31,16 @@ import { errorHandler, notFoundHandler } from './error-handler.ts'
 import { listenError } from './listen-error.ts'
 import { routes, SCHEMA_COMPILERS } from './routes.ts'
 
+/** The options of all servers. */
+export const FASTIFY_OPTIONS = {
+  schemaController: { compilersFactory: SCHEMA_COMPILERS },
+    // The plugins `connections` and `gracefulShutdown` do this work.
+    clientErrorHandler() {},
+    return503OnClosing: false,
+    // Fastify's own HEAD routes would read a whole file.
+    exposeHeadRoutes: false,
+}
+
 /**
  * Creates the server for the endpoints of `definition`. It listens after `start()`.
  *
@@ -72,14 +82,9 @@ function createApp(definition: ApiDefinition, components: ApiComponents, setting
       querystringParser: (text) => ({ text }),
     },
     rewriteUrl: (request) => definition.rewriteUrl?.(request) ?? request.url ?? '',
-    schemaController: { compilersFactory: SCHEMA_COMPILERS },
+    ...FASTIFY_OPTIONS,
     bodyLimit: settings.maxBodyBytes,
     frameworkErrors: handleError,
-    // The plugins `connections` and `gracefulShutdown` do this work.
-    clientErrorHandler() {},
-    return503OnClosing: false,
-    // Fastify's own HEAD routes would read a whole file.
-    exposeHeadRoutes: false,
   })
   app.setErrorHandler(handleError)
   app.setNotFoundHandler(notFoundHandler(definition))

@@ -9,11 +9,10 @@ import type { MultiaddrText, PeerId, ReplicationFactors } from '../peer.ts'
 import type { PinRequest, PinWriteOptions, UnpinOptions } from '../pins/pin-request.ts'
 import type { PinOptions } from '../pins/pin.ts'
 import type { CopyCounts, GlobalPinInfo, PinCounts, PinStatus } from '../status.ts'
-import type { MemberSettingsChange } from '../suffrage.ts'
 import type { Users } from '../user.ts'
 import type { ClusterVisibility, Visibility } from '../visibility.ts'
 import type { AddSource } from './add-source.ts'
-import type { ClusterStatus, Committed, PinOutcome, FoundPins, PinsetView, UnpinOutcome } from './consensus.ts'
+import type { ClusterStatus, Committed, Consensus, PinOutcome, UnpinOutcome } from './consensus.ts'
 import type {
   AddedEntry,
   ImportOptions,
@@ -240,7 +239,7 @@ export interface Traffic {
 }
 
 /** The peers of a cluster. */
-export interface ClusterPeers {
+export interface ClusterPeers extends Pick<Consensus, 'changeMember'> {
   /** Describes this peer and its IPFS node. If the node is down, `ipfs` is null. */
   id(options?: AbortOptions): Promise<PeerInfo>
   /** Asks all members in parallel. A member that does not respond is in the list, with its error. */
@@ -261,8 +260,6 @@ export interface ClusterPeers {
    * @throws {RefusedError} when too few of the other voters would be left to write, or too few peers to hold some pins.
    */
   rmPeer(peerId: PeerId, options?: RemoveOptions): AsyncIterable<RemovalProgress>
-  /** As `Consensus.changeMember`. */
-  changeMember(peerId: PeerId, settings: MemberSettingsChange, options?: AbortOptions): Promise<Written>
   /** Plans to give pins to the peers that a new allocation would choose. Unless `dryRun` is true, resolves when the new allocations are committed. */
   rebalance(options: AbortOptions & { readonly dryRun: boolean }): Promise<RebalancePlan>
   /**
@@ -274,7 +271,7 @@ export interface ClusterPeers {
 }
 
 /** The pins of a cluster, and their content. */
-export interface ClusterPins {
+export interface ClusterPins extends Pick<Consensus, 'find' | 'state'> {
   /**
    * Changes the replication factors of pins that have none of their own. Existing pins do not change.
    *
@@ -320,19 +317,6 @@ export interface ClusterPins {
    * @throws the same errors as `Consensus.logPin`.
    */
   unpin(cid: CID, options?: UnpinOptions): Promise<Committed<UnpinOutcome>>
-  /** Reads the pins of these CIDs at one revision. @throws the same errors as `Consensus.state`. */
-  find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
-  /**
-   * Opens a view of the whole pinset at one revision. The caller must close it.
-   *
-   * @throws the same errors as `Consensus.state`.
-   * @example
-   * ```ts
-   * await using view = await cluster.state()
-   * for await (const { pin } of view.pins()) console.log(pin.name)
-   * ```
-   */
-  state(options?: ReadOptions): Promise<PinsetView>
   /**
    * Asks every member whether its IPFS node has the content. An unreachable member gets the status `cluster_error`.
    * With `local`, only this peer is asked.

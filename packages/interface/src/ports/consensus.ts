@@ -375,14 +375,19 @@ export interface Consensus extends Startable {
   ready(options?: AbortOptions): Promise<void>
   /** The changes that this peer may have lost from its state in a crash. Needs no quorum. Only the first call reads the log. */
   unapplied(): Promise<UnappliedEntries>
-  /** Reads the pins of these CIDs, as new as the options require. @throws the same errors as `state`. */
+  /** Reads the pins of these CIDs at one revision, as new as the options require. @throws the same errors as `state`. */
   find(cids: readonly CID[], options?: ReadOptions): Promise<FoundPins>
   /**
-   * Opens a view of the pinset, as new as the options require. The caller must close it.
+   * Opens a view of the whole pinset at one revision, as new as the options require. The caller must close it.
    *
    * @throws {RevisionTimeoutError} when this peer did not reach the revision in time.
    * @throws {NoLeaderError} when the read is `linearizable` and no leader has confirmed it in time.
    * @throws {OverloadedError} when too many views are open.
+   * @example
+   * ```ts
+   * await using view = await cluster.state()
+   * for await (const { pin } of view.pins()) console.log(pin.name)
+   * ```
    */
   state(options?: ReadOptions): Promise<PinsetView>
   /** The newest membership in the log of this peer. It may not be committed yet. Reads only memory. */
