@@ -121,6 +121,7 @@ describe('endpoints/status.ts', () => {
   })
 
   it('GET /pins?cids lists only these pins, also together with another filter', async () => {
+    const other = await cidText('other')
     for (const each of [cid, other]) await post(`/pins/${each}?name=both`)
 
     expect(lines(await get(`/pins?cids=${other}&name=both`)).map((info) => info['cid'])).toEqual([other])

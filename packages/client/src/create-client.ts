@@ -1,7 +1,8 @@
 /** Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent. */
 import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, signedPath, toCid } from '@pinset/endpoints'
-import type { ClusterEvent, Pin } from '@pinset/interface'
+import type { ClusterEvent, ListedRequest, Pin } from '@pinset/interface'
 import { CAR_TYPE, CorruptError, InvalidRequestError, MAX_CIDS_ASKED } from '@pinset/interface'
+import { take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
@@ -157,7 +158,14 @@ function pinCalls(http: Http): PinCalls {
 
 function requestCalls(http: Http): RequestCalls {
   return {
-    requests: (filters) => http.lines(REST.requests, filters),
+    requests({ limit, ...filters } = {}) {
+      if (filters.name !== '') return http.lines(REST.requests, { ...filters, limit })
+      // For the API, an empty option is a missing one. So it sends the requests with a name too.
+      const unnamed = async function* (): AsyncGenerator<ListedRequest> {
+        for await (const request of http.lines(REST.requests, filters)) if (request.name === '') yield request
+      }
+      return take(unnamed(), limit)
+    },
     async *names({ after, ...filters } = {}) {
       if (filters.cids?.length === 0) return
       const afterName = after && (after.name === '' ? after.cid.toString() : `${after.owner}/${after.name}`)

@@ -250,7 +250,9 @@ describe('pin-options.ts', () => {
         const query = [...listProperties(PIN_OPTIONS)].flatMap(([name, property]) => {
           const parameter = PIN_OPTIONS[name as keyof typeof PIN_OPTIONS] as Parameter<unknown>
           const item = value[property as keyof PinOptions] ?? undefined
-          return item === undefined ? [] : [[property, name === 'meta-*' ? item : parameter.read(parameter.write(item))]]
+          return item === undefined
+            ? []
+            : [[property, name === 'meta-*' ? item : parameter.read(parameter.write(item))]]
         })
 
         expect({ ...DEFAULT_PIN_OPTIONS, ...chosenPinOptions(Object.fromEntries(query), 0) }).toEqual(value)

@@ -16,7 +16,10 @@ export async function pinOwn(
 }
 
 /** Gives each request its owner. The list ends at a request of another owner. */
-export async function* allAsOwn<Request extends PinRequest>(owned: Owned, requests: AsyncIterable<Request>): AsyncGenerator<Request> {
+export async function* allAsOwn<Request extends PinRequest>(
+  owned: Owned,
+  requests: AsyncIterable<Request>,
+): AsyncGenerator<Request> {
   for await (const request of requests) yield asOwn(owned, request)
 }
 

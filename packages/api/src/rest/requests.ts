@@ -4,8 +4,8 @@ import { chosenPinOptions, cidFromText, pickVersionOptions } from '@pinset/endpo
 import { InvalidRequestError, type VersionRequest } from '@pinset/interface'
 import { listNames, listRequests, type NameFilter, namesOf, take, toListedRequest } from '@pinset/model'
 
-import { type Call, type Handlers, json, lines } from '../endpoint.ts'
 import { checkOwner } from '../access/owner-view.ts'
+import { type Call, type Handlers, json, lines } from '../endpoint.ts'
 import { pinnedOrThrow } from '../outcomes.ts'
 import { listView } from './views.ts'
 

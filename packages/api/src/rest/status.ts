@@ -1,7 +1,8 @@
 /** Handlers that show the status of pins on each peer, and try failed pins again. */
 import { type STATUS, statusesOf } from '@pinset/endpoints'
 import type { Cluster, GlobalPinInfo, PinStatus, StatusFilter } from '@pinset/interface'
-import { inBatches, take } from '@pinset/model'
+import { cidKey, inBatches, take } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 
 import { type Handlers, json, lines } from '../endpoint.ts'
 import { selectedPins, selectsAll } from './pin-selection.ts'
@@ -18,7 +19,7 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
     const options = { ...readOptions(call), local, ...(statuses === undefined ? {} : { statuses }) }
     const items = selectsAll(call.query)
       ? cluster.statusAll({ ...options, ...(cids.length === 0 ? {} : { cids }) })
-      : statusOfSelected(cluster, call.query, options)
+      : statusOfSelected(cluster, call.query, cids, options)
     const isNarrowed = statuses !== undefined && call.query.allPeers !== true
     // The list is read in pages. Each page must be at least as new as this revision.
     const revision = Math.max(cluster.clusterStatus().appliedIndex, call.query.minRevision ?? 0)
@@ -40,15 +41,19 @@ export const STATUS_HANDLERS: Handlers<typeof STATUS> = {
   recoverAll: ({ cluster, query, signal }) => lines(recoverAll(cluster, { signal, local: query.local === true })),
 }
 
-/** The status of the pins that the filters select. */
+/** The status of the pins that the filters select. @param onlyCids - empty: any CID. */
 async function* statusOfSelected(
   cluster: Cluster,
   filters: Parameters<typeof selectedPins>[1],
+  onlyCids: readonly CID[],
   options: StatusFilter,
 ): AsyncGenerator<GlobalPinInfo> {
   await using view = await cluster.state(options)
-  for await (const pins of inBatches(selectedPins(view, filters, options), CIDS_IN_PAGE))
-    yield* cluster.statusAll({ ...options, cids: pins.map(({ cid }) => cid) })
+  const wanted = new Set(onlyCids.map(cidKey))
+  for await (const pins of inBatches(selectedPins(view, filters, options), CIDS_IN_PAGE)) {
+    const cids = pins.map(({ cid }) => cid).filter((cid) => wanted.size === 0 || wanted.has(cidKey(cid)))
+    if (cids.length > 0) yield* cluster.statusAll({ ...options, cids })
+  }
 }
 
 /** As in IPFS Cluster, a peer that does not respond stays, because it may have one of the statuses. */

@@ -34,11 +34,11 @@ import { routes, SCHEMA_COMPILERS } from './routes.ts'
 /** The options of all servers. */
 export const FASTIFY_OPTIONS = {
   schemaController: { compilersFactory: SCHEMA_COMPILERS },
-    // The plugins `connections` and `gracefulShutdown` do this work.
-    clientErrorHandler() {},
-    return503OnClosing: false,
-    // Fastify's own HEAD routes would read a whole file.
-    exposeHeadRoutes: false,
+  // The plugins `connections` and `gracefulShutdown` do this work.
+  clientErrorHandler() {},
+  return503OnClosing: false,
+  // Fastify's own HEAD routes would read a whole file.
+  exposeHeadRoutes: false,
 }
 
 /**
