@@ -1,12 +1,12 @@
 /** Implements the client. Each method calls one endpoint, whose declaration says which of the given options are sent. */
 import { chosenUnixfsOptions, type Options, REST, type RouteDefinition, signedPath, toCid } from '@pinset/endpoints'
-import type { ClusterEvent, ListedRequest, Pin } from '@pinset/interface'
+import type { ClusterEvent, DomainResult, DomainStatus, ListedRequest, Pin, RequestResult } from '@pinset/interface'
 import { CAR_TYPE, CorruptError, InvalidRequestError, MAX_CIDS_ASKED } from '@pinset/interface'
 import { take } from '@pinset/model'
 
 import type { ClusterCalls, ContentCalls, PinCalls, PinsetClient } from './client.ts'
 import { ApiUnreachableError } from './errors.ts'
-import { Http, type HttpInit, type Input, readInteger } from './http.ts'
+import { Http, type HttpInit, type Input, readInteger, type Result } from './http.ts'
 import { createOperation } from './operation.ts'
 import type { CidInput, ClientAddOptions, ClientInit, ClientPinOptions, ResponseHeaders } from './options.ts'
 import type { RequestCalls } from './request-calls.ts'
@@ -182,8 +182,8 @@ function requestCalls(http: Http): RequestCalls {
   }
 }
 
-const asRequest = <Value>({ value, revision }: { value: Value; revision: number }) => ({ request: value, revision })
-const asDomain = <Value>({ value, revision }: { value: Value; revision: number }) => ({ domain: value, revision })
+const asRequest = ({ value, revision }: Result<ListedRequest>): RequestResult => ({ request: value, revision })
+const asDomain = ({ value, revision }: Result<DomainStatus>): DomainResult => ({ domain: value, revision })
 
 /** @param token - for links. Empty: none. */
 function contentCalls(http: Http, token: string): ContentCalls {

@@ -28,6 +28,8 @@ interface Settings extends Pick<WriteOptions, 'idempotencyKey' | 'signal'> {
   readonly onHeaders?: (headers: ResponseHeaders) => void
 }
 
+export type Result<Item> = Written & { readonly value: Item; readonly headers: ResponseHeaders }
+
 type Values = Readonly<Record<string, unknown>>
 
 /** The endpoint, the values for its path and its options, and its body. */
@@ -65,7 +67,7 @@ export class Http {
   /** The response as one value, with its headers. */
   async call<Path extends string, Query extends Options, Body, Item>(
     ...[endpoint, input, body]: Request<Path, Query, Body, Item>
-  ): Promise<Written & { readonly value: Item; readonly headers: ResponseHeaders }> {
+  ): Promise<Result<Item>> {
     const deadline = new AbortController()
     const timer = setTimeout(() => {
       deadline.abort(new DOMException(`no response within ${this.#init.timeoutMs} ms`, 'TimeoutError'))
