@@ -19,16 +19,11 @@ import { movePinsAway } from './allocator/move-pins-away.ts'
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { describePeer } from './member-requests.ts'
 import { REBALANCE, TRANSFER } from './rpc/methods.ts'
-import type { PinStatusReader } from './status/pin-status.ts'
 
 const NEWCOMER_WAIT_MS = 5_000
 const NEWCOMER_PAUSE_MS = 100
 
-export function clusterPeers(
-  components: ClusterComponents,
-  init: ClusterInit,
-  statuses: PinStatusReader,
-): ClusterPeers {
+export function clusterPeers(components: ClusterComponents, init: ClusterInit): ClusterPeers {
   const { consensus, reports, rpc } = components
   const members = (): readonly Member[] => consensus.peers().membership.members
   return {
@@ -57,7 +52,7 @@ export function clusterPeers(
     },
     async *rmPeer(peerId, options = {}) {
       const id = parsePeerId(peerId)
-      if (options.force !== true) yield* movePinsAway({ consensus, reports, rpc, statuses }, id, options)
+      if (options.force !== true) yield* movePinsAway(components, id, options)
       await consensus.rmPeer(id, options)
     },
     changeMember: (peerId, settings, options) => consensus.changeMember(parsePeerId(peerId), settings, options),
@@ -75,24 +70,15 @@ function leaderOf(consensus: Consensus): PeerId {
 }
 
 /** What a peer tells about itself, or what is known without its response. */
-type Description = Pick<
-  PeerInfo,
-  'name' | 'addresses' | 'version' | 'ipfs' | 'ipfsError' | 'storage' | 'tags' | 'gateway' | 'pins'
->
+type Description = Omit<PeerInfo, 'id' | 'error' | 'rpcProtocol' | 'clusterPeers' | 'clusterPeersAddresses'>
 
 function infoOf(consensus: Consensus, id: PeerId, described: Description, error = ''): PeerInfo {
   const { name, addresses, version, ipfs, ipfsError, storage, tags, gateway, pins } = described
-  const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins }
+  const description = { name, addresses, version, ipfs, ipfsError, storage, tags, pins, ...(gateway && { gateway }) }
   const { members } = consensus.peers().membership
-  return {
-    ...description,
-    ...(gateway !== undefined && { gateway }),
-    id,
-    error,
-    rpcProtocol: PROTOCOLS.rpc,
-    clusterPeers: members.map(({ peerId }) => peerId),
-    clusterPeersAddresses: members.flatMap(({ addresses }) => addresses),
-  }
+  const clusterPeers = members.map(({ peerId }) => peerId)
+  const clusterPeersAddresses = members.flatMap((member) => member.addresses)
+  return { ...description, id, error, rpcProtocol: PROTOCOLS.rpc, clusterPeers, clusterPeersAddresses }
 }
 
 type Contact = Pick<Member, 'peerId' | 'name' | 'addresses'>

@@ -5,35 +5,80 @@ import {
   type Committed,
   type Consensus,
   InvalidRequestError,
+  type Lease,
   type Member,
-  type PeerId,
   type PinOutcome,
   type PinRequest,
+  type PinWriteOptions,
+  QUOTA_REFUSALS,
+  QuotaExceededError,
   RefusedError,
   type RpcMethod,
-  type PinWriteOptions,
-  type Lease,
 } from '@pinset/interface'
-import { entriesFromSource, ownedBy } from '@pinset/model'
+import { bytesText, entriesFromSource, ownedBy, usageText } from '@pinset/model'
 import { raceSignal } from 'race-signal'
 
 import type { ClusterComponents, ClusterInit } from './components.ts'
 import { compareMembers } from './monitor/agreement.ts'
 import { Adoption } from './pins/adoption.ts'
+import type { ListConsensus } from './pins/list-writer.ts'
 import { LogReserve } from './pins/log-reserve.ts'
 import { explainNoLeader, logPinAgain } from './pins/pin-again.ts'
 import { pinMany } from './pins/pin-many.ts'
-import { throwIfOverQuota } from './pins/quota-refusal.ts'
-import { withSize } from './pins/upload-size.ts'
 import { checkCid, checkPinOptions, checkReplication, validatePinRequest } from './pins/validate-pin.ts'
 import type { Verdict } from './privacy/private-content.ts'
-import { askMembers } from './rpc/ask-members.ts'
+import { askMembers, type MemberResponse } from './rpc/ask-members.ts'
 import { COLLECT_GARBAGE, RECOVER, VERIFY } from './rpc/methods.ts'
 import { summarizeCopies } from './status/count-copies.ts'
-import type { PinStatusReader } from './status/pin-status.ts'
+import { listStatuses } from './status/pin-status.ts'
 import { unpinAfter } from './versions/cluster-versions.ts'
 
-export function clusterPins(components: ClusterComponents, init: ClusterInit, statuses: PinStatusReader): ClusterPins {
+type Selection = AbortOptions & { readonly local?: boolean | undefined }
+
+export function clusterPins(components: ClusterComponents, init: ClusterInit): ClusterPins {
+  const { consensus } = components
+  const selectMembers = ({ local = false }: Selection): readonly Member[] =>
+    consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === init.peerId)
+  const statusAll: ClusterPins['statusAll'] = (filter = {}) => listStatuses(components, filter, selectMembers(filter))
+  const status: ClusterPins['status'] = async (cid, options) => {
+    for await (const info of statusAll({ ...options, cids: [cid] })) return info
+    throw new Error('the status of this CID is missing')
+  }
+  /** Asks all members, or only this peer. If one fails, its response is `none` with the error. */
+  const askAll = async <Request, Reply>(
+    method: RpcMethod<Request, Reply>,
+    request: Request,
+    none: Reply,
+    options: Selection = {},
+  ): Promise<readonly (Reply & Omit<MemberResponse<Reply>, 'response'>)[]> => {
+    const responses = await askMembers(components.rpc, selectMembers(options), method, request, options)
+    return responses.map(({ response, ...member }) => ({ ...(response ?? none), ...member }))
+  }
+  return {
+    ...createWrites(components, init),
+    find: (cids, options) => consensus.find(cids, options),
+    state: (options) => consensus.state(options),
+    status,
+    statusAll,
+    async recover(cid, options) {
+      // The status shows which members could not be asked.
+      await askAll(RECOVER, cid, null, options)
+      return await status(cid, options)
+    },
+    content: components.ipfs,
+    collectGarbage: (options) => askAll(COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
+    verifyContent: (cids, options) => askAll(VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
+    copies: (options) => summarizeCopies(components, options),
+    verify: (options) => compareMembers(components, options),
+  }
+}
+
+type Write = 'setReplication' | 'setDefaultVisibility' | 'checkPinOptions' | 'pin' | 'pinMany' | 'unpin'
+
+function createWrites(
+  components: ClusterComponents,
+  init: ClusterInit,
+): Pick<ClusterPins, Write | 'createImportStream'> {
   const { consensus, counters, ipfs, tracker } = components
   const reserve = new LogReserve(components, init.peerId)
   /** True while a list is compared with the pinset. This needs much memory, so the peer refuses a second one. */
@@ -60,7 +105,7 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       return written
     },
     async *pinMany(requests, options = {}) {
-      const writer: Pick<Consensus, 'find' | 'logPins' | 'logUnpins' | 'state' | 'status'> = {
+      const writer: ListConsensus = {
         find: (...query) => consensus.find(...query),
         logPins: async (pins, writing) => {
           await reserve.check(options)
@@ -88,16 +133,6 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
       checkCid(options.successor)
       return await counters.write(unpinAfter(consensus, cid, options.successor, options))
     },
-    find: (cids, options) => consensus.find(cids, options),
-    state: (options) => consensus.state(options),
-    status: (cid, options) => statuses.one(cid, options),
-    statusAll: (filter) => statuses.all(filter),
-    async recover(cid, options) {
-      // The status shows which members could not be asked.
-      await askAll(components, init, RECOVER, cid, null, options)
-      return await statuses.one(cid, options)
-    },
-
     async *createImportStream(entries, options = {}) {
       let own: AsyncDisposable | undefined
       const { onProtected = (protection) => (own = protection) } = options
@@ -108,14 +143,47 @@ export function clusterPins(components: ClusterComponents, init: ClusterInit, st
         await own?.[Symbol.asyncDispose]()
       }
     },
-    content: ipfs,
-    collectGarbage: (options) =>
-      askAll(components, init, COLLECT_GARBAGE, null, { blocks: 0, cids: [], freedBytes: null }, options),
-    verifyContent: (cids, options) =>
-      askAll(components, init, VERIFY, cids, { blocks: 0, repaired: 0, lost: [], missing: 0 }, options),
-    copies: (options) => summarizeCopies(components, statuses, options),
-    verify: (options) => compareMembers(components, options),
   }
+}
+
+/**
+ * Gives an upload its size, so the quota and the allocator can count it at once. The IPFS node measures it, because an
+ * upload may consist of blocks that came earlier, and its root may declare any size.
+ */
+async function withSize(
+  { consensus, ipfs }: ClusterComponents,
+  request: PinRequest,
+  { isUpload = false, signal }: Pick<PinWriteOptions, 'isUpload' | 'signal'> = {},
+): Promise<PinRequest> {
+  if (!isUpload || request.bytes !== undefined) return request
+  const [present] = (await consensus.find([request.cid], { signal })).records
+  const known = present?.pin.mode === request.mode ? present.pin.bytes : undefined
+  // Without a size, the pin is like one from outside: its holders measure it.
+  const bytes = known ?? (await ipfs.sizes([request], { signal }).catch(() => []))[0]
+  return bytes === undefined ? request : { ...request, bytes }
+}
+
+/** Explains with figures why a quota has refused a pin. @param reason - of a refused outcome. @throws {QuotaExceededError} when a quota has caused the refusal. */
+async function throwIfOverQuota(
+  consensus: Pick<Consensus, 'state'>,
+  { cid, owner = '', bytes }: PinRequest,
+  reason: string,
+  { signal }: AbortOptions = {},
+): Promise<void> {
+  if (reason !== QUOTA_REFUSALS.pins && reason !== QUOTA_REFUSALS.bytes) return
+  let message: string
+  try {
+    await using view = await consensus.state({ signal })
+    const size = bytes ?? (await view.find([cid])).at(0)?.pin.bytes
+    const option = reason === QUOTA_REFUSALS.pins ? '--max-pins' : '--max-bytes'
+    message =
+      `${cid.toString()}${size === undefined ? '' : ` (${bytesText(size)})`} does not fit into the quota of ${owner}, who uses ${usageText(await view.usage(owner))}. ` +
+      `Remove pins or old versions, or ask an administrator to raise the quota with \`pinset users set NAME ${option}\``
+  } catch {
+    // The refusal is certain. A failed read must not turn it into an unknown outcome.
+    message = `${cid.toString()} was not pinned: ${reason}`
+  }
+  throw new QuotaExceededError(message)
 }
 
 async function logPin(
@@ -173,18 +241,4 @@ function checkEnoughPeers(
   throw new RefusedError(
     `the cluster has only ${peers}, so nothing could be pinned on ${needed}; choose a smaller number, or add peers first`,
   )
-}
-
-/** Asks all members, or only this peer. If one fails, its response is `none` with the error. */
-async function askAll<Request, Reply>(
-  { consensus, rpc }: ClusterComponents,
-  { peerId: self }: ClusterInit,
-  method: RpcMethod<Request, Reply>,
-  request: Request,
-  none: Reply,
-  { local = false, signal }: AbortOptions & { readonly local?: boolean } = {},
-): Promise<readonly (Reply & { readonly peerId: PeerId; readonly peerName: string; readonly error: string })[]> {
-  const members = consensus.peers().membership.members.filter(({ peerId }) => !local || peerId === self)
-  const responses = await askMembers(rpc, members, method, request, { signal })
-  return responses.map(({ response, ...member }) => ({ ...(response ?? none), ...member }))
 }

@@ -11,11 +11,9 @@ import { clusterDomains } from './domains/cluster-domains.ts'
 import { ServedVersions } from './domains/served-versions.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { handleMemberRequests } from './member-requests.ts'
-import { Alerts } from './monitor/alerts.ts'
-import { findIpfsProblems, type Problem } from './monitor/ipfs-problems.ts'
+import { Alerts, findIpfsProblems, type Problem } from './monitor/alerts.ts'
 import { withLinks } from './monitor/links.ts'
-import { clusterVisibility, handlePublicParents } from './privacy/content-visibility.ts'
-import { PinStatusReader } from './status/pin-status.ts'
+import { clusterVisibility } from './privacy/content-visibility.ts'
 import { clusterVersions } from './versions/cluster-versions.ts'
 
 /**
@@ -25,8 +23,7 @@ import { clusterVersions } from './versions/cluster-versions.ts'
 export function createCluster(components: ClusterComponents, init: ClusterInit): Cluster & Startable {
   const { backups, consensus, dialer, invitations, ipfsConnections, reports, secret, tracker, users, watch } =
     components
-  const statuses = new PinStatusReader(components, { ownPeerId: init.peerId })
-  const pins = clusterPins(components, init, statuses)
+  const pins = clusterPins(components, init)
   const feed = new EventFeed(components)
   const served = new ServedVersions(components)
   const pin: Cluster['pin'] = (...write) => pins.pin(...write)
@@ -39,7 +36,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
   const ends: (() => void)[] = []
   return {
     async start() {
-      ends.push(handleMemberRequests(components, init), handlePublicParents(components), served.followPinset())
+      ends.push(...handleMemberRequests(components, init), ...served.followPinset())
       await feed.start()
       alerts.observe(consensus.status(), Date.now())
       ends.push(consensus.events.on('status:change', (status) => alerts.observe(status, Date.now())))
@@ -51,7 +48,7 @@ export function createCluster(components: ClusterComponents, init: ClusterInit):
       await feed.stop()
       for (const end of ends.splice(0)) end()
     },
-    ...clusterPeers(components, init, statuses),
+    ...clusterPeers(components, init),
     ...pins,
     ...clusterVersions({ ...components, pin }),
     ...clusterVisibility(components, init.peerId),

@@ -16,6 +16,7 @@ import {
   NEVER_FOUND,
   type PeerResponse,
   type PinInfoResponse,
+  PUBLIC_PARENT,
   REBALANCE,
   RECOVER,
   STATUS,
@@ -30,32 +31,26 @@ const KUBO_WAIT_MS = 2_000
 /** The caller still waits for its own response. */
 const ASK_BACK_MS = 2_000
 
-/** @returns a function that stops answering. */
-export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): () => void {
-  const { allocator, consensus, ipfs, reports, rpc, tracker } = components
-  const ends = [
+/** @returns the functions that stop answering. */
+export function handleMemberRequests(components: ClusterComponents, init: ClusterInit): readonly (() => void)[] {
+  const { allocator, consensus, ipfs, publicContent, reports, rpc, tracker } = components
+  return [
     ...handleAdoption(components),
     rpc.handle(INFO, async ({ withLinks, askBack }, { from, signal }) => {
       if (askBack) await reports.ask({ peerId: from, name: '' }, { timeoutMs: ASK_BACK_MS, signal })
       return await describePeer(components, init, { withLinks, signal })
     }),
     rpc.handle(STATUS, (cids, { signal }) => statusesOf(components, cids, null, signal)),
-    rpc.handle(CHECK, (items, { signal }) =>
-      statusesOf(
-        components,
-        items.map(({ cid }) => cid),
-        items.map(({ maxAgeMs }) => Date.now() - maxAgeMs),
-        signal,
-      ),
-    ),
+    rpc.handle(CHECK, (items, { signal }) => {
+      const [cids, sinceMs] = [items.map(({ cid }) => cid), items.map(({ maxAgeMs }) => Date.now() - maxAgeMs)]
+      return statusesOf(components, cids, sinceMs, signal)
+    }),
+    rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null),
     rpc.handle(UNFINISHED, ({ statuses, after }) => tracker.unfinished(new Set(statuses), after, MAX_UNFINISHED)),
     rpc.handle(NEVER_FOUND, (cids) => tracker.neverFound(cids)),
     // Nobody can read the copies of a node that does not work.
     rpc.handle(COMPLETE, async (cids) => (components.watch.error === null ? await tracker.complete(cids) : [])),
-    rpc.handle(RECOVER, async (cid) => {
-      await tracker.recover(cid)
-      return null
-    }),
+    rpc.handle(RECOVER, (cid) => tracker.recover(cid).then(() => null)),
     rpc.handle(COLLECT_GARBAGE, async (_, { signal }) => {
       await tracker.reconciled(signal)
       return await ipfs.collectGarbage({ signal })
@@ -65,9 +60,6 @@ export function handleMemberRequests(components: ClusterComponents, init: Cluste
     rpc.handle(REBALANCE, ({ dryRun }, { signal }) => allocator.rebalance(dryRun, signal)),
     rpc.handle(TRANSFER, (to) => consensus.transferLeadership(to)),
   ]
-  return () => {
-    for (const end of ends) end()
-  }
 }
 
 /** What this peer tells about itself. */
@@ -89,23 +81,19 @@ export async function describePeer(
   // The tracker knows its copies only while it follows the pinset and has compared it with a working node.
   const knowsCopies = revision > 0 && !tracker.isBehind && watch.error === null
   const hasOtherPins = knowsCopies && lacking !== null && lacking.length < MAX_CIDS_PER_REQUEST
-  const { addedPins, queuedBytes } = tracker
-  const { storage } = watch
-  const addresses = dialer.listenAddresses()
-  const ipfsDisconnected = ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId))
   return {
     name,
-    addresses,
+    addresses: dialer.listenAddresses(),
     version,
     ipfs,
     ipfsError,
-    ipfsDisconnected,
-    storage,
+    ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds.filter((id) => id !== peerId)),
+    storage: watch.storage,
     tags,
     ...(gateway?.url !== undefined && { gateway: gateway.url }),
     pins,
-    addedPins,
-    queuedBytes,
+    addedPins: tracker.addedPins,
+    queuedBytes: tracker.queuedBytes,
     revision,
     logFreeBytes,
     linkedMembers: linked.map((member) => member.peerId),

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 
 import { byBytes, INFO, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
 import { summarizeCopies } from '../src/status/count-copies.ts'
-import { PinStatusReader } from '../src/status/pin-status.ts'
+import { listStatuses } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { memberOf, pinOf, toResponse, withReports } from './fakes/samples.ts'
@@ -72,7 +72,7 @@ function clusterOf(world: World) {
     )
   }
   const components = withReports({ consensus, rpc })
-  return { ...components, reader: new PinStatusReader(components, { ownPeerId: memberOf('a').peerId }) }
+  return components
 }
 
 describe('summarizeCopies', () => {
@@ -86,7 +86,7 @@ describe('summarizeCopies', () => {
           isExact,
           onOneDisk: _,
           ...counts
-        } = await summarizeCopies(cluster, cluster.reader, {}, { maxScannedPins: limit, maxUnfinishedPins: limit })
+        } = await summarizeCopies(cluster, {}, { maxScannedPins: limit, maxUnfinishedPins: limit })
         expect(isExact || limit < world.pins.length).toBe(true)
         const hasToHold = ({ allocations }: World['pins'][number], at: number): boolean =>
           allocations.includes(NAMES[at] ?? '') || (allocations.length === 0 && !world.members[at]?.mayBeAway)
@@ -124,19 +124,20 @@ describe('summarizeCopies', () => {
     })
     const pins = { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }
     cluster.rpc.respond(memberOf('b').peerId, INFO, () => toResponse({ pins, revision: 0 }))
-    expect(await summarizeCopies(cluster, cluster.reader)).toMatchObject({ total: 1, incomplete: 1, isExact: false })
+    expect(await summarizeCopies(cluster)).toMatchObject({ total: 1, incomplete: 1, isExact: false })
   })
 })
 
-describe('PinStatusReader', () => {
+describe('listStatuses()', () => {
   it('shows a member that may be away and is off only for pins that are allocated to it', async () => {
     const up = { state: 'up', mayBeAway: false } as const
     const progress = NAMES.map((): PinStatus => 'pinned')
-    const { reader } = clusterOf({
+    const cluster = clusterOf({
       members: [up, up, up, { state: 'off', mayBeAway: true }],
       pins: [[], ['a', 'd']].map((allocations) => ({ allocations, former: [], progress })),
     })
-    const statuses = async (pin: string) => (await reader.one(pinOf(pin).cid)).peers.map(({ status }) => status)
+    const statuses = async (pin: string) =>
+      (await Array.fromAsync(listStatuses(cluster, { cids: [pinOf(pin).cid] })))[0]?.peers.map(({ status }) => status)
     expect(await statuses('0')).toEqual(['pinned', 'pinned', 'pinned'])
     expect(await statuses('1')).toEqual(['pinned', 'remote', 'remote', 'cluster_error'])
   })

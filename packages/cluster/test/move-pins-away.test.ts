@@ -3,7 +3,6 @@ import { beforeEach, describe, expect, it } from 'vitest'
 
 import { movePinsAway } from '../src/allocator/move-pins-away.ts'
 import { CHECK, INFO, LEAVE, NEVER_FOUND, type PinInfoResponse, STATUS, UNFINISHED } from '../src/rpc/methods.ts'
-import { PinStatusReader } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, requestOf, toResponse, withReports } from './fakes/samples.ts'
@@ -34,10 +33,8 @@ describe('movePinsAway', () => {
   })
 
   async function move(): Promise<readonly RemovalProgress[]> {
-    const statuses = new PinStatusReader(withReports({ consensus, rpc }), { ownPeerId: leader.peerId })
     const progress: RemovalProgress[] = []
-    for await (const left of movePinsAway(withReports({ consensus, rpc, statuses }), leaving.peerId, {}))
-      progress.push(left)
+    for await (const left of movePinsAway(withReports({ consensus, rpc }), leaving.peerId, {})) progress.push(left)
     return progress
   }
 

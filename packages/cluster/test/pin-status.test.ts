@@ -1,4 +1,4 @@
-import type { GlobalPinInfo, PeerId, PinStatus, StatusFilter } from '@pinset/interface'
+import type { GlobalPinInfo, Member, PeerId, PinStatus, StatusFilter } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
@@ -10,7 +10,7 @@ import {
   STATUS,
   UNFINISHED,
 } from '../src/rpc/methods.ts'
-import { PinStatusReader } from '../src/status/pin-status.ts'
+import { listStatuses, type StatusComponents } from '../src/status/pin-status.ts'
 import { FakeConsensus } from './fakes/fake-consensus.ts'
 import { FakeRpc } from './fakes/fake-rpc.ts'
 import { cidOf, memberOf, pinOf, toResponse as infoOf, withReports } from './fakes/samples.ts'
@@ -23,15 +23,19 @@ function toResponse(status: PinStatus): PinInfoResponse {
   return { status, timestampMs: 7, error: '', attemptCount: 0, ipfsPeerId: 'ipfs', ipfsAddresses: [] }
 }
 
-describe('PinStatusReader', () => {
+describe('listStatuses()', () => {
   let consensus: FakeConsensus
   let rpc: FakeRpc
-  let reader: PinStatusReader
+  let components: StatusComponents
 
-  async function all(filter: StatusFilter = {}): Promise<GlobalPinInfo[]> {
+  async function all(filter: StatusFilter = {}, members?: readonly Member[]): Promise<GlobalPinInfo[]> {
     const infos: GlobalPinInfo[] = []
-    for await (const info of reader.all(filter)) infos.push(info)
+    for await (const info of listStatuses(components, filter, members)) infos.push(info)
     return infos
+  }
+
+  async function one(cid: CID, members?: readonly Member[]): Promise<GlobalPinInfo> {
+    return (await all({ cids: [cid] }, members)).at(0) as GlobalPinInfo
   }
 
   /** The statuses of one pin, in the order of the members. */
@@ -53,7 +57,7 @@ describe('PinStatusReader', () => {
       // This revision means that the member may have missed changes. So it is asked about all pins.
       rpc.respond(peerId, INFO, () => infoOf({ pins: { byStatus: { pin_queued: 1 }, arrivingBytes: 0 }, revision: 0 }))
     }
-    reader = new PinStatusReader(withReports({ consensus, rpc }), { ownPeerId: a.peerId })
+    components = withReports({ consensus, rpc })
   })
 
   afterEach(() => {
@@ -64,7 +68,7 @@ describe('PinStatusReader', () => {
     const pin = pinOf('one', { name: 'the name', metadata: { key: 'value' }, allocations: [b.peerId] })
     consensus.put(pin)
     rpc.respond(b.peerId, STATUS, () => [{ ...toResponse('pinning'), progress: { blocks: 3, bytes: 99 } }])
-    const info = await reader.one(pin.cid)
+    const info = await one(pin.cid)
 
     expect(info).toMatchObject({ revision: 1, name: 'the name', createdMs: 1_000, metadata: { key: 'value' } })
     expect(info.allocations).toEqual([b.peerId])
@@ -80,12 +84,12 @@ describe('PinStatusReader', () => {
     consensus.put(pinOf('one', { allocations: [b.peerId] }))
     for (const { peerId } of [b, c]) rpc.respond(peerId, STATUS, () => [toResponse('unpinned')])
 
-    expect(statuses(await reader.one(cidOf('one')))).toEqual(['pinned', 'pin_queued', 'remote'])
+    expect(statuses(await one(cidOf('one')))).toEqual(['pinned', 'pin_queued', 'remote'])
   })
 
   it('one() also works for a CID that is not in the pinset', async () => {
     rpc.respond(c.peerId, STATUS, () => [toResponse('unpin_error')])
-    const info = await reader.one(cidOf('gone'))
+    const info = await one(cidOf('gone'))
 
     expect(info).toMatchObject({ name: '', allocations: [], metadata: {} })
     expect(statuses(info)).toEqual(['pinned', 'pinned', 'unpin_error'])
@@ -97,7 +101,7 @@ describe('PinStatusReader', () => {
       throw new Error('peer-b cannot be reached: nobody listens at /ip4/10.0.0.2/tcp/9096/p2p/peer-b')
     })
     rpc.respond(c.peerId, STATUS, () => [])
-    const info = await reader.one(cidOf('one'))
+    const info = await one(cidOf('one'))
 
     expect(statuses(info)).toEqual(['pinned', 'cluster_error', 'cluster_error'])
     expect(info.peers.map(({ error }) => error)).toEqual([
@@ -107,10 +111,10 @@ describe('PinStatusReader', () => {
     ])
   })
 
-  it('local asks only this peer', async () => {
+  it('asks only the given members', async () => {
     consensus.put(pinOf('one'))
-    const info = await reader.one(cidOf('one'), { local: true })
-    const infos = await all({ local: true })
+    const info = await one(cidOf('one'), [a])
+    const infos = await all({}, [a])
 
     expect(info.peers.map(({ peerId }) => peerId)).toEqual([a.peerId])
     expect(infos.map(({ peers }) => peers.length)).toEqual([1])
@@ -158,11 +162,11 @@ describe('PinStatusReader', () => {
   it('does not list a peer that may be away and does not answer', async () => {
     consensus.members[1] = { ...b, suffrage: 'learner', mayBeAway: true }
     consensus.put(pinOf('one'))
-    expect(statuses(await reader.one(cidOf('one')))).toEqual(['pinned', 'pinned', 'pinned'])
+    expect(statuses(await one(cidOf('one')))).toEqual(['pinned', 'pinned', 'pinned'])
     rpc.respond(b.peerId, STATUS, () => {
       throw new Error('peer-b is off')
     })
-    expect(statuses(await reader.one(cidOf('one')))).toEqual(['pinned', 'pinned'])
+    expect(statuses(await one(cidOf('one')))).toEqual(['pinned', 'pinned'])
   })
 
   it('all() asks a failed member again in the next listing', async () => {

@@ -6,20 +6,17 @@ import { StorageLimit } from '../src/kubo/storage-limit.ts'
 it('removes a pin that Kubo has finished when the limit stops the check of its blocks', async () => {
   let isPinned = false
   const limit = new StorageLimit(async () => ({ usedBytes: 0, freeBytes: isPinned ? 0 : 1000 }))
-  const pinning = limit.pin(
-    {
-      async run(signal) {
-        isPinned = true
-        await once(signal, 'abort')
-        signal.throwIfAborted()
-      },
-      pinStored: async () => {},
-      isPinned: async () => isPinned,
-      undo: async () => void (isPinned = false),
-      declaredBytes: async () => 0,
+  const pinning = limit.pin({
+    async run(signal) {
+      isPinned = true
+      await once(signal, 'abort')
+      signal.throwIfAborted()
     },
-    {},
-  )
+    pinStored: async () => {},
+    isPinned: async () => isPinned,
+    undo: async () => void (isPinned = false),
+    declaredBytes: async () => 0,
+  })
   await expect(pinning).rejects.toThrow(/would exceed/u)
   expect(isPinned).toBe(false)
 })

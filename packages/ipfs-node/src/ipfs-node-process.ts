@@ -1,7 +1,6 @@
 /** Runs the IPFS node as a separate process, and restarts the process if it ends. */
 import type { Logger, Startable } from '@pinset/interface'
-import { spawn } from 'node:child_process'
-import type { ChildProcess } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
@@ -83,30 +82,25 @@ export class IpfsNodeProcess implements Startable {
   async #run(onStart: () => void): Promise<void> {
     const isSource = import.meta.url.endsWith('.ts')
     const main = fileURLToPath(new URL(isSource ? './main.ts' : './main.js', import.meta.url))
-    const child = spawn(
-      process.execPath,
-      [
-        `--max-semi-space-size=${SEMI_SPACE_MB}`,
-        `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
-        '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
-        ...(isSource ? SOURCE_FLAGS : []),
-        main,
-        JSON.stringify(this.#settings),
-      ],
-      {
-        // The node ends when its standard input closes, so it never runs longer than this process.
-        stdio: ['pipe', 'pipe', 'pipe'],
-        // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have stopped.
-        detached: true,
-        // By default, glibc keeps freed memory for each group of threads, and also keeps large buffers.
-        env: {
-          MALLOC_ARENA_MAX: '1',
-          MALLOC_MMAP_THRESHOLD_: '131072',
-          ...process.env,
-          UV_THREADPOOL_SIZE: String(THREADS),
-        },
+    const flags = [
+      `--max-semi-space-size=${SEMI_SPACE_MB}`,
+      `--heap-growing-percent=${HEAP_GROWTH_PERCENT}`,
+      '--disable-warning=ExperimentalWarning', // of node:sqlite in Node.js 22
+      ...(isSource ? SOURCE_FLAGS : []),
+    ]
+    const child = spawn(process.execPath, [...flags, main, JSON.stringify(this.#settings)], {
+      // The node ends when its standard input closes, so it never runs longer than this process.
+      stdio: ['pipe', 'pipe', 'pipe'],
+      // With this, Ctrl-C in a terminal does not reach the node. This process stops the node when all other parts have stopped.
+      detached: true,
+      // By default, glibc keeps freed memory for each group of threads, and also keeps large buffers.
+      env: {
+        MALLOC_ARENA_MAX: '1',
+        MALLOC_MMAP_THRESHOLD_: '131072',
+        ...process.env,
+        UV_THREADPOOL_SIZE: `${THREADS}`,
       },
-    )
+    })
     this.#child = child
     child.stdin.on('error', () => {})
     forward(child.stderr, this.#logger)

@@ -61,10 +61,8 @@ export interface NodeComponents {
   readonly onBroken?: (err: unknown) => void
 }
 
-export async function openNode(
-  { logger, onBroken }: NodeComponents,
-  settings: Omit<NodeSettings, 'api'>,
-): Promise<IpfsNode> {
+export async function openNode(components: NodeComponents, settings: Omit<NodeSettings, 'api'>): Promise<IpfsNode> {
+  const { logger, onBroken } = components
   const { directory, listen, routing: servers = [], dht = [], announcePins = false, maxBytes, marker } = settings
   const closers: (() => unknown)[] = []
   const close = async (): Promise<void> => {
@@ -72,7 +70,10 @@ export async function openNode(
   }
   try {
     if (marker !== undefined) await checkStoreMarker(marker, directory, logger)
-    await makeDirectory(directory)
+    // The parent directory must exist, because a recursive `mkdir` of Node.js can hang.
+    await mkdir(directory, { mode: 0o700 }).catch((err: NodeJS.ErrnoException) => {
+      if (err.code !== 'EEXIST') throw err
+    })
     if (existsSync(join(directory, 'data')))
       throw new NodeError(`${directory} is from an older version, which this one cannot read; move it away`)
     const store = await BlockStore.open({
@@ -147,31 +148,10 @@ export async function openNode(
     )
     if (settings.awaitReconciliation !== true) garbage.allow()
     closers.push(() => garbage.stop())
-    return {
-      directory,
-      libp2p,
-      store,
-      access,
-      reprovider,
-      bitswap,
-      pins,
-      garbage,
-      peering,
-      origins,
-      close,
-    }
+    return { directory, libp2p, store, access, reprovider, bitswap, pins, garbage, peering, origins, close }
   } catch (err) {
     await close()
     throw err
-  }
-}
-
-/** The parent directory must exist, because a recursive `mkdir` of Node.js can hang. */
-async function makeDirectory(path: string): Promise<void> {
-  try {
-    await mkdir(path, { mode: 0o700 })
-  } catch (err) {
-    if ((err as NodeJS.ErrnoException).code !== 'EEXIST') throw err
   }
 }
 

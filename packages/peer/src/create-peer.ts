@@ -1,35 +1,33 @@
-/**
- * Creates the parts of a peer, connects them, and starts and stops them in order. Only this module knows all implementations. If a part fails to
- * start, the parts before it are stopped.
- */
+/** Creates the parts of a peer, connects them, and starts them in order. Only this module knows all implementations. */
 import {
   Allocator,
   AwayCopies,
   createCluster,
+  followLastSeen,
   followMembers,
   followPublicRoots,
   followSiblings,
   IpfsConnections,
   IpfsWatch,
-  LastSeen,
   MemberReports,
   PinTracker,
   PrivateContent,
   PublicContent,
   releaseOldVersions,
+  StateFile,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
-import { type Clock, PinsetConsensus } from '@pinset/consensus'
-import { type Cluster, type LeaderTask, type IpfsRpc, type Logger, type PeerId } from '@pinset/interface'
+import { type Clock, type JoinInit, PinsetConsensus } from '@pinset/consensus'
+import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
-import { LevelEnvironment, openStorage } from '@pinset/storage'
+import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 
 import { deleteWhenJoined, readInvitation } from './auth/invitation-text.ts'
-import { ClusterInvitations } from './auth/invitations.ts'
+import { createInvitations } from './auth/invitations.ts'
 import { RemovalMarker } from './auth/removal-marker.ts'
 import { ClusterUsers, localToken } from './auth/users.ts'
 import { startBackups } from './backups/backups.ts'
@@ -48,7 +46,7 @@ import { type Identity, readClusterKey, writeClusterKey } from './repo/keys.ts'
 import { recallPorts, rememberPorts } from './repo/ports-file.ts'
 import { startSteadyClock } from './repo/steady-clock.ts'
 import { startIpfsNode } from './start-ipfs.ts'
-import { type Owned, stopAll } from './stop-all.ts'
+import type { Owned } from './stop-all.ts'
 import { VERSION } from './version.ts'
 
 export interface CreatePeerOptions {
@@ -75,7 +73,6 @@ export interface Peer {
   readonly ended: Promise<'damaged' | 'is-writable' | 'founds'>
   /** As `Consensus.whileLeading`. */
   readonly whileLeading: (leaderTask: LeaderTask) => void
-  stop(): Promise<void>
 }
 
 const clock: Clock = {
@@ -92,121 +89,108 @@ const WAITS_TO_BE_ADDED =
   'This peer is not in a cluster yet. Run `pinset peers add ADDRESS` on a member; `pinset id` shows the address here. ' +
   'If you have started this peer with --peers before, give this option at every start'
 
-/** Opens the storage, listens, takes part in consensus, and follows the pinset. Does not wait for a leader. */
-export async function createPeer(options: CreatePeerOptions): Promise<Peer> {
-  const { directory, config, identity, logger, bootstrap } = options
+/** The parts up to consensus. The transport is here once for each port that it implements. */
+interface Ground extends Record<'rpc' | 'dialer' | 'links', Transport> {
+  readonly consensus: PinsetConsensus
+  readonly reports: MemberReports
+  readonly allocator: Allocator
+  readonly counters: Counters
+  readonly environment: LevelEnvironment
+  readonly logger: Logger
+}
+
+/**
+ * Opens the storage, listens, takes part in consensus, and follows the pinset. Does not wait for a leader.
+ *
+ * @param owned - gets each started part. The caller stops them, also if a later part fails to start.
+ */
+export async function createPeer(options: CreatePeerOptions, owned: Owned): Promise<Peer> {
+  const { directory, config, identity, logger } = options
   const { peerId } = identity
-  const electionTimeoutMs = parseDuration(config.cluster.electionTimeout)
-  const owned: Owned = []
-  const stop = (): Promise<void> => stopAll(owned, logger)
   const counters = new Counters()
-  try {
-    // The IPFS node starts at the same time as the other parts.
-    const ipfsNode = startIpfsNode(options, owned)
-    const storage = await openDatabase(options, counters, owned)
-    const knownMs = storage.state.meta.committedTimeMs
-    const steadyClock = await startSteadyClock({ clock, logger }, { file: directory.clock, knownMs })
-    owned.push(steadyClock.stop)
-    const invitation = await readInvitation(directory)
-    const listen = await recallPorts(directory, config.cluster.listen)
-    const addressBook = await openAddressBook(directory, logger)
-    owned.push(() => addressBook.close())
-    const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
-    // The operator may have corrected the prepared secret since the last start.
-    if (listed !== null) await writeClusterKey(directory, listed.secret)
-    else if (isEmpty(storage)) logger.info(invitation === null ? WAITS_TO_BE_ADDED : ASKS_TO_JOIN)
-    const announce =
-      config.cluster.announce.length > 0
-        ? config.cluster.announce
-        : ownListedAddress(bootstrap?.peers ?? [], config.name)
-    const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
-    const transport = await createTransport(
-      { logger },
-      {
-        privateKey: identity.privateKey,
-        secrets: [await readClusterKey(directory)],
-        listen,
-        announce,
-        mdns: config.cluster.mdns,
-        addressBook,
-        limits: { tunnelBytesPerSecond: config.cluster.uploadBytesPerSecond ?? Infinity },
-        electionTimeoutMs,
-        release: VERSION,
-      },
-    )
-    owned.push(() => transport.stop())
-    const consensus = new PinsetConsensus(
-      {
-        storage,
-        raftTransport: transport,
-        rpc: transport,
-        dialer: transport,
-        clock,
-        steadyMs: steadyClock.nowMs,
-        logger,
-        allocate: (request) => allocator.allocate(request),
-      },
-      {
-        peerId,
-        name: config.name,
-        site: config.tags['site'] ?? '',
-        electionTimeoutMs,
-        heartbeatMs: parseDuration(config.cluster.heartbeat),
-        random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
-        join:
-          listed === null
-            ? invitation
-            : joinByList({ transport, storage, logger }, listed, () => ended.resolve('founds')),
-        limits: config.log,
-      },
-    )
-    const reports = new MemberReports({ consensus, rpc: transport, clock })
-    const allocator = new Allocator(
-      { consensus, reports, rpc: transport, clock, logger },
-      { repinAfterMs: parseDuration(config.cluster.repinAfter) },
-    )
-    consensus.events.on('database:abandon', () => ended.resolve('damaged'))
-    counters.follow(consensus)
+  const ended = Promise.withResolvers<Awaited<Peer['ended']>>()
+  // The IPFS node starts at the same time as the other parts.
+  const ipfsNode = startIpfsNode(options, owned)
+  const storage = await openDatabase(options, counters, owned)
+  const files = { environment: new LevelEnvironment(directory.path), logger }
+  const time = { file: new StateFile(files, 'clock.json'), knownMs: storage.state.meta.committedTimeMs }
+  const steadyClock = await startSteadyClock({ clock, logger }, time)
+  owned.push(steadyClock.stop)
+  const { transport, joining, start } = await openNetwork(options, storage, () => ended.resolve('founds'), owned)
+  const network = { raftTransport: transport, rpc: transport, dialer: transport, links: transport }
+  const consensus = new PinsetConsensus(
+    { ...network, storage, clock, steadyMs: steadyClock.nowMs, logger, allocate: (pin) => allocator.allocate(pin) },
+    {
+      peerId,
+      name: config.name,
+      site: config.tags['site'] ?? '',
+      electionTimeoutMs: parseDuration(config.cluster.electionTimeout),
+      heartbeatMs: parseDuration(config.cluster.heartbeat),
+      random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
+      join: joining,
+      limits: config.log,
+    },
+  )
+  const reports = new MemberReports({ ...network, consensus, clock })
+  const repinAfterMs = parseDuration(config.cluster.repinAfter)
+  const allocator = new Allocator({ ...network, consensus, reports, clock, logger }, { repinAfterMs })
+  consensus.events.on('database:abandon', () => ended.resolve('damaged'))
+  counters.follow(consensus)
+  const endJournal = journalChanges(consensus, peerId, logger)
+  await start(consensus)
+  owned.push(() => consensus.stop())
+  await consensus.start()
+  await consensus.leadAlone()
+
+  const ground = { ...network, ...files, consensus, reports, allocator, counters }
+  const { tracker, ...parts } = await startAboveConsensus(options, ground, await ipfsNode, owned)
+  owned.push(async () => endJournal())
+  const report = (): void => ended.resolve('is-writable')
+  const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], { report, logger })
+  owned.push(() => waiting.stop())
+  const whileLeading: Peer['whileLeading'] = (leaderTask) => consensus.whileLeading(leaderTask)
+  return { ...parts, peerId, counters, addresses: transport.listenAddresses(), ended: ended.promise, whileLeading }
+}
+
+/** Creates the transport, and finds out how this peer joins its cluster. @param onFound - called when this peer may create the cluster. */
+async function openNetwork(
+  { directory, config, identity: { privateKey }, logger, bootstrap }: CreatePeerOptions,
+  storage: Storage,
+  onFound: () => void,
+  owned: Owned,
+): Promise<{ transport: Transport; joining: JoinInit | null; start: (consensus: PinsetConsensus) => Promise<void> }> {
+  const { listen: wanted, announce: given, mdns, uploadBytesPerSecond, electionTimeout } = config.cluster
+  const invitation = await readInvitation(directory)
+  const listen = await recallPorts(directory, wanted)
+  const environment = new LevelEnvironment(directory.path)
+  const addressBook = await openAddressBook(new StateFile({ environment, logger }, 'addresses.json'))
+  owned.push(() => addressBook.close())
+  const listed = bootstrap !== undefined && invitation === null && isEmpty(storage) ? bootstrap : null
+  // The operator may have corrected the prepared secret since the last start.
+  if (listed !== null) await writeClusterKey(directory, listed.secret)
+  else if (isEmpty(storage)) logger.info(invitation === null ? WAITS_TO_BE_ADDED : ASKS_TO_JOIN)
+  const announce = given.length > 0 ? given : ownListedAddress(bootstrap?.peers ?? [], config.name)
+  const secrets = [await readClusterKey(directory)]
+  const limits = { tunnelBytesPerSecond: uploadBytesPerSecond ?? Infinity }
+  const electionTimeoutMs = parseDuration(electionTimeout)
+  const init = { privateKey, secrets, listen, announce, mdns, addressBook, limits, electionTimeoutMs, release: VERSION }
+  const transport = await createTransport({ logger }, init)
+  owned.push(() => transport.stop())
+  const joining = listed === null ? invitation : joinByList({ transport, storage, logger }, listed, onFound)
+  const start = async (consensus: PinsetConsensus): Promise<void> => {
     if (invitation !== null) deleteWhenJoined(consensus, directory, logger)
-    const endJournal = journalChanges(consensus, peerId, logger)
     await transport.start(consensus.admission)
     // An announced address may have the port of a router.
-    if (announce.length === 0) await rememberPorts(directory, config.cluster.listen, transport.listenAddresses())
-    owned.push(() => consensus.stop())
-    await consensus.start()
-    await consensus.leadAlone()
-
-    const { tracker, ...parts } = await startAboveConsensus(
-      options,
-      { transport, consensus, reports, allocator, counters, ipfsNode: await ipfsNode },
-      owned,
-    )
-    owned.push(async () => endJournal())
-    const waiting = waitForWritableDisk([storage, tracker], [directory.consensus, directory.path], {
-      report: () => ended.resolve('is-writable'),
-      logger,
-    })
-    owned.push(() => waiting.stop())
-    return {
-      peerId,
-      ...parts,
-      counters,
-      addresses: transport.listenAddresses(),
-      ended: ended.promise,
-      whileLeading: (leaderTask) => consensus.whileLeading(leaderTask),
-      stop,
-    }
-  } catch (error) {
-    await stop()
-    throw error
+    if (announce.length === 0) await rememberPorts(directory, wanted, transport.listenAddresses())
   }
+  return { transport, joining, start }
 }
 
 async function openDatabase(
   { directory, logger }: CreatePeerOptions,
   counters: Counters,
   owned: Owned,
-): ReturnType<typeof openStorage> {
+): Promise<Storage> {
   const environment = new LevelEnvironment(directory.path, { onSync: (durationMs) => counters.diskSynced(durationMs) })
   const storage = await openStorage(environment)
   owned.push(() => storage.close())
@@ -222,136 +206,72 @@ async function openDatabase(
 }
 
 async function startAboveConsensus(
-  { directory, config, identity, logger, bootstrap }: CreatePeerOptions,
-  {
-    transport,
-    consensus,
-    reports,
-    allocator,
-    counters,
-    ipfsNode: { api: ipfsApi, maxBytes, node },
-  }: {
-    readonly transport: Transport
-    readonly consensus: PinsetConsensus
-    readonly reports: MemberReports
-    readonly allocator: Allocator
-    readonly counters: Counters
-    readonly ipfsNode: Awaited<ReturnType<typeof startIpfsNode>>
-  },
+  { directory, config, identity: { peerId }, bootstrap }: CreatePeerOptions,
+  ground: Ground,
+  { api, maxBytes, node }: Awaited<ReturnType<typeof startIpfsNode>>,
   owned: Owned,
 ): Promise<Pick<Peer, 'cluster' | 'ipfs' | 'publicContent' | 'gateway'> & { readonly tracker: PinTracker }> {
-  const { peerId } = identity
+  const { consensus, dialer, environment, logger } = ground
+  const self = { peerId, name: config.name, tags: config.tags, version: VERSION, gateway: {} }
   let clusterId: string | null = null
   // Each call about pins needs the id, and a status takes longer than the rest of the call.
-  const init = { api: ipfsApi, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes }
+  const init = { api, clusterId: () => (clusterId ??= consensus.status().clusterId), maxBytes }
+  const kubo = { directory: environment, logger, onDamage: (): void => void watch.check() }
   const ipfs: BuiltInConnector | KuboConnector =
     node === undefined
-      ? new KuboConnector({
-          ...init,
-          authSecret: await readIpfsSecret(directory, config),
-          directory: new LevelEnvironment(directory.path),
-          logger,
-          onDamage: (): void => void watch.check(),
-        })
+      ? new KuboConnector({ ...init, ...kubo, authSecret: await readIpfsSecret(directory, config) })
       : new BuiltInConnector({ ...init, startError: () => node.startError })
   const access = ipfs instanceof BuiltInConnector ? ipfs.access : undefined
   owned.push(() => ipfs.stop())
   forgetBlocksAtRemovals(consensus, ipfs)
-  transport.tunnels.setExit({ host: hostOf(ipfsApi), addresses: async (abort) => (await ipfs.id(abort)).addresses })
+  dialer.tunnels.setExit({ host: hostOf(api), addresses: async (abort) => (await ipfs.id(abort)).addresses })
   const watch = new IpfsWatch({ ipfs, node, logger })
-  const ipfsConnections = new IpfsConnections({ ipfs, dialer: transport, logger }, { peerId, name: config.name })
-  const tracker = new PinTracker(
-    {
-      consensus,
-      ipfs,
-      watch,
-      ipfsConnections,
-      rpc: transport,
-      logger,
-    },
-    {
-      directory: join(directory.path, 'tracker'),
-      concurrency: config.ipfs.concurrentPins,
-      isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
-      scrub: scrubSettings(config),
-    },
-  )
+  const ipfsConnections = new IpfsConnections({ ipfs, dialer, logger }, self)
+  const shared = { ...ground, tunnels: dialer.tunnels, ipfs, access, watch, ipfsConnections }
+  const { every, bytesPerSecond } = config.scrub
+  const tracker = new PinTracker(shared, {
+    directory: join(directory.path, 'tracker'),
+    concurrency: config.ipfs.concurrentPins,
+    isAllocatedHere: (pin) => isAllocatedTo(pin, peerId),
+    scrub: every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond },
+  })
   const removal = new RemovalMarker({ consensus, directory, logger })
   const users = new ClusterUsers(consensus, await localToken(directory), await consensus.unapplied(), removal)
-  const clusterSecret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
-  const { every, keep } = config.backups
-  const backups = startBackups(
-    { consensus, logger },
-    { directory: directory.backups, everyMs: parseDuration(every), keep },
-  )
+  const invitations = createInvitations(consensus, () => dialer.listenAddresses())
+  const secret = new ClusterSecret({ consensus, directory, logger }, bootstrap)
+  const everyMs = parseDuration(config.backups.every)
+  const backups = startBackups(ground, { directory: directory.backups, everyMs, keep: config.backups.keep })
   owned.push(() => backups.stop())
-  const privacy = { consensus, rpc: transport, access, watch, logger }
-  const privateContent = new PrivateContent(privacy, peerId)
-  const publicContent = new PublicContent({ ...privacy, content: ipfs, removal })
-  const environment = new LevelEnvironment(directory.path)
-  const awayCopies = new AwayCopies({ consensus, reports, environment, logger })
-  const gateway: Peer['gateway'] = {}
-  const cluster = createCluster(
-    {
-      consensus,
-      backups,
-      users,
-      invitations: new ClusterInvitations(consensus, () => transport.listenAddresses()),
-      secret: clusterSecret,
-      allocator,
-      tracker,
-      ipfs,
-      privateContent,
-      publicContent,
-      watch,
-      ipfsConnections,
-      reports,
-      awayCopies,
-      counters,
-      metrics: (options) =>
-        metricsText(
-          { consensus, links: transport, tracker, allocator, watch, ipfsConnections, counters, backups },
-          { peerId, name: config.name, directory: directory.path },
-          options,
-        ),
-      freeLogBytes: () => freeBytesOf(directory.consensus),
-      rpc: transport,
-      logger,
-      dialer: transport,
-    },
-    { peerId, name: config.name, tags: config.tags, version: VERSION, gateway },
-  )
-  const members = { ...privacy, reports, links: transport, tunnels: transport.tunnels, ipfs, ipfsConnections }
-  const lastSeen = new LastSeen({ consensus, dialer: transport, rpc: transport, environment, logger })
+  const privateContent = new PrivateContent(shared, peerId)
+  const publicContent = new PublicContent({ ...shared, content: ipfs, removal })
+  const awayCopies = new AwayCopies(shared)
+  const all = { ...shared, tracker, users, invitations, secret, backups, privateContent, publicContent, awayCopies }
+  const metrics: Cluster['metrics'] = (options) => metricsText(all, { ...self, directory: directory.path }, options)
+  const cluster = createCluster({ ...all, metrics, freeLogBytes: () => freeBytesOf(directory.consensus) }, self)
   // The cluster responds to other members with data of the tracker, so it starts after the tracker and stops before it.
   const parts = [
-    lastSeen,
+    await followLastSeen(all),
     awayCopies,
     removal,
-    clusterSecret,
+    secret,
     watch,
-    followSiblings(members, peerId),
+    followSiblings(all, peerId),
     tracker,
     privateContent,
     publicContent,
     cluster,
-    followMembers(members, peerId),
-    ...(access === undefined ? [] : [followPublicRoots({ ...privacy, access, privateContent })]),
+    followMembers(all, peerId),
+    ...(access === undefined ? [] : [followPublicRoots({ ...all, access })]),
   ]
   for (const part of parts) {
     owned.push(() => part.stop())
     await part.start()
   }
   // The leader asks all peers, also itself. So this peer must respond first.
-  consensus.whileLeading(allocator.leaderTask)
-  consensus.whileLeading(releaseOldVersions({ consensus, rpc: transport, logger }))
+  consensus.whileLeading(ground.allocator.leaderTask)
+  consensus.whileLeading(releaseOldVersions(all))
+  const { gateway } = self
   return { cluster, ipfs: ipfs instanceof KuboConnector ? ipfs : undefined, publicContent, gateway, tracker }
-}
-
-function scrubSettings({
-  scrub: { every, bytesPerSecond },
-}: Config): { intervalMs: number; bytesPerSecond: number } | null {
-  return every === OFF ? null : { intervalMs: parseDuration(every), bytesPerSecond }
 }
 
 /** @param api - a URL, or a local socket. */

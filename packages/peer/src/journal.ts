@@ -2,15 +2,13 @@
 import type { Consensus, Logger, PeerId } from '@pinset/interface'
 import { absenceText } from '@pinset/model'
 
+type Observed = Pick<Consensus, 'events' | 'status'>
+
 /** Another peer usually leads after one or two seconds. */
 const LEADERLESS_MS = 10_000
 
 /** @returns a function that stops the messages about leaders. */
-export function journalChanges(
-  consensus: Pick<Consensus, 'events' | 'status'>,
-  self: PeerId,
-  logger: Logger,
-): () => void {
+export function journalChanges(consensus: Observed, self: PeerId, logger: Logger): () => void {
   const { events } = consensus
   const endLeaders = journalLeaders(consensus, self, logger)
   let known = ''
@@ -25,11 +23,7 @@ export function journalChanges(
 }
 
 /** Warns only if no peer leads for a while, because leaders also change when a peer is restarted. */
-export function journalLeaders(
-  consensus: Pick<Consensus, 'events' | 'status'>,
-  self: PeerId,
-  logger: Logger,
-): () => void {
+export function journalLeaders(consensus: Observed, self: PeerId, logger: Logger): () => void {
   let timer: NodeJS.Timeout | undefined
   const warn = (): void => {
     if (consensus.status().relation === 'member')
@@ -43,11 +37,8 @@ export function journalLeaders(
     clearTimeout(timer)
     timer = undefined
     const name = consensus.status().members.find(({ peerId }) => peerId === leader)?.name
-    logger.info(leader === self ? 'This peer leads' : 'Another peer leads', {
-      leader: name || leader,
-      peer: leader,
-      term,
-    })
+    const message = leader === self ? 'This peer leads' : 'Another peer leads'
+    logger.info(message, { leader: name || leader, peer: leader, term })
   })
   return () => {
     end()

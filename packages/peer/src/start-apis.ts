@@ -12,7 +12,6 @@ import {
 } from '@pinset/api'
 import { apiAddress, DEFAULT_GATEWAY, OFF } from '@pinset/config'
 import { pageDirectory } from '@pinset/dashboard'
-import type { IpfsRpc } from '@pinset/interface'
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { hostname, networkInterfaces } from 'node:os'
@@ -32,24 +31,16 @@ export interface ApiUrls {
   readonly gateway?: string
 }
 
-type Components = ApiComponents & { readonly ipfs: IpfsRpc | undefined }
-
-type PrivateApi = Exclude<ApiName, 'gateway'>
-type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & { readonly peer: Peer }
-
-const CREATE: Readonly<Record<PrivateApi, (components: Components, init: ApiInit) => Api>> = {
-  api: (components, init) => createApi(components, { ...init, page: pageDirectory }),
-  ipfsProxy: createIpfsProxy,
-  pinningService: createPinningService,
+type StartOptions = Pick<CreatePeerOptions, 'directory' | 'config' | 'logger'> & {
+  readonly peer: Peer
+  readonly owned: Owned
 }
 
+const CREATE = { api: createApi, ipfsProxy: createIpfsProxy, pinningService: createPinningService }
+
 /** @returns `local`: the URLs for programs on this machine. `api`: the URL of the API for all others, if they can reach it. */
-export async function startApis(
-  options: StartOptions,
-  owned: Owned,
-): Promise<{ readonly api: string; readonly local: ApiUrls }> {
-  const { peer, directory, config, logger } = options
-  const { cluster, counters, ipfs } = peer
+export async function startApis(options: StartOptions): Promise<{ readonly api: string; readonly local: ApiUrls }> {
+  const { peer, directory, config, logger, owned } = options
   const { listen, ipfsProxy, pinningService, gateway, hostNames, tls, cors, requireLogin, maxRequestsPerSecond } =
     config.api
   const files =
@@ -62,21 +53,15 @@ export async function startApis(
     hostNames: [hostname(), ...hostNames],
     corsOrigins: cors.origins,
   }
-  const startWith = async (name: PrivateApi, init: ApiInit): Promise<string> => {
-    const onResponse: ApiComponents['onResponse'] = (request) => counters.responded(name, request)
-    const api = CREATE[name]({ cluster, ipfs, logger, onResponse }, { ...common, ...init })
-    owned.push(() => api.stop())
-    return (await api.start()).url
+  const create = (name: keyof typeof CREATE, init: ApiInit): Api => {
+    const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded(name, request)
+    const page = name === 'api' && { page: pageDirectory }
+    return CREATE[name]({ cluster: peer.cluster, ipfs: peer.ipfs, logger, onResponse }, { ...common, ...page, ...init })
   }
-  const start = async (name: PrivateApi, address: string): Promise<string> => {
-    const { host, port } = apiAddress(address)
+  const start = async (name: keyof typeof CREATE, address: string): Promise<string> => {
+    const { host, port: wanted } = apiAddress(address)
     const usedTls = isLoopback(host) ? undefined : files
-    const url = await startWith(name, {
-      host,
-      port: port || (await recallPort(directory, name)),
-      tls: usedTls ?? null,
-    })
-    if (port === 0) await rememberPort(directory, name, Number(new URL(url).port))
+    const url = await listenOn(options, name, wanted, (port) => create(name, { host, port, tls: usedTls ?? null }))
     if (!isLoopback(host) && usedTls === undefined) {
       logger.warn(
         'Other machines can reach an HTTP API without encryption, so anybody on the way can read the tokens. Set api.tls.cert and api.tls.key, or use a VPN',
@@ -91,34 +76,27 @@ export async function startApis(
     api,
     local: {
       // The certificate is for other names than 127.0.0.1, so programs on this machine use a port without encryption.
-      api: api.startsWith('https:') ? await startWith('api', { port: 0 }) : api,
+      api: api.startsWith('https:') ? await startOne(create('api', { port: 0 }), owned) : api,
       ...(isLoopback(host) ? {} : { publicApi: await publicUrl(api, host, files?.cert) }),
       ...(ipfsProxy === OFF ? {} : { ipfsProxy: await start('ipfsProxy', ipfsProxy) }),
       ...(pinningService === OFF ? {} : { pinningService: await start('pinningService', pinningService) }),
-      ...(gateway === OFF ? {} : { gateway: await startGateway(options, owned) }),
+      ...(gateway === OFF ? {} : { gateway: await startGateway(options) }),
     },
   }
 }
 
 /** @returns the URL for programs on this machine. */
-async function startGateway({ peer, directory, config, logger }: StartOptions, owned: Owned): Promise<string> {
-  const { cluster, counters, publicContent: content } = peer
+async function startGateway(options: StartOptions): Promise<string> {
+  const { peer, config, logger } = options
   const { gateway: address, gatewayHosts: hosts } = config.api
-  const { host, port } = apiAddress(address)
-  const listenOn = async (wanted: number): Promise<string> => {
-    const api = createGateway(
-      { content, domains: cluster.domains, logger, onResponse: (request) => counters.responded('gateway', request) },
-      { host, port: wanted || (await recallPort(directory, 'gateway')), hosts },
-    )
-    owned.push(() => api.stop())
-    const { url } = await api.start()
-    if (wanted === 0) await rememberPort(directory, 'gateway', Number(new URL(url).port))
-    return url
-  }
-  const url = await listenOn(port).catch(async (error: unknown) => {
+  const { host, port: wanted } = apiAddress(address)
+  const onResponse: ApiComponents['onResponse'] = (request) => peer.counters.responded('gateway', request)
+  const components = { content: peer.publicContent, domains: peer.cluster.domains, logger, onResponse }
+  const create = (port: number): Api => createGateway(components, { host, port, hosts })
+  const url = await listenOn(options, 'gateway', wanted, create).catch(async (error: unknown) => {
     // Nobody has asked for the default port, so it must not stop a second peer on this machine.
     if (!(error instanceof ApiListenError) || address !== DEFAULT_GATEWAY) throw error
-    const other = await listenOn(0)
+    const other = await listenOn(options, 'gateway', 0, create)
     logger.warn(
       'The port of the public gateway is in use, so it uses another one. Choose one with `pinset config api.gateway HOST:PORT`',
       { url: other },
@@ -127,6 +105,23 @@ async function startGateway({ peer, directory, config, logger }: StartOptions, o
   })
   peer.gateway.url = isLoopback(host) ? url : await publicUrl(url, host, undefined)
   return url
+}
+
+/** For port 0, an API gets the port of its last start again, if that is free. @returns its URL. */
+async function listenOn(
+  options: StartOptions,
+  name: ApiName,
+  port: number,
+  create: (port: number) => Api,
+): Promise<string> {
+  const url = await startOne(create(port || (await recallPort(options.directory, name))), options.owned)
+  if (port === 0) await rememberPort(options.directory, name, Number(new URL(url).port))
+  return url
+}
+
+async function startOne(api: Api, owned: Owned): Promise<string> {
+  owned.push(() => api.stop())
+  return (await api.start()).url
 }
 
 /** The URL for other machines, with a name that is in the certificate. */

@@ -1,6 +1,6 @@
 /** Runs the peer of a data directory: takes the lock, starts the parts and the HTTP API, and writes `run.json`. */
 import { type Environment, settingVariables, unknownVariables } from '@pinset/config'
-import { InvalidRequestError, type Cluster, type LeaderTask, type Logger, type PeerId } from '@pinset/interface'
+import type { Cluster, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { lockDirectory } from '@pinset/storage'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
@@ -10,7 +10,7 @@ import { type BootstrapOptions, parseBootstrap } from './bootstrap/bootstrap.ts'
 import { createPeer, type CreatePeerOptions, type Peer } from './create-peer.ts'
 import { foundPrepared, initPeer } from './offline/init-peer.ts'
 import { checkIdentity, readConfig } from './repo/config.ts'
-import { dataDirectory, isErrno, unwritable, writeFileAtomic } from './repo/data-directory.ts'
+import { dataDirectory, explainUnwritable, writeFileAtomic } from './repo/data-directory.ts'
 import { REOPEN_PAUSE_MS } from './repo/disk-check.ts'
 import { readIdentity } from './repo/keys.ts'
 import { RestartPauses } from './restart-pauses.ts'
@@ -130,7 +130,12 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
     const restarted = keepRunning()
     const failed = restarted.then(() => new Promise<never>(() => {}))
     failed.catch(() => {}) // Avoid an unhandled rejection if no caller uses `failed`.
-    let stop: Promise<void> | undefined
+    const stop = async (): Promise<void> => {
+      stopping.abort()
+      await restarted.catch(() => {})
+      await stopAll([...owned, ...parts.owned], logger)
+    }
+    let stoppingAll: Promise<void> | undefined
     return {
       peerId: identity.peerId,
       get cluster() {
@@ -143,16 +148,11 @@ export async function startPeer(options: StartPeerOptions): Promise<RunningPeer>
         leaderTasks.push(leaderTask)
         parts.peer.whileLeading(leaderTask)
       },
-      stop: () =>
-        (stop ??= (async () => {
-          stopping.abort()
-          await restarted.catch(() => {})
-          await stopAll([...owned, ...parts.owned], logger)
-        })()),
+      stop: () => (stoppingAll ??= stop()),
     }
   } catch (error) {
     await stopAll(owned, logger)
-    throw explain(error, directory.path)
+    throw explainUnwritable(directory.path, error)
   }
 }
 
@@ -180,14 +180,13 @@ async function startParts(
   init: CreatePeerOptions & Pick<RunFile, 'environment'>,
   signal: AbortSignal | undefined,
 ): Promise<Parts> {
-  const { directory, config, logger, environment } = init
+  const { directory, logger, environment } = init
   const owned: Owned = []
   try {
     signal?.throwIfAborted()
-    const peer = await createPeer(init)
-    owned.push(() => peer.stop())
+    const peer = await createPeer(init, owned)
     signal?.throwIfAborted()
-    const { api, local } = await startApis({ peer, directory, config, logger }, owned)
+    const { api, local } = await startApis({ ...init, peer, owned })
     const run: RunFile = { pid: process.pid, peerId: peer.peerId, ...local, addresses: peer.addresses, environment }
     await writeFileAtomic(directory.run, `${JSON.stringify(run, null, 2)}\n`)
     owned.push(() => rm(directory.run, { force: true }))
@@ -197,10 +196,4 @@ async function startParts(
     await stopAll(owned, logger)
     throw error
   }
-}
-
-function explain(error: unknown, path: string): unknown {
-  if (error instanceof InvalidRequestError) return error
-  if (isErrno(error, 'EACCES', 'EPERM', 'EROFS', 'ENOSPC')) return unwritable(path, error)
-  return error
 }

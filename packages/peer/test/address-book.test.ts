@@ -1,4 +1,6 @@
+import { StateFile } from '@pinset/cluster'
 import { type PeerId, silentLogger } from '@pinset/interface'
+import { LevelEnvironment } from '@pinset/storage'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,15 +13,17 @@ describe('openAddressBook()', () => {
   it('has the newest addresses after a restart, and none if the file is damaged', async () => {
     const directory = dataDirectory(await mkdtemp(join(tmpdir(), 'pinset-addresses-')))
     onTestFinished(() => rm(directory.path, { recursive: true }))
-    const book = await openAddressBook(directory, silentLogger)
+    const environment = new LevelEnvironment(directory.path)
+    const file = new StateFile({ environment, logger: silentLogger }, 'addresses.json')
+    const book = await openAddressBook(file)
     const at = (port: number): Map<PeerId, string> => new Map([['bob' as PeerId, `/dns4/bob.example/tcp/${port}`]])
     for (const port of [1, 2, 3]) book.save(at(port))
     await book.close()
-    expect((await openAddressBook(directory, silentLogger)).lastGood).toEqual(at(3))
+    expect((await openAddressBook(file)).lastGood).toEqual(at(3))
 
     for (const damaged of ['{"bob', 'null', '{"bob":7}', '{"bob":"somewhere"}']) {
-      await writeFile(directory.addresses, damaged)
-      expect((await openAddressBook(directory, silentLogger)).lastGood.size).toBe(0)
+      await writeFile(join(directory.path, 'addresses.json'), damaged)
+      expect((await openAddressBook(file)).lastGood.size).toBe(0)
     }
   })
 })

@@ -22,9 +22,9 @@ import { IpfsWatch } from '../../cluster/src/monitor/ipfs-watch.ts'
 import { PinTracker } from '../../cluster/src/tracker/pin-tracker.ts'
 import { FakeConsensus } from '../../cluster/test/fakes/fake-consensus.ts'
 import { FakeIpfs } from '../../cluster/test/fakes/fake-ipfs.ts'
-import { toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
+import { cidOf, toResponse, withReports } from '../../cluster/test/fakes/samples.ts'
 import { VirtualClock } from '../../consensus/test/support/virtual-clock.ts'
-import { ClusterInvitations } from '../src/auth/invitations.ts'
+import { createInvitations } from '../src/auth/invitations.ts'
 import { createToken } from '../src/auth/tokens.ts'
 import { ClusterUsers } from '../src/auth/users.ts'
 import { Counters } from '../src/metrics/counters.ts'
@@ -75,7 +75,7 @@ function peerWithNewcomer(refusals: number, newcomerWaitMs = 5_000): { peer: Clu
       {
         consensus,
         users,
-        invitations: new ClusterInvitations(consensus, () => []),
+        invitations: createInvitations(consensus, () => []),
         secret,
         allocator,
         freeLogBytes: async () => 1e12,
@@ -117,6 +117,16 @@ describe('createCluster', () => {
     expect(() =>
       peer.checkPinOptions({ ...DEFAULT_PIN_OPTIONS, replicationFactorMin: 2, replicationFactorMax: 2 }),
     ).toThrow(/has only 1 peer,/)
+  })
+
+  it('status() and statusAll() with local do not ask the other members', async () => {
+    const { peer, asked } = peerWithNewcomer(0)
+    await peer.addPeer(ADDRESS)
+    const [before, cid] = [asked(), cidOf('one')]
+    expect((await peer.status(cid, { local: true })).peers).toEqual([])
+    expect(await Array.fromAsync(peer.statusAll({ cids: [cid], local: true }))).toMatchObject([{ peers: [] }])
+    expect(asked()).toBe(before)
+    expect((await peer.status(cid)).peers).toMatchObject([{ peerId: NEWCOMER }])
   })
 
   it('pinMany() compares the pinset with one list at a time', async () => {

@@ -1,4 +1,6 @@
+import { StateFile } from '@pinset/cluster'
 import { silentLogger } from '@pinset/interface'
+import { LevelEnvironment } from '@pinset/storage'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +18,8 @@ let wallMs: number
 
 async function start(): Promise<void> {
   const clock = { nowMs: () => runMs, wallMs: () => wallMs, setTimer: () => () => {} }
-  steady = await startSteadyClock({ clock, logger: silentLogger }, { file: join(directory, 'clock.json'), knownMs: 0 })
+  const file = new StateFile({ environment: new LevelEnvironment(directory), logger: silentLogger }, 'clock.json')
+  steady = await startSteadyClock({ clock, logger: silentLogger }, { file, knownMs: 0 })
 }
 
 /** @returns how many hours the steady clock is behind the clock of the system afterwards. */

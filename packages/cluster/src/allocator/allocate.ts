@@ -48,20 +48,13 @@ export function allocate(request: AllocationRequest, candidates: readonly Candid
   return chosen.map(({ peerId }) => peerId).sort()
 }
 
-export function hasRoom(
-  { freeBytes }: Pick<Candidate, 'freeBytes'>,
-  { bytes = 0 }: Pick<AllocationRequest, 'bytes'>,
-): boolean {
-  return bytes <= (freeBytes ?? Infinity)
+export function hasRoom({ freeBytes }: Pick<Candidate, 'freeBytes'>, pin: Pick<AllocationRequest, 'bytes'>): boolean {
+  return (pin.bytes ?? 0) <= (freeBytes ?? Infinity)
 }
 
 function problemOf({ problem, capacityBytes = Infinity }: Candidate, { bytes = 0 }: AllocationRequest): string | null {
-  return (
-    problem ??
-    (bytes > capacityBytes
-      ? `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
-      : null)
-  )
+  if (problem !== null || bytes <= capacityBytes) return problem
+  return `it can store only ${bytesText(capacityBytes)}, and the pin has ${bytesText(bytes)}`
 }
 
 function mayStay({ problem, isLost }: Candidate): boolean {
@@ -75,12 +68,8 @@ function mayFit(candidate: Candidate, request: AllocationRequest): boolean {
 
 /** Chooses one peer after the other, because each chosen peer counts for the next choice. */
 function choose(request: AllocationRequest, fit: readonly Candidate[], count: number): readonly Candidate[] {
-  const rest = new Map(
-    score(
-      request,
-      fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1)),
-    ),
-  )
+  const sorted = fit.toSorted((a, b) => (a.peerId < b.peerId ? -1 : 1))
+  const rest = score(request, sorted)
   const chosen: Candidate[] = []
   while (chosen.length < count) {
     const ranked = [...rest].map(([candidate, points]) => ({
@@ -95,11 +84,7 @@ function choose(request: AllocationRequest, fit: readonly Candidate[], count: nu
 }
 
 /** The most important one first. Lower numbers are better. */
-function preferences(
-  candidate: Candidate,
-  chosen: readonly Candidate[],
-  request: AllocationRequest,
-): readonly number[] {
+function preferences(candidate: Candidate, chosen: readonly Candidate[], request: AllocationRequest): number[] {
   const { peerId, ipfsPeerId, tags } = candidate
   const isIn = (peers: readonly PeerId[] = []): number => (peers.includes(peerId) ? 0 : 1)
   // A peer without a tag has nothing in common with any other.
@@ -125,17 +110,12 @@ function isBefore(a: readonly number[], b: readonly number[]): boolean {
  * Weighted rendezvous hashing: the chance of a peer to have the highest score for a CID is proportional to its free space. If a peer joins or leaves,
  * the scores of the others stay the same. For a large pin, only the free space counts.
  */
-function score(
-  { cid, bytes = 0 }: AllocationRequest,
-  fit: readonly Candidate[],
-): readonly (readonly [Candidate, number])[] {
+function score({ cid, bytes = 0 }: AllocationRequest, fit: readonly Candidate[]): Map<Candidate, number> {
   const known = fit.flatMap(({ freeBytes }) => freeBytes ?? [])
   const average = known.length === 0 ? 1 : known.reduce((sum, freeBytes) => sum + freeBytes, 0) / known.length
   const isLarge = known.length > 0 && bytes > average * LARGE_SHARE
-  return fit.map((each) => [
-    each,
-    (each.freeBytes ?? average) / (isLarge ? 1 : -Math.log(fractionOf(cid, each.peerId))),
-  ])
+  const draw = ({ peerId }: Candidate): number => (isLarge ? 1 : -Math.log(fractionOf(cid, peerId)))
+  return new Map(fit.map((each) => [each, (each.freeBytes ?? average) / draw(each)]))
 }
 
 /** A hash of both ids, between 0 and 1. FNV-1a and the last step of MurmurHash3, because SHA-256 takes ten times as long. */

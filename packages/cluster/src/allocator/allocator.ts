@@ -27,7 +27,6 @@ import { allocate, type Candidate } from './allocate.ts'
 import { Candidates, type CandidatesComponents } from './candidates.ts'
 import { type Move, reallocate, Rebalancer } from './rebalance.ts'
 import { STUCK_STATUSES, type StuckPin, StuckPins } from './stuck-pins.ts'
-import { Successors } from './successors.ts'
 
 export interface AllocatorComponents extends CandidatesComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'state' | 'find' | 'logUpdates'>
@@ -52,7 +51,7 @@ const LEAVING_MS = 30_000
 /** The write was not recorded in time, for example because users write so much. To repeat it is safe, because it has a condition. */
 const TEMPORARY_ERRORS = [OverloadedError, NoLeaderError, CommitOutcomeUnknownError]
 const RECENT_MS = 100
-const NO_CANDIDATES: RecentCandidates = { candidates: [], membershipIndex: 0, untilMs: 0 }
+const NO_CANDIDATES = { candidates: [] as readonly Candidate[], membershipIndex: 0, untilMs: 0 }
 /** Pins that are reallocated at the same time. */
 const PAGE_PINS = 256
 
@@ -75,19 +74,14 @@ interface Attempt extends MoveResult {
   readonly againMs: number
 }
 
-interface RecentCandidates {
-  readonly candidates: readonly Candidate[]
-  readonly membershipIndex: number
-  readonly untilMs: number
-}
-
 export class Allocator {
   readonly #components: AllocatorComponents
   readonly #repinAfterMs: number
   readonly #members: Candidates
-  readonly #successors: Successors
   /** Peers that leave, and until when this is valid. */
   readonly #leaving = new Map<PeerId, number>()
+  /** Since when the successor of each replaced peer has been expected. */
+  readonly #expectedMs = new Map<PeerId, number>()
   /** By lost peer. */
   readonly #attempts = new Map<PeerId, Attempt>()
   #recent = NO_CANDIDATES
@@ -100,7 +94,6 @@ export class Allocator {
     this.#components = components
     this.#repinAfterMs = repinAfterMs
     this.#stuck = new StuckPins(components)
-    this.#successors = new Successors(components, repinAfterMs)
     this.#members = new Candidates(components, { maxIdleMs: Math.min(MAX_IDLE_MS, repinAfterMs / 2) })
   }
 
@@ -158,10 +151,7 @@ export class Allocator {
     const stuck = await this.#survey(signal)
     const candidates = this.#candidates()
     const avoidedOf = (pin: Pin): readonly PeerId[] => this.#avoided(pin, stuck.get(cidKey(pin.cid)))
-    const plan = await (async () => {
-      await using view = await consensus.state({ signal })
-      return await new Rebalancer(candidates, avoidedOf).plan(view, signal)
-    })()
+    const plan = await new Rebalancer(candidates, avoidedOf).plan(consensus, signal)
     if (!dryRun && plan.pins > 0) {
       const rebalancer = new Rebalancer(candidates, avoidedOf)
       const { failures, problem } = await this.#moveWhileLeading((pin) =>
@@ -175,7 +165,11 @@ export class Allocator {
 
   /** The next pin does not get the space that this one needs. */
   #allocate(asked: AllocationRequest, move: Move | null): readonly PeerId[] {
-    const request = this.#successors.applyTo(asked)
+    const [present, userAllocations] = [
+      this.#withSuccessors(asked.present),
+      this.#withSuccessors(asked.userAllocations),
+    ]
+    const request = { ...asked, present, userAllocations }
     const candidates = this.#recentCandidates()
     const peers = move === null ? allocate(request, candidates) : reallocate(request, candidates, move)
     if (request.bytes === undefined) return peers
@@ -202,6 +196,26 @@ export class Allocator {
       if (this.#isLeaving(peerId)) return { ...candidate, problem: 'it is being removed', isLost: true }
       return { ...candidate, isLost: this.#isGone(peerId) }
     })
+  }
+
+  /** A peer that has lost its data gives its allocations to the peer that takes its place. */
+  #withSuccessors(peers: readonly PeerId[]): readonly PeerId[] {
+    const { members, replaced } = this.#components.consensus.peers().membership
+    const findSuccessor = (peer: PeerId): PeerId =>
+      members.some(({ peerId }) => peerId === peer)
+        ? peer
+        : (replaced.findLast(({ peerId }) => peerId === peer)?.successor ?? peer)
+    return replaced.length === 0 ? peers : [...new Set(peers.map(findSuccessor))]
+  }
+
+  /** The old record of this peer is removed, and the new one is about to be added. Its pins must not go to other peers in between. */
+  #isExpected(peer: PeerId): boolean {
+    const { consensus, clock } = this.#components
+    const [successor] = this.#withSuccessors([peer])
+    if (!consensus.peers().membership.returning.some(({ peerId }) => peerId === successor))
+      this.#expectedMs.delete(peer)
+    else if (!this.#expectedMs.has(peer)) this.#expectedMs.set(peer, clock.nowMs())
+    return clock.nowMs() - (this.#expectedMs.get(peer) ?? -Infinity) < this.#repinAfterMs
   }
 
   #isLeaving(peerId: PeerId): boolean {
@@ -255,20 +269,12 @@ export class Allocator {
       const avoided = this.#avoided(pin, [due])
       const isFresh = ({ peerId, problem }: Candidate): boolean =>
         problem === null && !avoided.includes(peerId) && !pin.allocations.includes(peerId)
-      if (
-        !this.#lacksCopies(
-          pin,
-          stuck.map(({ peerId }) => peerId),
-        ) ||
-        !candidates.some(isFresh)
-      )
-        continue
+      const stuckPeers = stuck.map(({ peerId }) => peerId)
+      if (!this.#lacksCopies(pin, stuckPeers) || !candidates.some(isFresh)) continue
       if ((await this.#move(due.record, { avoided }, signal)) === '') moved += 1
     }
-    if (moved > 0)
-      this.#components.logger.info('Pins were reallocated, because their peers could not complete them', {
-        pins: moved,
-      })
+    const { logger } = this.#components
+    if (moved > 0) logger.info('Pins were reallocated, because their peers could not complete them', { pins: moved })
   }
 
   /** By CID. */
@@ -289,7 +295,7 @@ export class Allocator {
     await using view = await consensus.state()
     return view.allocatedPeers
       .map((peerId) => ({ peerId, leaves: !members.has(peerId) || this.#isLeaving(peerId) }))
-      .filter(({ peerId, leaves }) => (leaves || this.#isGone(peerId)) && !this.#successors.isExpected(peerId))
+      .filter(({ peerId, leaves }) => (leaves || this.#isGone(peerId)) && !this.#isExpected(peerId))
   }
 
   /**
@@ -311,19 +317,14 @@ export class Allocator {
         const move = moveOf(record.pin)
         return move === null ? [] : this.#move(record, move, signal)
       })
-      for (const failure of await Promise.all(moves)) {
-        if (failure === '') {
-          moved += 1
-        } else {
-          failures += 1
-          problem = failure
-        }
-      }
+      const failed = (await Promise.all(moves)).filter((failure) => failure !== '')
+      moved += moves.length - failed.length
+      failures += failed.length
+      problem = failed.at(-1) ?? problem
       // Leave half of the time to the requests of users.
       await delay(clock, clock.nowMs() - sinceMs, signal)
     }
-    if (moved > 0)
-      logger.info('Pins were reallocated', { pins: moved, ...(peerId === null ? {} : { formerPeer: peerId }) })
+    if (moved > 0) logger.info('Pins were reallocated', { pins: moved, ...(peerId && { formerPeer: peerId }) })
     if (problem !== '')
       logger.warn('Some pins need other peers, but could not be reallocated', { pins: failures, problem })
     return { failures, problem }

@@ -3,23 +3,22 @@ import {
   type AbortOptions,
   type Consensus,
   type GlobalPinInfo,
+  type Member,
   NotFoundError,
   type PeerId,
   PeerUnreachableError,
   type PinRecord,
   RefusedError,
   type RemovalProgress,
-  type Rpc,
 } from '@pinset/interface'
 import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, nameOf, UNPINNING_STATUSES } from '@pinset/model'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-import type { MemberReports } from '../members/member-reports.ts'
 import { askLastSeen } from '../monitor/last-seen.ts'
 import { RemovalCheck } from '../release/removal-check.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LEAVE, MAX_CIDS_PER_REQUEST, NEVER_FOUND, type PeerResponse } from '../rpc/methods.ts'
-import type { PinStatusReader } from '../status/pin-status.ts'
+import { listStatuses, type StatusComponents } from '../status/pin-status.ts'
 
 const PAUSE_MS = 500
 /** After this many calls in a row without a response, the peer counts as dead. */
@@ -27,12 +26,7 @@ const MAX_FAILURES = 3
 /** A message names at most this many pins. */
 const MAX_NAMES = 20
 
-export interface MovePinsAwayComponents {
-  readonly consensus: Pick<Consensus, 'find' | 'leader' | 'peers' | 'state'>
-  readonly reports: Pick<MemberReports, 'ask'>
-  readonly rpc: Pick<Rpc, 'call'>
-  readonly statuses: Pick<PinStatusReader, 'all'>
-}
+type MovePinsAwayComponents = StatusComponents & { readonly consensus: Pick<Consensus, 'leader'> }
 
 /**
  * @throws {RefusedError} some pins cannot be reallocated, or a dead peer may have the only copy of some content.
@@ -77,7 +71,7 @@ export async function* movePinsAway(
   const dead = new RemovalCheck(components, peerId, { isDead: true })
   for (let copies; (copies = await dead.advance(signal)) > 0; await sleep(PAUSE_MS, undefined, { signal }))
     yield { pins: 0, copies }
-  await checkCopies(components, { peerId, name }, signal)
+  await checkCopies(components, member, signal)
 }
 
 function nullIfUnreachable(error: unknown): null {
@@ -91,12 +85,9 @@ function waitingCopies({ addedPins, pins }: PeerResponse): number {
 }
 
 /** @throws {RefusedError} if a dead peer may have the only copy of some pins. */
-async function checkCopies(
-  components: MovePinsAwayComponents,
-  { peerId, name }: { readonly peerId: PeerId; readonly name: string },
-  signal: AbortSignal | undefined,
-): Promise<void> {
+async function checkCopies(components: StatusComponents, dead: Member, signal?: AbortSignal): Promise<void> {
   const { consensus, rpc } = components
+  const [peerId, name] = [dead.peerId, nameOf(dead)]
   let others = consensus.peers().membership.members.filter((member) => member.peerId !== peerId)
   const lastSeen = await askLastSeen(components, peerId, { signal })
   const names: string[] = []
@@ -132,13 +123,14 @@ function isMadeAfter({ modifiedIndex, createdIndex = modifiedIndex }: PinRecord,
 
 /** Pins that no other peer has, in pages. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
 async function* pinsWithoutOtherCopy(
-  { consensus, statuses }: MovePinsAwayComponents,
+  components: StatusComponents,
   peerId: PeerId,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly GlobalPinInfo[], void> {
-  const listings = [{ infos: statuses.all({ statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
+  const listings = [{ infos: listStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
   // The other peers may not look for the content of pins that this peer has to hold.
-  if (await holdsPins(consensus, peerId)) listings.push({ infos: statuses.all({ signal }), isAllocated: true })
+  if (await holdsPins(components.consensus, peerId))
+    listings.push({ infos: listStatuses(components, { signal }), isAllocated: true })
   let page: GlobalPinInfo[] = []
   for (const { infos, isAllocated } of listings) {
     for await (const info of infos) {

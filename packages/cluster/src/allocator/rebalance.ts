@@ -1,6 +1,6 @@
 /** Compares the current allocations of all pins with new ones. Pins differ, for example, after a peer was added. */
 import type { AllocationRequest } from '@pinset/consensus'
-import { type PeerId, type Pin, type PinsetView, type RebalancePlan, RefusedError } from '@pinset/interface'
+import { type Consensus, type PeerId, type Pin, type RebalancePlan, RefusedError } from '@pinset/interface'
 
 import { allocate, type Candidate, hasRoom } from './allocate.ts'
 
@@ -12,13 +12,9 @@ export interface Move {
 }
 
 /** Does the same as `allocate`, for a pin that the cluster moves. */
-export function reallocate(
-  request: AllocationRequest,
-  candidates: readonly Candidate[],
-  move: Move,
-): readonly PeerId[] {
+export function reallocate(request: AllocationRequest, all: readonly Candidate[], move: Move): readonly PeerId[] {
   const { afresh, avoided = [] } = move
-  const allowed = candidates.filter(({ peerId }) => !avoided.includes(peerId))
+  const allowed = all.filter(({ peerId }) => !avoided.includes(peerId))
   if (afresh === undefined) return allocate(request, allowed)
   const healthy = allowed.flatMap((candidate) => {
     const freeBytes = afresh.get(candidate.peerId)
@@ -59,7 +55,8 @@ export class Rebalancer {
     return added.length + removed.length === 0 ? null : { ...move, added, removed }
   }
 
-  async plan(view: PinsetView, signal: AbortSignal): Promise<RebalancePlan> {
+  async plan(consensus: Pick<Consensus, 'state'>, signal: AbortSignal): Promise<RebalancePlan> {
+    await using view = await consensus.state({ signal })
     const changes = new Map<PeerId, number>()
     const plan = { pins: 0, copies: 0, bytes: 0, unknownSizes: 0 }
     for await (const { pin } of view.pins({ signal })) {

@@ -11,7 +11,7 @@ import { LRUCache } from 'lru-cache'
 import type { CID } from 'multiformats/cid'
 
 import { askMembers } from '../rpc/ask-members.ts'
-import { MAX_CIDS_PER_REQUEST, MAX_UNFINISHED, STATUS, UNFINISHED } from '../rpc/methods.ts'
+import { MAX_UNFINISHED, splitList, STATUS, UNFINISHED } from '../rpc/methods.ts'
 
 export const STUCK_STATUSES = ['pinning', 'pin_error'] as const
 const MAX_PINS = 100_000
@@ -63,11 +63,8 @@ export class StuckPins {
       if (last === undefined) this.#cursors.delete(peerId)
       else this.#cursors.set(peerId, last)
       const { records } = await consensus.find(cids, { signal })
-      const allocated = records.filter(
-        (record): record is PinRecord => record?.pin.allocations.includes(peerId) === true,
-      )
-      for (let at = 0; at < allocated.length; at += MAX_CIDS_PER_REQUEST)
-        stuck.push(...(await this.#stuckAmong(allocated.slice(at, at + MAX_CIDS_PER_REQUEST), peerId, signal)))
+      const allocated = records.flatMap((record) => (record?.pin.allocations.includes(peerId) === true ? record : []))
+      for (const part of splitList(allocated)) stuck.push(...(await this.#stuckAmong(part, peerId, signal)))
     }
     return stuck
   }

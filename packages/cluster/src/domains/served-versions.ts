@@ -68,12 +68,12 @@ export class ServedVersions {
     return this.#started
   }
 
-  /** Call this before the first `choose`. @returns a function that stops following. */
-  followPinset(): () => void {
+  /** Call this before the first `choose`. @returns the functions that stop following. */
+  followPinset(): readonly (() => void)[] {
     const { consensus } = this.#components
     const { events } = consensus
     this.#started = consensus.ready({ signal: AbortSignal.timeout(CATCH_UP_WAIT_MS) }).catch(() => {})
-    const ends = [
+    return [
       events.on('pin:apply', ({ changes }) => {
         if (this.#names.size === 0) return
         for (const change of changes)
@@ -82,9 +82,6 @@ export class ServedVersions {
       }),
       events.on('snapshot:install', () => this.#names.forEach(forget)),
     ]
-    return () => {
-      for (const end of ends) end()
-    }
   }
 
   /** Concurrent calls share their work, so it has a time limit instead of a signal. */

@@ -4,6 +4,7 @@
  * When the buffer is full, the oldest events leave it. A reader that still needs one of them gets a `RevisionGoneError`.
  */
 import { type AbortOptions, type ClusterEvent, RevisionGoneError } from '@pinset/interface'
+import { addAbortListener } from 'node:events'
 
 /** Events that came together. */
 interface Batch {
@@ -72,7 +73,7 @@ export class EventBuffer {
     revision: number,
     present: readonly ClusterEvent[],
     { signal }: AbortOptions = {},
-  ): AsyncGenerator<ClusterEvent, never> {
+  ): AsyncGenerator<ClusterEvent> {
     if (this.#closed !== null) throw this.#closed
     if (revision < this.#completeFrom)
       throw new RevisionGoneError(
@@ -81,11 +82,7 @@ export class EventBuffer {
     return this.#read(revision, present, signal)
   }
 
-  async *#read(
-    revision: number,
-    present: readonly ClusterEvent[],
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<ClusterEvent, never> {
+  async *#read(revision: number, present: readonly ClusterEvent[], signal?: AbortSignal): AsyncGenerator<ClusterEvent> {
     const now = this.#end
     let next = now
     while ((this.#kept.get(next - 1)?.revision ?? 0) > revision) next -= 1
@@ -116,15 +113,11 @@ export class EventBuffer {
 
   /** Resolves when something has changed or the signal is aborted. */
   async #more(signal: AbortSignal | undefined): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const wake = (): void => {
-        this.#waiting.delete(wake)
-        signal?.removeEventListener('abort', wake)
-        resolve()
-      }
-      this.#waiting.add(wake)
-      signal?.addEventListener('abort', wake)
-    })
+    const { promise, resolve } = Promise.withResolvers<void>()
+    using _ = signal && addAbortListener(signal, () => resolve())
+    this.#waiting.add(resolve)
+    await promise
+    this.#waiting.delete(resolve)
   }
 
   #wakeAll(): void {

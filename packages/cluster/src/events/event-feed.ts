@@ -82,19 +82,17 @@ export class EventFeed implements Startable {
     const revision = after ?? consensus.status().appliedIndex
     const events = this.#buffer.read(revision, [{ kind: 'begin', revision }, ...this.#present], { signal })
     this.#readers += 1
-    if (this.#readers === 1) this.#follow()
+    if (this.#readers === 1) {
+      this.#following = new AbortController()
+      const report = (statuses: readonly ClusterEvent[]): void => this.#buffer.add(statuses)
+      followStatuses(this.#components, { pauseMs: this.#pauseMs, signal: this.#following.signal, report })
+    }
     try {
       yield* events
     } finally {
       this.#readers -= 1
       if (this.#readers === 0) this.#following.abort()
     }
-  }
-
-  #follow(): void {
-    this.#following = new AbortController()
-    const { signal } = this.#following
-    followStatuses(this.#components, { pauseMs: this.#pauseMs, signal, report: (events) => this.#buffer.add(events) })
   }
 
   /** Reports the members or the leader if a reader can see a difference. */

@@ -31,10 +31,7 @@ export function followStatuses(
     // With `minRevision`, this peer reports a pin before the status of this pin.
     const { records } = await consensus.find(cids, { minRevision: revision, signal })
     report(
-      cids.flatMap((cid, at) => {
-        const info = infos[at]
-        return info === undefined ? [] : statusEvent({ peerId, cid }, records[at], info)
-      }),
+      cids.flatMap((cid, at) => (infos[at] === undefined ? [] : statusEvent({ peerId, cid }, records[at], infos[at]))),
     )
     return last
   }

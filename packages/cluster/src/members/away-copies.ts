@@ -5,14 +5,13 @@
  * then does not count, because it may have had other peers or another mode.
  */
 import { Worker } from '@pinset/dag'
-import type { AwayPeer, Consensus, Logger, Member, PinRecord, Startable } from '@pinset/interface'
+import type { AwayPeer, Consensus, Member, PinRecord, Startable } from '@pinset/interface'
 import { cidText, isAllocatedTo } from '@pinset/model'
-import type { KeyValueEnvironment } from '@pinset/storage'
 import * as z from 'zod'
 
 import type { MemberReports, Report } from './member-reports.ts'
+import { StateFile, type StateFileComponents } from './state-file.ts'
 
-const FILE = 'away-copies.json'
 const WRITE_PAUSE_MS = 2_000
 
 const verified = z.object({
@@ -27,44 +26,37 @@ const verified = z.object({
   seenMs: z.int(),
 })
 
-export interface AwayCopiesComponents {
+export interface AwayCopiesComponents extends StateFileComponents {
   readonly consensus: Pick<Consensus, 'peers' | 'status'>
   readonly reports: Pick<MemberReports, 'onReport'>
-  readonly environment: Pick<KeyValueEnvironment, 'readFile' | 'writeFile'>
-  readonly logger: Logger
 }
 
 export class AwayCopies implements Startable {
   readonly #components: AwayCopiesComponents
+  readonly #file: StateFile
   readonly #writer: Worker
   #byMember: Record<string, z.infer<typeof verified>> = {}
   #isUnsaved = false
-  #end = (): void => {}
 
   constructor(components: AwayCopiesComponents) {
     this.#components = components
-    this.#writer = new Worker({ task: `write ${FILE}`, logger: components.logger }, async () => {
+    this.#file = new StateFile(components, 'away-copies.json')
+    const { reports, logger } = components
+    const subscribe = (): (() => void)[] => [reports.onReport((member, report) => this.#note(member, report))]
+    this.#writer = new Worker({ task: 'write the copies of absent members', logger, subscribe }, async () => {
       if (this.#isUnsaved) await this.#save()
       return WRITE_PAUSE_MS
     })
   }
 
   async start(): Promise<void> {
-    const { environment, logger, reports } = this.#components
-    try {
-      const content = await environment.readFile(FILE)
-      if (content) this.#byMember = z.record(z.string(), verified).parse(JSON.parse(new TextDecoder().decode(content)))
-    } catch (err) {
-      logger.debug('The file with the copies of absent members cannot be read', { err })
-    }
-    this.#end = reports.onReport((member, report) => this.#note(member, report))
+    this.#byMember = (await this.#file.read((json) => z.record(z.string(), verified).parse(json))) ?? {}
     await this.#writer.start()
   }
 
   async stop(): Promise<void> {
-    this.#end()
     await this.#writer.stop()
-    if (this.#isUnsaved || Object.keys(this.#byMember).length > 0) await this.#save().catch(() => {})
+    if (this.#isUnsaved || Object.keys(this.#byMember).length > 0) await this.#save()
   }
 
   /**
@@ -105,10 +97,9 @@ export class AwayCopies implements Startable {
   }
 
   async #save(): Promise<void> {
-    const { consensus, environment } = this.#components
-    const members = new Set<string>(consensus.peers().membership.members.map(({ peerId }) => peerId))
-    const entries = Object.entries(this.#byMember).filter(([peerId]) => members.has(peerId))
+    const { members } = this.#components.consensus.peers().membership
+    const entries = Object.entries(this.#byMember).filter(([id]) => members.some(({ peerId }) => peerId === id))
     this.#isUnsaved = false
-    await environment.writeFile(FILE, new TextEncoder().encode(JSON.stringify(Object.fromEntries(entries))))
+    await this.#file.write(Object.fromEntries(entries))
   }
 }

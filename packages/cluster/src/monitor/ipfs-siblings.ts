@@ -53,8 +53,12 @@ export function followSiblings(components: IpfsSiblingsComponents, self: PeerId)
     // After a change, the node may not have noticed yet that an old connection has ended.
     const pauseMs = hasChanged ? SEARCHING_INTERVAL_MS : SETTLED_INTERVAL_MS
     hasChanged = false
-    const findOthers = (): MemberReports['current'] => reports.current.filter(({ peerId }) => peerId !== self)
-    await sendSiblings(components, self, signal).finally(() => ipfsConnections.check(findOthers(), signal))
+    try {
+      await sendSiblings(components, self, signal)
+    } finally {
+      const others = reports.current.filter(({ peerId }) => peerId !== self)
+      await ipfsConnections.check(others, signal)
+    }
     return pauseMs
   })
   return worker

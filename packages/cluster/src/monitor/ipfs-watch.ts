@@ -34,11 +34,8 @@ export type IpfsHealth =
 
 /** A health check of the IPFS node. It polls the node, so callers read its last state without waiting. */
 export class IpfsWatch implements Startable {
-  readonly #ipfs: IpfsWatchComponents['ipfs']
-  readonly #node: IpfsWatchComponents['node']
-  readonly #logger: Logger
-  readonly #responseTimeoutMs: number
-  readonly #storageMs: number
+  readonly #components: IpfsWatchComponents
+  readonly #init: Required<IpfsWatchInit>
   readonly #stopped = new AbortController()
   readonly #worker: Worker
   readonly #listeners = new Set<() => void>()
@@ -50,19 +47,11 @@ export class IpfsWatch implements Startable {
   #storage: { readonly value: IpfsStorage; readonly atMs: number } | null = null
   #checking: Promise<IpfsHealth> | null = null
 
-  constructor(
-    { ipfs, node, logger }: IpfsWatchComponents,
-    { intervalMs = 5_000, responseTimeoutMs = 5_000, storageMs = 30_000 }: IpfsWatchInit = {},
-  ) {
-    this.#ipfs = ipfs
-    this.#node = node
-    this.#logger = logger
-    this.#responseTimeoutMs = responseTimeoutMs
-    this.#storageMs = storageMs
-    this.#worker = new Worker({ task: 'check the IPFS node', logger }, async () => {
-      await this.check()
-      return intervalMs
-    })
+  constructor(components: IpfsWatchComponents, init: IpfsWatchInit = {}) {
+    this.#components = components
+    this.#init = { intervalMs: 5_000, responseTimeoutMs: 5_000, storageMs: 30_000, ...init }
+    const task = { task: 'check the IPFS node', logger: components.logger }
+    this.#worker = new Worker(task, () => this.check().then(() => this.#init.intervalMs))
   }
 
   async start(): Promise<void> {
@@ -97,7 +86,7 @@ export class IpfsWatch implements Startable {
   /** Null if the node has not told it for a while. */
   get storage(): IpfsStorage | null {
     const last = this.#storage
-    return last === null || performance.now() - last.atMs > this.#storageMs ? null : last.value
+    return last === null || performance.now() - last.atMs > this.#init.storageMs ? null : last.value
   }
 
   /** Checks the node now. */
@@ -124,25 +113,25 @@ export class IpfsWatch implements Startable {
     const { error } = this
     for (const listener of this.#checkListeners) listener()
     if (this.#stopped.signal.aborted || (before === null) === (error === null)) return this.#health
-    if (error === null) this.#logger.info('The IPFS node answers again')
-    else this.#logger.warn('The IPFS node does not answer; its pins wait', { error })
+    if (error === null) this.#components.logger.info('The IPFS node answers again')
+    else this.#components.logger.warn('The IPFS node does not answer; its pins wait', { error })
     for (const listener of this.#listeners) listener()
     return this.#health
   }
 
   async #respond(): Promise<IpfsHealth> {
-    const limit = AbortSignal.timeout(this.#responseTimeoutMs)
+    const limit = AbortSignal.timeout(this.#init.responseTimeoutMs)
     const options: AbortOptions = { signal: AbortSignal.any([limit, this.#stopped.signal]) }
     try {
-      const { identity, store, storage } = await this.#ipfs.state(options)
+      const { identity, store, storage } = await this.#components.ipfs.state(options)
       if (storage !== undefined) this.#storage = { value: storage, atMs: performance.now() }
       if (store.instance !== this.#store?.instance) this.#earlierDamage = this.damagedBlocks
       this.#store = store
       return { identity, error: '' }
     } catch (error) {
-      const startError = this.#node?.startError
+      const startError = this.#components.node?.startError
       if (startError !== undefined) return { identity: null, error: `the IPFS node cannot start: ${startError}` }
-      const reason = limit.aborted ? `no answer within ${this.#responseTimeoutMs / 1000} s` : messageOf(error)
+      const reason = limit.aborted ? `no answer within ${this.#init.responseTimeoutMs / 1000} s` : messageOf(error)
       return { identity: null, error: `the IPFS node does not answer: ${reason}` }
     }
   }

@@ -4,95 +4,58 @@
  * A file keeps this for silent members across restarts. Without the file, a member counts as seen at the start of this peer.
  */
 import { Worker } from '@pinset/dag'
-import type { AbortOptions, Consensus, Dialer, Logger, PeerId, Rpc, Startable } from '@pinset/interface'
-import type { KeyValueEnvironment } from '@pinset/storage'
+import type { AbortOptions, Consensus, Dialer, PeerId, Rpc, Startable } from '@pinset/interface'
+import { isDeepStrictEqual } from 'node:util'
 import * as z from 'zod'
 
+import { StateFile, type StateFileComponents } from '../members/state-file.ts'
 import { askMembers } from '../rpc/ask-members.ts'
 import { LAST_SEEN } from '../rpc/methods.ts'
 
-const FILE = 'last-seen.json'
 const SAMPLE_PAUSE_MS = 50
 /** After this time without a message, the file gets an entry for a member. */
 const SILENT_MS = 2_000
 
-const storedPositions = z.record(z.string(), z.int().min(0))
-
-export interface LastSeenComponents {
+export interface LastSeenComponents extends StateFileComponents {
   readonly consensus: Pick<Consensus, 'peers'> & { lastIndex(): number }
   readonly dialer: Pick<Dialer, 'sinceHeardMs'>
   readonly rpc: Pick<Rpc, 'handle'>
-  readonly environment: Pick<KeyValueEnvironment, 'readFile' | 'writeFile'>
-  readonly logger: Logger
 }
 
-export class LastSeen implements Startable {
-  readonly #components: LastSeenComponents
-  readonly #sampler: Worker
-  #positions: ReadonlyMap<string, number> = new Map()
-  #sampledMs = performance.now()
-  #savedText = '{}'
-  #saving: Promise<void> | null = null
-  #end: () => void = () => {}
+export async function followLastSeen(components: LastSeenComponents): Promise<Startable> {
+  const { consensus, dialer, rpc, logger } = components
+  const file = new StateFile(components, 'last-seen.json')
+  let saved = (await file.read((json) => z.record(z.string(), z.int().min(0)).parse(json))) ?? {}
+  let positions = saved
+  let sampledMs = performance.now()
+  let saving = Promise.resolve()
 
-  constructor(components: LastSeenComponents) {
-    this.#components = components
-    this.#sampler = new Worker({ task: 'note the last contacts', logger: components.logger }, async () => {
-      this.#sample()
-      return SAMPLE_PAUSE_MS
-    })
-  }
-
-  async start(): Promise<void> {
-    const { environment, rpc } = this.#components
-    try {
-      const content = await environment.readFile(FILE)
-      if (content !== null) this.#savedText = new TextDecoder().decode(content)
-      this.#positions = new Map(Object.entries(storedPositions.parse(JSON.parse(this.#savedText))))
-    } catch (err) {
-      this.#components.logger.debug('The file with the last contacts cannot be read', { err })
-    }
-    await this.#sampler.start()
-    this.#end = rpc.handle(LAST_SEEN, async ({ peerId }) => {
-      this.#sample()
-      return this.#positions.get(peerId) ?? this.#components.consensus.lastIndex()
-    })
-  }
-
-  async stop(): Promise<void> {
-    this.#end()
-    await this.#sampler.stop()
-    await this.#saving
-    await this.#save([...this.#positions])
-  }
-
-  #sample(): void {
-    const { consensus, dialer } = this.#components
-    const nowMs = performance.now()
-    const present = consensus.lastIndex()
-    const positions = new Map<string, number>()
-    const silent: [string, number][] = []
+  const save = (next: typeof saved): Promise<void> =>
+    isDeepStrictEqual(next, saved) ? saving : (saving = file.write((saved = next)))
+  const sample = (): void => {
+    const [nowMs, present, before] = [performance.now(), consensus.lastIndex(), positions]
+    const silent: typeof saved = {}
+    positions = {}
     for (const { peerId } of consensus.peers().membership.members) {
       const sinceMs = dialer.sinceHeardMs(peerId) ?? Infinity
-      const position = sinceMs <= nowMs - this.#sampledMs ? present : (this.#positions.get(peerId) ?? present)
-      positions.set(peerId, position)
-      if (sinceMs > SILENT_MS) silent.push([peerId, position])
+      const position = sinceMs <= nowMs - sampledMs ? present : (before[peerId] ?? present)
+      positions[peerId] = position
+      if (sinceMs > SILENT_MS) silent[peerId] = position
     }
-    this.#positions = positions
-    this.#sampledMs = nowMs
-    this.#saving ??= this.#save(silent).finally(() => (this.#saving = null))
+    sampledMs = nowMs
+    void save(silent)
   }
-
-  async #save(positions: readonly (readonly [string, number])[]): Promise<void> {
-    const text = JSON.stringify(Object.fromEntries(positions))
-    if (text === this.#savedText) return
-    this.#savedText = text
-    try {
-      await this.#components.environment.writeFile(FILE, new TextEncoder().encode(text))
-    } catch (err) {
-      this.#components.logger.debug('The file with the last contacts cannot be written', { err })
-    }
-  }
+  const subscribe = (): (() => void)[] => [
+    rpc.handle(LAST_SEEN, async ({ peerId }) => {
+      sample()
+      return positions[peerId] ?? consensus.lastIndex()
+    }),
+  ]
+  const sampler = new Worker({ task: 'note the last contacts', logger, subscribe }, async () => {
+    sample()
+    return SAMPLE_PAUSE_MS
+  })
+  return { start: () => sampler.start(), stop: () => sampler.stop().then(() => save(positions)) }
 }
 
 /**

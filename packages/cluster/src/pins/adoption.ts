@@ -25,27 +25,22 @@ import { field } from '@pinset/protocol'
 import * as z from 'zod'
 
 import { failureText } from '../rpc/ask-members.ts'
-import { call, cids, MAX_CIDS_PER_REQUEST, word } from '../rpc/methods.ts'
+import { batch, call, cids, splitList, word } from '../rpc/methods.ts'
 import type { PinTracker } from '../tracker/pin-tracker.ts'
 
 /** Kubo needs two requests for each CID that it has not pinned. */
 const TIMEOUT_MS = 60_000
 const SIZE_TIMEOUT_MS = 30_000
 
-const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => field.list(item, MAX_CIDS_PER_REQUEST)
 const mode = word(['recursive', 'direct'], 'direct')
+const wanted = z.object({ cid: field.jsonCid, mode })
 const holding = z.object({ mode, isAdoptable: z.boolean() })
 
 /** How the IPFS node of a member has pinned each CID. Null: not at all. */
 const HOLDINGS = call('ipfs.holdings', cids, batch(holding.nullable()), TIMEOUT_MS)
 
 /** The size of each pin. Null: not known in time. */
-const ESTIMATE = call(
-  'ipfs.estimate-sizes',
-  batch(z.object({ cid: field.jsonCid, mode })),
-  batch(field.int().nullable()),
-  TIMEOUT_MS,
-)
+const ESTIMATE = call('ipfs.estimate-sizes', batch(wanted), batch(field.int().nullable()), TIMEOUT_MS)
 
 /** See `PinTracker.adopt`. Returns the adopted CIDs. */
 const ADOPT = call('tracker.adopt', z.object({ cids, minRevision: field.int() }), cids, TIMEOUT_MS)
@@ -54,10 +49,8 @@ export const NO_ADOPTION: AdoptionReport = { adopted: 0, surplus: 0, absent: 0, 
 
 export function sumOfReports(a: AdoptionReport, b: AdoptionReport): AdoptionReport {
   const names = Object.keys(NO_ADOPTION) as (keyof AdoptionReport)[]
-  return {
-    ...a,
-    ...Object.fromEntries(names.map((name) => [name, Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER)])),
-  }
+  const sums = names.map((name) => [name, Math.min(a[name] + b[name], Number.MAX_SAFE_INTEGER)])
+  return Object.fromEntries(sums) as AdoptionReport
 }
 
 /** A request of a list, and the members whose IPFS nodes have its pin. */
@@ -177,10 +170,8 @@ export class Adoption {
   ): Promise<readonly Item[]> {
     const items: Item[] = []
     try {
-      for (let at = 0; at < all.length; at += MAX_CIDS_PER_REQUEST) {
-        const request = requestOf(all.slice(at, at + MAX_CIDS_PER_REQUEST))
-        items.push(...(await this.#components.rpc.call(member.peerId, method, request, { signal })))
-      }
+      for (const part of splitList(all))
+        items.push(...(await this.#components.rpc.call(member.peerId, method, requestOf(part), { signal })))
     } catch (cause) {
       signal?.throwIfAborted()
       throw new IpfsError(
@@ -193,15 +184,12 @@ export class Adoption {
 }
 
 /** Responds to the peer that reads the list. @returns the functions that stop this. */
-export function handleAdoption({
-  ipfs,
-  rpc,
-  tracker,
-}: {
+export function handleAdoption(components: {
   readonly ipfs: Pick<IpfsConnector, 'findPins' | 'sizes' | 'stat'>
   readonly rpc: Pick<Rpc, 'handle'>
   readonly tracker: Pick<PinTracker, 'adopt'>
 }): readonly (() => void)[] {
+  const { ipfs, rpc, tracker } = components
   return [
     rpc.handle(HOLDINGS, async (all, { signal }) => (await ipfs.findPins(all, { signal })).map((pin) => pin ?? null)),
     rpc.handle(ESTIMATE, async (items, given) => {

@@ -57,7 +57,7 @@ interface Change<Request extends ListedPin> {
 /** A request id has about 80 bytes, and comes with its CID. */
 const MAX_REMOVED_IDS = 64
 
-export class ListWriter {
+export class ListWriter<Request extends ListedPin> {
   readonly #components: ListWriterComponents
   readonly #options: PinListOptions
   readonly #startMs = Date.now()
@@ -70,7 +70,7 @@ export class ListWriter {
   }
 
   /** Never rejects. */
-  async record<Request extends ListedPin>(group: Group<Request>): Promise<GroupResult<Request>> {
+  async record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { adoption } = this.#components
     const { dryRun, signal } = this.#options
     if (adoption === undefined) return await this.#record(group)
@@ -109,7 +109,7 @@ export class ListWriter {
     if (whole.length + parts.length > 0) yield await this.#remove(whole, parts, view.revision)
   }
 
-  async #record<Request extends ListedPin>(group: Group<Request>): Promise<GroupResult<Request>> {
+  async #record(group: Group<Request>): Promise<GroupResult<Request>> {
     const { taken, refused } = group
     const nothing = { recorded: 0, changed: 0, revision: 0, refused }
     if (taken.length === 0) return nothing
@@ -119,20 +119,15 @@ export class ListWriter {
       if (this.#options.dryRun !== true) return await this.#write(changes, result)
       const all = changes.flat()
       const sorted = [...all.filter(({ isNew }) => isNew), ...all.filter(({ isNew }) => !isNew)]
-      return {
-        ...result,
-        changed: all.length,
-        changes: sorted.map(({ isNew, wanted }) => shown(isNew ? '+' : '~', wanted)),
-      }
+      const listed = sorted.map(({ isNew, wanted }) => shown(isNew ? '+' : '~', wanted))
+      return { ...result, changed: all.length, changes: listed }
     } catch (failure) {
       return { ...nothing, failure }
     }
   }
 
   /** @returns the changes of each CID. */
-  async #compare<Request extends ListedPin>(
-    group: Group<Request>,
-  ): Promise<{ readonly changes: readonly (readonly Change<Request>[])[]; readonly revision: number }> {
+  async #compare(group: Group<Request>): Promise<{ readonly changes: Change<Request>[][]; readonly revision: number }> {
     const { consensus, replacement } = this.#components
     const { onlyOwner, signal } = this.#options
     const lists = [...group.byCid.values()]
@@ -155,10 +150,7 @@ export class ListWriter {
   }
 
   /** With `unchangedSince`, the log refuses pins that somebody else has changed. If somebody has removed a pin meanwhile, it is pinned again. */
-  async #write<Request extends ListedPin>(
-    changes: readonly (readonly Change<Request>[])[],
-    compared: GroupResult<Request>,
-  ): Promise<GroupResult<Request>> {
+  async #write(changes: Change<Request>[][], compared: GroupResult<Request>): Promise<GroupResult<Request>> {
     const { unchangedSince } = this.#options
     const refused = [...compared.refused]
     let { recorded, changed, revision } = compared
@@ -193,7 +185,7 @@ export class ListWriter {
   }
 
   /** If the operation is refused as a whole, this finds the wrong requests, and records the others. */
-  async *#logPins<Request extends ListedPin>(
+  async *#logPins(
     changes: readonly Change<Request>[],
     ifUnchangedSince: number | undefined,
   ): AsyncGenerator<Written & { readonly changes: readonly Change<Request>[] }, void> {
@@ -222,20 +214,16 @@ export class ListWriter {
     parts: readonly (readonly StoredRequest[])[],
     viewRevision: number,
   ): Promise<GroupResult<never>> {
+    const { consensus } = this.#components
     const { actor, dryRun, signal } = this.#options
     if (dryRun === true) {
       const changes = [...whole, ...parts].flat().map((request) => shown('-', request))
       return { recorded: changes.length, changed: changes.length, revision: 0, refused: [], changes }
     }
     let [count, revision] = [0, viewRevision]
-    const unpin = async (
-      removed: Parameters<Consensus['logUnpins']>[0],
-      ifUnchangedSince: number,
-    ): Promise<Written> => {
-      const written = this.#accepted(
-        await this.#components.consensus.logUnpins(removed, { actor, signal, ifUnchangedSince }),
-      )
-      ;({ revision } = written)
+    const unpin = async (removed: Parameters<Consensus['logUnpins']>[0], since: number): Promise<Written> => {
+      const written = this.#accepted(await consensus.logUnpins(removed, { actor, signal, ifUnchangedSince: since }))
+      revision = written.revision
       return written
     }
     const changedMeanwhile = new Set<string>()
@@ -249,10 +237,8 @@ export class ListWriter {
       }
     }
     if (whole.length > 0) {
-      const { reasonOf } = await unpin(
-        whole.map(([first]) => (first as StoredRequest).cid),
-        viewRevision,
-      )
+      const cids = whole.map(([first]) => (first as StoredRequest).cid)
+      const { reasonOf } = await unpin(cids, viewRevision)
       count += whole.flat().filter((request) => reasonOf(request) === undefined).length
     }
     return { recorded: count, changed: count, revision, refused: [] }

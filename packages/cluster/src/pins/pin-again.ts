@@ -42,19 +42,15 @@ export async function logPinAgain(
 ): Promise<Committed<PinOutcome>> {
   const { signal } = options
   if (hasFactors(request) && !mayReplace(request, options)) return await log.logPin(request, options)
+  const readAndWrite = async (reading: ReadOptions): Promise<Committed<PinOutcome>> =>
+    await write(log, request, await read(log, request, options, reading), options)
   // A write can have only one condition, and an idempotency key would store a conflict as its result. So read the newest state first.
   if ((options.idempotencyKey ?? options.ifModifiedIndex ?? options.ifNameUnchangedSince) !== undefined)
-    return await write(
-      log,
-      request,
-      await read(log, request, options, { consistency: 'linearizable', signal }),
-      options,
-    )
+    return await readAndWrite({ consistency: 'linearizable', signal })
   const known = isUnknown ? {} : await read(log, request, options, { signal })
   const condition = { ifModifiedIndex: known.record?.modifiedIndex ?? 0, ifNameUnchangedSince: known.newest?.revision }
   const first = await write(log, request, known, { ...options, ...condition })
-  if (first.outcome.kind !== 'conflict') return first
-  return await write(log, request, await read(log, request, options, { minRevision: first.revision, signal }), options)
+  return first.outcome.kind === 'conflict' ? await readAndWrite({ minRevision: first.revision, signal }) : first
 }
 
 /** A request without replication factors gets those of `same`, or else those of all requests of its owner for this CID. */

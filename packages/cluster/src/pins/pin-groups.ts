@@ -10,6 +10,8 @@ const VERSION_BYTES = 4
 const MAX_REQUESTS = 8 * PIN_MANY_LIMITS.maxPins
 /** More requests with a successor keep their place in the list. */
 const MAX_POSTPONED = 10_000
+/** The fields of a request besides its name, its date and the options of its pin. */
+const REQUEST_FIELDS = ['owner', 'keep', 'source', 'isPartial', 'successor'] as const
 
 /** Requests that are compared with the pinset together, and refused requests between them. */
 export class Group<Request extends ListedPin> {
@@ -28,6 +30,8 @@ export class Group<Request extends ListedPin> {
 
   /** @returns false if the request needs a new group. */
   add(request: Request): boolean {
+    const reason = refusalOf(request)
+    if (reason !== null) return this.#refuse(request, reason)
     const before = this.taken.at(-1)
     const bytes =
       (request.createdMs ? DATE_BYTES : 0) +
@@ -42,8 +46,7 @@ export class Group<Request extends ListedPin> {
     return true
   }
 
-  /** @returns false if the request needs a new group. */
-  refuse(request: Request, reason: string): boolean {
+  #refuse(request: Request, reason: string): boolean {
     if (this.#isFull) return false
     this.refused.push({ request, reason })
     return true
@@ -69,31 +72,25 @@ export class Group<Request extends ListedPin> {
 export async function* groupsOf<Request extends ListedPin>(
   requests: AsyncIterable<Request>,
 ): AsyncGenerator<Group<Request>, void> {
-  let group = new Group<Request>()
-  /** @returns the group that is full now. */
-  const put = (request: Request): Group<Request> | undefined => {
-    const reason = refusalOf(request)
-    if (reason === null ? group.add(request) : group.refuse(request, reason)) return undefined
-    const full = group
-    group = new Group()
-    put(request)
-    return full
-  }
   const postponed: Request[] = []
-  for await (const request of requests) {
-    if (request.successor !== undefined && postponed.length < MAX_POSTPONED) {
-      postponed.push(request)
-      continue
-    }
-    const full = put(request)
-    if (full !== undefined) yield full
-  }
-  if (!group.isEmpty) yield group
-  group = new Group()
+  yield* fillGroups(requests, postponed)
   // A successor may have a successor of its own, which is newer.
-  for (const request of postponed.sort((a, b) => (b.createdMs ?? 0) - (a.createdMs ?? 0))) {
-    const full = put(request)
-    if (full !== undefined) yield full
+  yield* fillGroups(postponed.sort((a, b) => (b.createdMs ?? 0) - (a.createdMs ?? 0)))
+}
+
+/** @param postponed - takes requests with a successor. */
+async function* fillGroups<Request extends ListedPin>(
+  requests: AsyncIterable<Request> | Iterable<Request>,
+  postponed?: Request[],
+): AsyncGenerator<Group<Request>, void> {
+  let group = new Group<Request>()
+  for await (const request of requests) {
+    if (request.successor !== undefined && postponed && postponed.length < MAX_POSTPONED) postponed.push(request)
+    else if (!group.add(request)) {
+      yield group
+      group = new Group()
+      group.add(request)
+    }
   }
   if (!group.isEmpty) yield group
 }
@@ -115,14 +112,7 @@ function replaces(later: ListedPin, earlier: ListedPin): boolean {
 
 /** Whether the log needs the options of these neighbours only once. */
 function sharesOptions(a: PinRequest, b: PinRequest): boolean {
-  return (
-    a.owner === b.owner &&
-    a.keep === b.keep &&
-    a.source === b.source &&
-    a.isPartial === b.isPartial &&
-    a.successor === b.successor &&
-    haveSameOptions(a, b)
-  )
+  return REQUEST_FIELDS.every((field) => a[field] === b[field]) && haveSameOptions(a, b)
 }
 
 function refusalOf(request: PinRequest): string | null {

@@ -29,7 +29,7 @@ export async function* pinMany<Request extends ListedPin>(
   let { revision } = await consensus.find([], { consistency: 'linearizable', signal })
   const unchangedSince = options.unchangedSince ?? (replace ? revision : undefined)
   const replacement = replace ? new Replacement(unchangedSince ?? revision, onlyOwner) : undefined
-  const writer = new ListWriter({ consensus, adoption, replacement }, { ...options, unchangedSince })
+  const writer = new ListWriter<Request>({ consensus, adoption, replacement }, { ...options, unchangedSince })
   const underWay: UnderWay<Request>[] = []
   const failures: unknown[] = []
   let [recorded, changed, refusals, adopted] = [0, 0, 0, NO_ADOPTION]
@@ -43,21 +43,20 @@ export async function* pinMany<Request extends ListedPin>(
     if ('failure' in result) failures.push(result.failure)
     return { recorded, changed, revision, refused, ...(changes && { changes }), ...(adoption && { adoption: adopted }) }
   }
-  const oldest = async (): Promise<PinManyProgress<Request>> =>
-    report(await (underWay.shift() as UnderWay<Request>).result)
-  /** If the whole list has failed, the caller gets only the error. */
-  const hasNews = (progress: PinManyProgress<Request>): boolean => progress.recorded + progress.refused.length > 0
+  /** Reports the oldest operations while the condition holds. */
+  async function* waitWhile(condition: () => boolean): AsyncGenerator<PinManyProgress<Request>, void> {
+    while (condition()) {
+      const progress = report(await (underWay.shift() as UnderWay<Request>).result)
+      // If the whole list has failed, the caller gets only the error.
+      if (progress.recorded + progress.refused.length > 0) yield progress
+    }
+  }
   try {
     for await (const group of groupsOf(replacement?.read(requests) ?? requests)) {
       // Operations that run at the same time may be applied in any order. But the requests for one CID must keep their order, and a successor must exist.
       const hasSuccessors = group.taken[0]?.successor !== undefined
-      while (
-        underWay.length >= MAX_OPERATIONS_UNDER_WAY ||
-        underWay.some(({ cids }) => hasSuccessors || haveCommonKey(cids, group.byCid))
-      ) {
-        const progress = await oldest()
-        if (hasNews(progress)) yield progress
-      }
+      const isBefore = ({ cids }: UnderWay<Request>): boolean => hasSuccessors || haveCommonKey(cids, group.byCid)
+      yield* waitWhile(() => underWay.length >= MAX_OPERATIONS_UNDER_WAY || underWay.some(isBefore))
       if (failures.length > 0) break
       signal?.throwIfAborted()
       underWay.push({ cids: group.byCid, result: writer.record(group) })
@@ -66,10 +65,7 @@ export async function* pinMany<Request extends ListedPin>(
   } catch (error) {
     failures.push(error)
   }
-  while (underWay.length > 0) {
-    const progress = await oldest()
-    if (hasNews(progress)) yield progress
-  }
+  yield* waitWhile(() => underWay.length > 0)
   if (failures.length > 0) throw failures[0]
   if (replacement === undefined) return
   if (refusals > 0)

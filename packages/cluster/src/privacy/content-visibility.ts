@@ -6,17 +6,10 @@ import * as raw from 'multiformats/codecs/raw'
 
 import { askMembers } from '../rpc/ask-members.ts'
 import { PUBLIC_PARENT } from '../rpc/methods.ts'
-import type { PublicContent } from './public-content.ts'
 
 interface VisibilityComponents {
   readonly consensus: Pick<Consensus, 'find' | 'peers' | 'status'>
-  readonly rpc: Rpc
-  readonly publicContent: Pick<PublicContent, 'parentOf'>
-}
-
-/** Responds to the other members. @returns a function that ends this. */
-export function handlePublicParents({ rpc, publicContent }: VisibilityComponents): () => void {
-  return rpc.handle(PUBLIC_PARENT, async (cid, { signal }) => (await publicContent.parentOf(cid, { signal })) ?? null)
+  readonly rpc: Pick<Rpc, 'call'>
 }
 
 export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self: PeerId): ClusterVisibility {

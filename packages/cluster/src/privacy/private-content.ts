@@ -20,7 +20,7 @@ import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
 
 import type { IpfsWatch } from '../monitor/ipfs-watch.ts'
-import { MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, UNFINISHED } from '../rpc/methods.ts'
+import { MAX_PROVENANCES, MAX_UNFINISHED, PROVENANCE, splitList, UNFINISHED } from '../rpc/methods.ts'
 
 /** `public`: the CID has a public pin. `foreign`: the cluster does not know it as private content. */
 export type Verdict = 'private' | 'public' | 'foreign'
@@ -108,8 +108,7 @@ export class PrivateContent implements Startable {
       const cids = calls.flatMap((call) => call.cids)
       try {
         const verdicts: Verdict[] = []
-        while (verdicts.length < cids.length)
-          verdicts.push(...(await this.#decide(cids.slice(verdicts.length, verdicts.length + MAX_PROVENANCES))))
+        for (const part of splitList(cids, MAX_PROVENANCES)) verdicts.push(...(await this.#decide(part)))
         for (const call of calls) call.resolve(verdicts.splice(0, call.cids.length))
       } catch (err) {
         for (const { reject } of calls) reject(err)
@@ -183,10 +182,8 @@ export class PrivateContent implements Startable {
     const responses = new Map<PeerId, Reply>()
     const pending = new Set(peerIds.filter((peerId) => !this.#overdue.has(peerId)))
     const ask = async (peerId: PeerId): Promise<void> => {
-      await call(peerId).then(
-        (response) => responses.set(peerId, response),
-        () => {},
-      )
+      const response = await call(peerId).catch(() => undefined)
+      if (response !== undefined) responses.set(peerId, response)
       pending.delete(peerId)
       this.#overdue.delete(peerId)
     }

@@ -8,7 +8,7 @@
  */
 import { type PinsetPage, pinsetPages } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
-import type { Consensus, IpfsAccess, IpfsRoot, Logger, Pin, Startable } from '@pinset/interface'
+import type { Consensus, ConsensusEvents, IpfsAccess, IpfsRoot, Logger, Pin, Startable } from '@pinset/interface'
 import { cidKey, visibilityOf } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -39,21 +39,7 @@ export function followPublicRoots(components: PublicRootsComponents, maxChanges 
   const sender = new RootSender(components, maxChanges)
   const deciding = decideReads(components, (root) => sender.isWaiting(root.cid) || sender.change(root))
   const ends = [
-    consensus.events.on('pin:apply', ({ pinned, unpinned, changes }) => {
-      // A change of an existing pin may take rights away, and somebody may wait for an upload.
-      const urgent = new Set(
-        changes.flatMap((each) =>
-          each.kind === 'pin' && each.isNew && !each.isUpload
-            ? []
-            : cidKey(each.kind === 'pin' ? each.pin.cid : each.cid),
-        ),
-      )
-      for (const pin of pinned) {
-        if (pin.visibility === 'private' || (urgent.size > 0 && urgent.has(cidKey(pin.cid)))) sender.change(rootOf(pin))
-        else sender.addPublic(pin)
-      }
-      for (const cid of unpinned) sender.change({ cid, state: 'unpinned', mode: 'recursive' })
-    }),
+    consensus.events.on('pin:apply', (applied) => sender.onApply(applied)),
     consensus.events.on('snapshot:install', () => sender.beginAgain()),
     watch.onCheck(() => sender.worker.wake()),
   ]
@@ -94,7 +80,7 @@ class RootSender {
         await (ready ??= components.consensus.ready({ signal }))
         return await this.#send(signal)
       } catch (err) {
-        this.listAgain()
+        this.#listAgain()
         // New pins must not end this pause.
         await delay(RETRY_MS, undefined, { signal })
         throw err
@@ -106,7 +92,18 @@ class RootSender {
     return this.#urgent.has(cidKey(cid)) || this.#published.has(cidKey(cid))
   }
 
-  addPublic(pin: Pin): void {
+  onApply({ pinned, unpinned, changes }: ConsensusEvents['pin:apply']): void {
+    // A change of an existing pin may take rights away, and somebody may wait for an upload.
+    const pressing = changes.filter((each) => each.kind !== 'pin' || !each.isNew || each.isUpload)
+    const urgent = new Set(pressing.map((each) => cidKey(each.kind === 'pin' ? each.pin.cid : each.cid)))
+    for (const pin of pinned) {
+      if (pin.visibility === 'private' || (urgent.size > 0 && urgent.has(cidKey(pin.cid)))) this.change(rootOf(pin))
+      else this.#addPublic(pin)
+    }
+    for (const cid of unpinned) this.change({ cid, state: 'unpinned', mode: 'recursive' })
+  }
+
+  #addPublic(pin: Pin): void {
     this.worker.wake()
     this.#arrivals += 1
     if (this.#published.size >= this.#maxChanges) {
@@ -127,7 +124,7 @@ class RootSender {
   }
 
   /** The node forgets all public pins, and gets the whole pinset. */
-  listAgain(): void {
+  #listAgain(): void {
     this.#instance = undefined
     this.worker.wake()
   }
@@ -136,7 +133,7 @@ class RootSender {
   beginAgain(): void {
     this.#urgent.clear()
     this.#published.clear()
-    this.listAgain()
+    this.#listAgain()
   }
 
   /** Sends the urgent changes, and one batch of public pins if it is due. @returns when to call this again, in milliseconds. */
@@ -165,16 +162,10 @@ class RootSender {
     if (this.#pages === 'all') this.#pages = pinsetPages(consensus, { signal })
     const pages = this.#pages
     if (this.#published.size > 0) await access.setRoots(takeBatch(this.#published), 'changes', { signal })
-    if (pages !== 'none') {
-      const { value: page } = await pages.next()
-      if (page !== undefined)
-        await access.setRoots(
-          page.records.map(({ pin }) => rootOf(pin)),
-          'next',
-          { signal },
-        )
-      else if (this.#pages === pages) this.#pages = 'none'
-    }
+    if (pages === 'none') return
+    const roots = (await pages.next()).value?.records.map(({ pin }) => rootOf(pin))
+    if (roots !== undefined) await access.setRoots(roots, 'next', { signal })
+    else if (this.#pages === pages) this.#pages = 'none'
   }
 }
 

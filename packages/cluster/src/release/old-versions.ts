@@ -5,10 +5,10 @@
  */
 import { Worker } from '@pinset/dag'
 import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
-import { cidOfRequestId, findRequests, type FoundRequest, requestIdOf, requestWithId } from '@pinset/model'
+import { findRequests, type FoundRequest, requestIdOf } from '@pinset/model'
 
-import { MAX_CIDS_PER_REQUEST } from '../rpc/methods.ts'
-import { setSuccessor } from '../versions/request-store.ts'
+import { splitList } from '../rpc/methods.ts'
+import { findRequest, setSuccessor } from '../versions/request-store.ts'
 import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
 /** The pause between two rounds doubles, and is short again when a request gets a successor. */
@@ -55,10 +55,10 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
   const { consensus, logger } = components
   const waiting = await waitingRequests(consensus, signal)
   const seen = new Map([...waiting.keys()].map((id) => [id, before.get(id) ?? Date.now()]))
-  for (const ids = [...waiting.keys()]; ids.length > 0;) {
+  for (const ids of splitList([...waiting.keys()])) {
     const successors: (FoundRequest & { readonly id: PinRequestId })[] = []
-    for (const id of ids.splice(0, MAX_CIDS_PER_REQUEST)) {
-      const found = await find(consensus, id, signal)
+    for (const id of ids) {
+      const found = await findRequest({ consensus }, id, { signal }, 'local')
       if (found === undefined) await keepAll(components, id, waiting, signal)
       else successors.push({ ...found, id })
     }
@@ -86,15 +86,6 @@ async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: Abor
   for await (const request of view.requests({ by: 'successor' }, { signal }))
     if (requests.push(request) === MAX_REQUESTS_PER_ROUND) break
   return Map.groupBy(requests, ({ successor = '' }) => successor)
-}
-
-async function find(
-  consensus: Pick<Consensus, 'find'>,
-  id: PinRequestId,
-  signal: AbortSignal,
-): Promise<FoundRequest | undefined> {
-  const cid = cidOfRequestId(id)
-  return cid === null ? undefined : requestWithId((await consensus.find([cid], { signal })).records[0], id)
 }
 
 /** The roots of one upload have the same name and date. They are one version, so they replace an old one only together. */
@@ -147,7 +138,7 @@ async function removeReplaced(
   const replaced: FoundRequest[] = []
   for (const successor of ids) {
     for (const id of waiting.get(successor)?.map(requestIdOf) ?? []) {
-      const old = ids.has(id) ? undefined : await find(consensus, id, signal)
+      const old = ids.has(id) ? undefined : await findRequest({ consensus }, id, { signal }, 'local')
       if (old?.request.successor !== successor) continue
       if (verified.request.mode === 'direct' && old.request.mode === 'recursive') continue
       ids.add(id)
@@ -158,7 +149,7 @@ async function removeReplaced(
   for (const { request } of replaced.toReversed()) {
     // Each removal changes the record of its CID, which may have more of these requests.
     const requestId = requestIdOf(request)
-    const old = await find(consensus, requestId, signal)
+    const old = await findRequest({ consensus }, requestId, { signal }, 'local')
     if (old === undefined || old.request.successor !== request.successor) continue
     const conditions = { ifRequestExists: verified.id, ifModifiedIndex: old.record.modifiedIndex }
     const { outcome } = await consensus.logUnpin(request.cid, { requestId, ...conditions, signal })

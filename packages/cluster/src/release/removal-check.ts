@@ -1,20 +1,17 @@
 /** Before a peer is removed: walks through the pins that are still allocated to it, and waits for verified copies on other peers. */
 import { pinsetPages } from '@pinset/consensus'
-import type { Consensus, PeerId, Pin, PinRecord, Rpc } from '@pinset/interface'
+import type { Consensus, PeerId, Pin, PinRecord } from '@pinset/interface'
 import { cidKey, FETCHING_STATUSES, hasCopy, isAllocatedTo } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
 import { MAX_CIDS_PER_REQUEST, STATUS, UNFINISHED } from '../rpc/methods.ts'
 import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
-import { verifyCopies } from './verify-copies.ts'
+import { verifyCopies, type VerifyCopiesComponents } from './verify-copies.ts'
 
 /** The caller reports progress, and repeats its request to the leader, at least this often. */
 const SLICE_MS = 10_000
 
-export interface RemovalCheckComponents {
-  readonly consensus: Pick<Consensus, 'peers' | 'state'>
-  readonly rpc: Pick<Rpc, 'call'>
-}
+type RemovalCheckComponents = VerifyCopiesComponents & { readonly consensus: Pick<Consensus, 'state'> }
 
 export class RemovalCheck {
   readonly #components: RemovalCheckComponents
@@ -55,13 +52,8 @@ export class RemovalCheck {
         modifiedIndex > this.#coveredRevision && isAllocatedTo(pin, this.#peerId) ? pin : [],
       )
       const held = this.#isDead ? pins : await this.#held(pins, await lacking.upTo(last), signal)
-      const options = {
-        sinceMs: () => this.#sinceMs,
-        without: this.#peerId,
-        signal,
-        ...(this.#isDead && { maxCopies: 1 }),
-      }
-      const verdicts = await verifyCopies(this.#components, held, options)
+      const options = { sinceMs: () => this.#sinceMs, without: this.#peerId, maxCopies: this.#isDead ? 1 : Infinity }
+      const verdicts = await verifyCopies(this.#components, held, { ...options, signal })
       const waiting = verdicts.filter(({ kind }) => kind === 'checking' || (kind === 'lacking' && !this.#isDead))
       if (waiting.length > 0) return waiting.length
       this.#after = last
@@ -77,20 +69,13 @@ export class RemovalCheck {
    *
    * @param unfinished - if its IPFS node does not work, complete pins have the status `pin_error` too. So only this list tells what it lacks.
    */
-  async #held(
-    pins: readonly Pin[],
-    unfinished: readonly CID[],
-    signal: AbortSignal | undefined,
-  ): Promise<readonly Pin[]> {
+  async #held(pins: readonly Pin[], unfinished: readonly CID[], signal?: AbortSignal): Promise<readonly Pin[]> {
     const keys = new Set(unfinished.map(cidKey))
     const cids = pins.flatMap(({ cid }) => (keys.has(cidKey(cid)) ? cid : []))
     const infos =
       cids.length === 0 ? [] : await this.#components.rpc.call(this.#peerId, STATUS, cids, { signal }).catch(() => [])
-    const lacking = new Set(
-      cids
-        .filter((_, at) => infos[at] !== undefined && !hasCopy(infos[at]) && infos[at].copy?.state !== 'damaged')
-        .map(cidKey),
-    )
+    const isLacking = infos.map((info) => !hasCopy(info) && info.copy?.state !== 'damaged')
+    const lacking = new Set(cids.filter((_, at) => isLacking[at]).map(cidKey))
     return pins.filter(({ cid }) => !lacking.has(cidKey(cid)))
   }
 }

@@ -7,7 +7,7 @@
 import type { AbortOptions, Consensus, PeerId, Pin, Rpc } from '@pinset/interface'
 import { countNodes, SAFE_COPIES } from '@pinset/model'
 
-import { CHECK, MAX_CIDS_PER_REQUEST, type PinInfoResponse, STATUS } from '../rpc/methods.ts'
+import { CHECK, type PinInfoResponse, splitList, STATUS } from '../rpc/methods.ts'
 
 export interface VerifyCopiesComponents {
   readonly consensus: Pick<Consensus, 'peers'>
@@ -47,18 +47,14 @@ export async function verifyCopies(
   }
   // A check reads all bytes, so it begins only when it can succeed.
   const asked = pins.flatMap((pin) => peersOf(pin).map((peerId) => ({ pin, peerId })))
-  const reported = await copiesOf(asked, (peerId, page) =>
-    rpc.call(
-      peerId,
-      STATUS,
-      page.map(({ cid }) => cid),
-      { signal },
-    ),
-  )
+  const reported = await copiesOf(asked, (peerId, page) => {
+    const cids = page.map(({ pin }) => pin.cid)
+    return rpc.call(peerId, STATUS, cids, { signal })
+  })
   const promising = [...reported].flatMap(([pin, copies]) => (isEnough(pin, copies) ? copies : []))
   const checked = await copiesOf(promising, (peerId, page) => {
     // The clocks of peers may differ, so the request has an age.
-    const items = page.map((pin) => ({ cid: pin.cid, maxAgeMs: Math.max(0, Date.now() - sinceMs(pin)) }))
+    const items = page.map(({ pin }) => ({ cid: pin.cid, maxAgeMs: Math.max(0, Date.now() - sinceMs(pin)) }))
     return rpc.call(peerId, CHECK, items, { signal })
   })
   signal?.throwIfAborted()
@@ -77,17 +73,13 @@ interface Copy {
 
 async function copiesOf(
   asked: readonly Omit<Copy, 'ipfsPeerId'>[],
-  ask: (peerId: PeerId, pins: readonly Pin[]) => Promise<readonly PinInfoResponse[]>,
+  ask: (peerId: PeerId, page: typeof asked) => Promise<readonly PinInfoResponse[]>,
 ): Promise<ReadonlyMap<Pin, readonly Copy[]>> {
   const copies: Copy[] = []
   await Promise.allSettled(
     [...Map.groupBy(asked, ({ peerId }) => peerId)].map(async ([peerId, share]) => {
-      for (let at = 0; at < share.length; at += MAX_CIDS_PER_REQUEST) {
-        const page = share.slice(at, at + MAX_CIDS_PER_REQUEST)
-        const responses = await ask(
-          peerId,
-          page.map(({ pin }) => pin),
-        )
+      for (const page of splitList(share)) {
+        const responses = await ask(peerId, page)
         for (const [row, { pin }] of page.entries())
           if (responses[row]?.status === 'pinned')
             copies.push({ pin, peerId, ipfsPeerId: responses[row].ipfsPeerId || 'unknown' })

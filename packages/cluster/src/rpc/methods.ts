@@ -42,6 +42,13 @@ export function call<Request, Response>(
   return { name, policy: 'member', ...codecs, timeoutMs: timeoutMs ?? 5_000, isQuick: timeoutMs === undefined }
 }
 
+/** Divides a list into parts that fit into one message each. */
+export function splitList<Item>(items: readonly Item[], size = MAX_CIDS_PER_REQUEST): readonly (readonly Item[])[] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, part) =>
+    items.slice(part * size, (part + 1) * size),
+  )
+}
+
 /** Compares CIDs by their bytes. The pinset and the lists of unfinished CIDs have this order. */
 export function byBytes(a: CID, b: CID): number {
   return Buffer.compare(a.bytes, b.bytes)
@@ -52,7 +59,8 @@ const count = field.int()
 const text = field.text({ max: 4096 })
 const note = field.note(4096)
 const addresses = list(text, MAX_ADDRESSES)
-export const cids = list(cid, MAX_CIDS_PER_REQUEST)
+export const batch = <Item>(item: z.ZodType<Item>): z.ZodType<readonly Item[]> => list(item, MAX_CIDS_PER_REQUEST)
+export const cids = batch(cid)
 
 /** `z.optional` for properties that are declared as `name?: Value`. */
 const optional = z.optional as unknown as typeof z.exactOptional
@@ -151,18 +159,13 @@ const pinInfo = z.object({
 })
 /** A `PinInfo` without the fields that the asking peer knows better. */
 export type PinInfoResponse = ValueOf<typeof pinInfo>
-const infos = list(pinInfo, MAX_CIDS_PER_REQUEST)
+const infos = batch(pinInfo)
 
 /** One response for each CID of the request, in the same order. */
 export const STATUS = call('tracker.status', cids, infos)
 
 /** Does the same as `STATUS`, but `pinned` means that the bytes were read and hashed within `maxAgeMs`. See `PinTracker.check`. */
-export const CHECK = call(
-  'tracker.check',
-  list(z.object({ cid, maxAgeMs: count }), MAX_CIDS_PER_REQUEST),
-  infos,
-  15_000,
-)
+export const CHECK = call('tracker.check', batch(z.object({ cid, maxAgeMs: count })), infos, 15_000)
 
 /** Those of the CIDs whose content nobody ever had, as far as the member can tell. See `Search`. */
 export const NEVER_FOUND = call('tracker.never-found', cids, cids)

@@ -7,7 +7,7 @@ import type { AbortOptions, CopyCounts, Member, PeerId, PinsetView } from '@pins
 import { cidKey, countCopies, countNodes, FETCHING_STATUSES, isAllocatedTo } from '@pinset/model'
 
 import type { PeerResponse } from '../rpc/methods.ts'
-import type { PinStatusReader, PinStatusReaderComponents } from './pin-status.ts'
+import { listStatuses, type StatusComponents } from './pin-status.ts'
 
 /** The web page asks about once a second while something changes. These limits keep one response below half a second of work. */
 const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
@@ -15,11 +15,11 @@ const LIMITS = { maxUnfinishedPins: 1000, maxScannedPins: 20_000 }
 type Counts = { -readonly [Name in keyof CopyCounts]: CopyCounts[Name] }
 
 export async function summarizeCopies(
-  { consensus, reports: store, awayCopies }: PinStatusReaderComponents,
-  statuses: PinStatusReader,
+  components: StatusComponents,
   { signal }: AbortOptions = {},
   { maxUnfinishedPins, maxScannedPins } = LIMITS,
 ): Promise<CopyCounts> {
+  const { consensus, reports: store, awayCopies } = components
   const { members } = consensus.peers().membership
   const reachable = new Set(consensus.status().members.flatMap((member) => (member.reachable ? member.peerId : [])))
   const asked = members.filter(({ peerId }) => reachable.has(peerId))
@@ -30,7 +30,7 @@ export async function summarizeCopies(
   await using view = await consensus.state({ signal })
   const counts = await countOnSilent(view, members, isSilent, maxScannedPins, signal)
   const responding = members.filter(({ peerId }) => !isSilent(peerId))
-  const unfinished = statuses.on(responding, { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal })
+  const unfinished = listStatuses(components, { statuses: [...FETCHING_STATUSES, 'unpin_queued'], signal }, responding)
   const uncopied = new Set<string>()
   let seen = 0
   for await (const info of unfinished) {
@@ -57,9 +57,7 @@ export async function summarizeCopies(
   const nodes = countNodes([...reports].map(([peerId, { ipfs }]) => ({ peerId, ipfsPeerId: ipfs?.id })))
   const dependsOnOneDisk = nodes === 1 && members.length > 1 && !isOneMissing
   if (dependsOnOneDisk && view.count <= maxScannedPins) {
-    const away = members
-      .filter(({ peerId }) => isSilent(peerId))
-      .map((each) => awayCopies.describe(each, view.revision))
+    const away = members.flatMap((each) => (isSilent(each.peerId) ? awayCopies.describe(each, view.revision) : []))
     counts.onOneDisk = 0
     for await (const record of view.pins({ signal })) {
       const isHere = responding.some(({ peerId }) => isAllocatedTo(record.pin, peerId))

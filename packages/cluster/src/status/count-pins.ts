@@ -9,15 +9,12 @@ import type { PinTracker } from '../tracker/pin-tracker.ts'
  * @throws the same errors as `Consensus.state`.
  */
 export async function countPins(
-  {
-    consensus,
-    tracker,
-  }: { readonly consensus: Pick<Consensus, 'state'>; readonly tracker: Pick<PinTracker, 'counts'> },
+  components: { readonly consensus: Pick<Consensus, 'state'>; readonly tracker: Pick<PinTracker, 'counts'> },
   peerId: PeerId,
   options?: AbortOptions,
 ): Promise<{ readonly total: number; readonly here: PinCounts }> {
-  await using view = await consensus.state(options)
+  await using view = await components.consensus.state(options)
   const { allocated, everywhere } = view.held(peerId)
   const held = allocated + everywhere
-  return { total: view.count, here: await tracker.counts(held, view.count - held) }
+  return { total: view.count, here: await components.tracker.counts(held, view.count - held) }
 }

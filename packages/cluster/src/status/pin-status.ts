@@ -19,7 +19,6 @@ import type {
   Rpc,
   RpcMethod,
   StatusFilter,
-  PinStatusOptions,
 } from '@pinset/interface'
 import { cidKey, countStatuses, isAllocatedTo, UNFINISHED_STATUSES, UNPINNING_STATUSES } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
@@ -32,6 +31,7 @@ import {
   MAX_CIDS_PER_REQUEST,
   type PeerResponse,
   type PinInfoResponse,
+  splitList,
   STATUS,
   UNFINISHED,
 } from '../rpc/methods.ts'
@@ -40,11 +40,11 @@ import { UnfinishedPins } from '../rpc/unfinished-pins.ts'
 /** Limit of CIDs in one page. The first page of unfinished pins is smaller, so that the first responses come soon. */
 const MAX_PAGE = 4 * MAX_CIDS_PER_REQUEST
 
-export interface PinStatusReaderComponents {
-  readonly consensus: Consensus
+export interface StatusComponents {
+  readonly consensus: Pick<Consensus, 'find' | 'peers' | 'state' | 'status'>
   readonly reports: Pick<MemberReports, 'ask'>
   readonly awayCopies: Pick<AwayCopies, 'describe'>
-  readonly rpc: Rpc
+  readonly rpc: Pick<Rpc, 'call'>
 }
 
 /** A CID and its entry in the pinset. */
@@ -66,41 +66,23 @@ interface Page {
   readonly members?: ReadonlyMap<PeerId, MemberPage>
 }
 
-export class PinStatusReader {
-  readonly #components: PinStatusReaderComponents
-  readonly #ownPeerId: PeerId
-
-  constructor(components: PinStatusReaderComponents, init: { readonly ownPeerId: PeerId }) {
-    this.#components = components
-    this.#ownPeerId = init.ownPeerId
-  }
-
-  /** The status of one CID, even if it is not in the pinset. */
-  async one(cid: CID, options: PinStatusOptions = {}): Promise<GlobalPinInfo> {
-    for await (const info of this.all({ ...options, cids: [cid] })) return info
-    throw new Error('the status of this CID is missing')
-  }
-
-  all(filter: StatusFilter = {}): AsyncIterable<GlobalPinInfo> {
-    const { members } = this.#components.consensus.peers().membership
-    const asked = filter.local === true ? members.filter(({ peerId }) => peerId === this.#ownPeerId) : members
-    return this.on(asked, filter)
-  }
-
-  /** The status on these members only. */
-  on(members: readonly Member[], filter: StatusFilter): AsyncIterable<GlobalPinInfo> {
-    return new Listing(this.#components, members, filter).infos()
-  }
+/** The status of pins on these members, or on all members. A CID in the filter has a status even if it is not in the pinset. */
+export function listStatuses(
+  components: StatusComponents,
+  filter: Omit<StatusFilter, 'local'> = {},
+  members = components.consensus.peers().membership.members,
+): AsyncIterable<GlobalPinInfo> {
+  return new Listing(components, members, filter).infos()
 }
 
 class Listing {
-  readonly #components: PinStatusReaderComponents
+  readonly #components: StatusComponents
   readonly #members: readonly Member[]
   readonly #filter: StatusFilter
   /** Members that have not answered, and why. */
   readonly #failed = new Map<PeerId, string>()
 
-  constructor(components: PinStatusReaderComponents, members: readonly Member[], filter: StatusFilter) {
+  constructor(components: StatusComponents, members: readonly Member[], filter: StatusFilter) {
     this.#components = components
     this.#members = members
     this.#filter = filter
@@ -157,8 +139,7 @@ class Listing {
   }
 
   async *#lookUp(cids: readonly CID[], pageSize = MAX_CIDS_PER_REQUEST): AsyncGenerator<Page> {
-    for (let from = 0; from < cids.length; from += pageSize) {
-      const page = cids.slice(from, from + pageSize)
+    for (const page of splitList(cids, pageSize)) {
       const { revision, records } = await this.#components.consensus.find(page, this.#filter)
       yield { subjects: page.map((cid, at) => ({ cid, revision, record: records[at] })) }
     }
@@ -207,11 +188,11 @@ class Listing {
         const { peerId, name } = member
         const found = responses[at]?.[row]
         if (found === undefined && member.mayBeAway && record?.pin.allocations.includes(peerId) !== true) return []
-        const response = found ?? unanswered(this.#failed.get(peerId), nowMs)
+        const response = found ?? unanswered(nowMs, this.#failed.get(peerId))
+        const info = { ...response, peerId, peerName: name, priorityPin: false }
+        if (info.status !== 'unpinned' || record === undefined) return info
         // A member that is behind does not know the pin yet.
-        if (response.status !== 'unpinned' || record === undefined) return responseToPinInfo(response, peerId, name)
-        const status = isAllocatedTo(record.pin, peerId) ? 'pin_queued' : 'remote'
-        return responseToPinInfo({ ...response, status }, peerId, name)
+        return { ...info, status: isAllocatedTo(record.pin, peerId) ? 'pin_queued' : 'remote' }
       }),
     }))
   }
@@ -230,10 +211,7 @@ class Listing {
       const found = await this.#ask(peerId, STATUS, cids)
       for (const [at, row] of rows.entries()) responses[row] = found?.[at]
     }
-    const parts: Promise<void>[] = []
-    for (let from = 0; from < open.length; from += MAX_CIDS_PER_REQUEST)
-      parts.push(ask(open.slice(from, from + MAX_CIDS_PER_REQUEST)))
-    await Promise.all(parts)
+    await Promise.all(splitList(open).map(ask))
     return responses
   }
 
@@ -245,21 +223,12 @@ class Listing {
   }
 
   /** Null if the member fails, or has failed before. */
-  async #ask<Request, Reply>(
-    peerId: PeerId,
-    method: RpcMethod<Request, Reply>,
-    request: Request,
-  ): Promise<Reply | null> {
+  async #ask<Query, Reply>(peerId: PeerId, method: RpcMethod<Query, Reply>, request: Query): Promise<Reply | null> {
     const member = this.#members.find((each) => each.peerId === peerId)
     if (member === undefined || this.#failed.has(peerId)) return null
     const timeoutMs = Math.min(method.timeoutMs, this.#filter.peerTimeoutMs ?? Infinity)
-    const { response, error } = await askMember(
-      this.#components.rpc,
-      member,
-      { ...method, timeoutMs },
-      request,
-      this.#filter,
-    )
+    const { rpc } = this.#components
+    const { response, error } = await askMember(rpc, member, { ...method, timeoutMs }, request, this.#filter)
     if (response === null) this.#failed.set(peerId, error)
     return response
   }
@@ -288,17 +257,6 @@ function isMostlyComplete({ pins }: PeerResponse): boolean {
   return countStatuses(pins, UNFINISHED_STATUSES) <= countStatuses(pins, ['pinned', 'remote'])
 }
 
-function unanswered(why: string | undefined, nowMs: number): PinInfoResponse {
-  return {
-    status: 'cluster_error',
-    timestampMs: nowMs,
-    error: why ?? 'the peer did not answer for this CID',
-    attemptCount: 0,
-    ipfsPeerId: '',
-    ipfsAddresses: [],
-  }
-}
-
-function responseToPinInfo(reply: PinInfoResponse, peerId: PeerId, peerName: string): PinInfo {
-  return { ...reply, peerId, peerName, priorityPin: false }
+function unanswered(timestampMs: number, error = 'the peer did not answer for this CID'): PinInfoResponse {
+  return { status: 'cluster_error', timestampMs, error, attemptCount: 0, ipfsPeerId: '', ipfsAddresses: [] }
 }

@@ -38,15 +38,6 @@ import { cancelRemovals, noVersion, prune } from './retention.ts'
 /** After this many versions, counting stops at the next version with a stored number. So a long history does not slow down uploads. */
 const VERSIONS_TO_COUNT = 200
 
-/** See `ClusterVersions.addVersion`. */
-export function addVersion(
-  components: VersionComponents,
-  request: VersionRequest,
-  options: VersionWriteOptions = {},
-): Promise<Committed<VersionOutcome>> {
-  return writeVersion(components, options, async () => ({ given: request }))
-}
-
 /** See `ClusterVersions.rollback`. */
 export function rollback(
   components: VersionComponents,
@@ -72,7 +63,8 @@ interface Wanted {
   readonly needsPin?: boolean
 }
 
-async function writeVersion(
+/** See `ClusterVersions.addVersion`. @param wanted - called for each attempt. */
+export async function writeVersion(
   components: VersionComponents,
   options: VersionWriteOptions,
   wanted: (view: PinsetView) => Promise<Wanted>,

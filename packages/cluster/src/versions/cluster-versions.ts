@@ -23,14 +23,14 @@ import {
 } from '@pinset/model'
 import type { CID } from 'multiformats/cid'
 
-import { addVersion, applyRetention, rollback } from './add-version.ts'
+import { applyRetention, rollback, writeVersion } from './add-version.ts'
 import { findRequest, noRequest, rewriteRequest, setSuccessor, type VersionComponents } from './request-store.ts'
 import { cancelRemovals, prune } from './retention.ts'
 
 export function clusterVersions(components: VersionComponents): ClusterVersions {
   const { consensus } = components
   return {
-    addVersion: (request, options) => addVersion(components, request, options),
+    addVersion: (given, options = {}) => writeVersion(components, options, async () => ({ given })),
     async rollback(target, options) {
       checkName(target.name)
       return await rollback(components, target, options)

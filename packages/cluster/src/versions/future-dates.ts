@@ -42,15 +42,12 @@ export async function correctOneDate(
   const createdMs = isBegun ? previousMs : Math.max(consensus.time().latestMs, previousMs + 1)
   if (!Number.isFinite(createdMs) || isInFuture(components, { createdMs })) return false
   for (const [at, { request, record }] of oldest.entries()) {
-    const { outcome } = await consensus.logPin(
-      { ...request, createdMs, pinUpdate: null },
-      {
-        actor,
-        signal,
-        ifModifiedIndex: record.modifiedIndex,
-        ...(at === 0 && { ifNameUnchangedSince: view.revision }),
-      },
-    )
+    const conditions = {
+      ifModifiedIndex: record.modifiedIndex,
+      ...(at === 0 && { ifNameUnchangedSince: view.revision }),
+    }
+    const corrected = { ...request, createdMs, pinUpdate: null }
+    const { outcome } = await consensus.logPin(corrected, { actor, signal, ...conditions })
     if (outcome.kind !== 'pinned') return outcome.kind === 'conflict'
   }
   for (const { request } of oldest) {

@@ -20,15 +20,16 @@ export interface VersionComponents {
   readonly logger: Logger
 }
 
-/** Also finds a request that another peer has just added. */
+/** By default, this also finds a request that another peer has just added. */
 export async function findRequest(
   { consensus }: { readonly consensus: Pick<Consensus, 'find'> },
   id: string,
   { onlyOwner, signal }: RequestWriteOptions,
+  consistency: 'local' | 'linearizable' = 'linearizable',
 ): Promise<FoundRequest | undefined> {
   const cid = cidOfRequestId(id)
   if (cid === null) return undefined
-  const { records } = await consensus.find([cid], { consistency: 'linearizable', signal })
+  const { records } = await consensus.find([cid], { consistency, signal })
   return requestWithId(records[0], id, onlyOwner)
 }
 

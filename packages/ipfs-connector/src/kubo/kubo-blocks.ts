@@ -11,7 +11,7 @@ import pLimit from 'p-limit'
 import { raceSignal } from 'race-signal'
 
 import type { SourceOptions } from '../content/node-content.ts'
-import { KuboError, type RpcClient } from './rpc-client.ts'
+import { KuboError, READ_DAG_MS, type RpcClient } from './rpc-client.ts'
 
 /** The bytes of a sound block, or why there are none. */
 export type BlockRead = Uint8Array | 'missing' | 'corrupt'
@@ -27,24 +27,28 @@ const MAY_PASS = /\b(?:open|p?read|l?stat) .*[/\\].*: |context (?:canceled|deadl
 const PURGE_PAUSE = 10
 /** Kubo needs one call for each CID. */
 export const PARALLEL_CALLS = 8
-/** Kubo sends nothing while it reads a DAG. */
-const READ_DAG_MS = 24 * 3_600_000
 
 export class KuboBlocks {
   readonly #rpc: RpcClient
-  readonly #idleTimeoutMs: number
   #purging: Promise<void> | undefined
   #purgeMs = 0
   #pausedUntilMs = 0
 
-  constructor(rpc: RpcClient, responseTimeoutMs: number) {
+  constructor(rpc: RpcClient) {
     this.#rpc = rpc
-    this.#idleTimeoutMs = responseTimeoutMs
   }
 
-  /** Reads a stored block. Never asks other nodes. */
-  async read(cid: CID, signal: AbortSignal | undefined): Promise<BlockRead> {
-    return await this.#get(cid, true, signal)
+  /** Reads a block. By default, it never asks other nodes. */
+  async read(cid: CID, signal: AbortSignal | undefined, { offline = true } = {}): Promise<BlockRead> {
+    const call = { query: { arg: cid.toString(), offline }, signal }
+    try {
+      const bytes = await buffer(this.#rpc.bytes('block/get', call))
+      return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
+    } catch (err) {
+      if (IS_MISSING.test(messageOf(err)) || IS_REFUSED.test(messageOf(err))) return 'missing'
+      if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
+      throw err
+    }
   }
 
   /** A block stream. Unless it is offline, Kubo fetches the missing blocks. */
@@ -73,7 +77,7 @@ export class KuboBlocks {
       const query = { arg: cid.toString(), offline: true }
       try {
         await (blocks
-          ? this.#rpc.value('block/stat', { query, idleTimeoutMs: this.#idleTimeoutMs, signal })
+          ? this.#rpc.value('block/stat', { query, signal })
           : this.#rpc.value('dag/stat', { query: { ...query, progress: false }, idleTimeoutMs: READ_DAG_MS, signal }))
         return true
       } catch (err) {
@@ -103,7 +107,7 @@ export class KuboBlocks {
     }
     const timeout = AbortSignal.timeout(timeoutMs)
     try {
-      const block = await this.#get(cid, false, AbortSignal.any([timeout, ...(signal ? [signal] : [])]))
+      const block = await this.read(cid, AbortSignal.any([timeout, ...(signal ? [signal] : [])]), { offline: false })
       if (block === 'corrupt') this.#pausedUntilMs = performance.now() + this.#purgeMs * PURGE_PAUSE
       return typeof block === 'string' ? undefined : block
     } catch (err) {
@@ -117,7 +121,7 @@ export class KuboBlocks {
     try {
       return storedLinks(cid, bytes)
     } catch {
-      const call = { query: { arg: cid.toString(), offline: true }, idleTimeoutMs: this.#idleTimeoutMs, signal }
+      const call = { query: { arg: cid.toString(), offline: true }, signal }
       const links: CID[] = []
       for await (const { Ref, Err } of this.#rpc.values<{ readonly Ref: string; readonly Err: string }>('refs', call)) {
         if (Err !== '') throw new KuboError(`The IPFS node says: ${Err}`)
@@ -133,8 +137,7 @@ export class KuboBlocks {
       const block = await this.read(cid, signal)
       return typeof block === 'string' ? undefined : block.byteLength
     }
-    const query = { arg: cid.toString(), offline: true, progress: true }
-    const call = { query, idleTimeoutMs: this.#idleTimeoutMs, signal }
+    const call = { query: { arg: cid.toString(), offline: true, progress: true }, signal }
     let last: { readonly TotalSize?: number; readonly UniqueBlocks?: number } = {}
     try {
       for await (last of this.#rpc.values<typeof last>('dag/stat', call));
@@ -148,22 +151,10 @@ export class KuboBlocks {
     return last.UniqueBlocks === undefined ? undefined : (last.TotalSize ?? 0)
   }
 
-  async #get(cid: CID, offline: boolean, signal: AbortSignal | undefined): Promise<BlockRead> {
-    const call = { query: { arg: cid.toString(), offline }, idleTimeoutMs: this.#idleTimeoutMs, signal }
-    try {
-      const bytes = await buffer(this.#rpc.bytes('block/get', call))
-      return isBlockOf(cid, bytes) || !canHash(cid) ? bytes : 'corrupt'
-    } catch (err) {
-      if (IS_MISSING.test(messageOf(err)) || IS_REFUSED.test(messageOf(err))) return 'missing'
-      if (IS_CORRUPT.test(messageOf(err))) return 'corrupt'
-      throw err
-    }
-  }
-
   /** Deletes all corrupt blocks, and tries briefly to fetch them. It has no signal, because it cannot resume. */
   async #purge(): Promise<void> {
     const startMs = performance.now()
-    const call = { query: { heal: true, 'heal-timeout': '1s' }, idleTimeoutMs: this.#idleTimeoutMs }
+    const call = { query: { heal: true, 'heal-timeout': '1s' } }
     try {
       for await (const _ of this.#rpc.bytes('repo/verify', call));
     } catch (err) {

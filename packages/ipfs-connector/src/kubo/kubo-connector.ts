@@ -39,7 +39,7 @@ import { KuboLeases } from './kubo-leases.ts'
 import { covers, hidesPinNames, KuboPins, type NamedPin, tooOldText } from './kubo-pins.ts'
 import { KuboSwarm } from './kubo-swarm.ts'
 import { importToKubo } from './kubo-uploads.ts'
-import { KuboError, RpcClient } from './rpc-client.ts'
+import { KuboError, READ_DAG_MS, RpcClient } from './rpc-client.ts'
 import { StorageLimit } from './storage-limit.ts'
 
 export interface KuboConnectorInit extends ConnectorInit {
@@ -54,8 +54,6 @@ export interface KuboConnectorInit extends ConnectorInit {
   readonly onDamage?: (pin: CID) => void
 }
 
-/** Kubo sends nothing while it looks for the blocks to keep. */
-const GARBAGE_MS = 24 * 3_600_000
 /** A health check waits this long for the size of the repository. A later result goes into the next check. */
 const MEASURE_MS = 2_000
 const PARALLEL_FETCHES = 32
@@ -81,17 +79,16 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   constructor(init: KuboConnectorInit) {
     const { api, authSecret, directory, logger, clusterId, onDamage, maxBytes = Infinity } = init
     const { responseTimeoutMs, stallMs, abandonedMs } = (this.#limits = { ...DEFAULTS, ...init, maxBytes })
-    const rpc = (this.#rpc = new RpcClient(api, authSecret))
-    this.#adopted = new AdoptedPins(
-      directory,
-      async (options) => `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`,
-    )
-    const blocks = new KuboBlocks(rpc, responseTimeoutMs)
-    const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, responseTimeoutMs, stallMs })
+    const rpc = (this.#rpc = new RpcClient(api, authSecret, responseTimeoutMs))
+    const scope = async (options: AbortOptions): Promise<string> =>
+      `${clusterId()}/${this.#nodeId || (await this.id(options)).id}`
+    this.#adopted = new AdoptedPins(directory, scope)
+    const blocks = new KuboBlocks(rpc)
+    const pins = new KuboPins(rpc, { adopted: this.#adopted, clusterId, stallMs })
     const leases = new KuboLeases({ pins, logger }, abandonedMs)
     this.#parts = { rpc, blocks, pins, leases, logger, stallMs }
     this.#copies = new KuboCopies(this.#parts)
-    this.#swarm = new KuboSwarm(rpc, responseTimeoutMs)
+    this.#swarm = new KuboSwarm(rpc)
     const checked: BlockSource = (cids, options) => {
       const onDamaged = (block: CID): void => {
         this.#copies.damagedOnRead(block, options.pin)
@@ -113,11 +110,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
 
   async id({ signal }: AbortOptions = {}): Promise<IpfsIdentity> {
     const { ID, Addresses, AgentVersion } = await this.#rpc
-      .value<{
-        readonly ID: string
-        readonly Addresses: readonly string[] | null
-        readonly AgentVersion: string
-      }>('id', { idleTimeoutMs: this.#limits.responseTimeoutMs, signal })
+      .value<{ ID: string; Addresses: string[] | null; AgentVersion: string }>('id', { signal })
       .catch((err: unknown) => {
         // A caller that gives up for a reason of its own says nothing about the node.
         if (signal?.aborted !== true || (signal.reason as Error).name === 'TimeoutError') this.#nodeId = ''
@@ -147,11 +140,8 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const before = await usedBytes()
     const cids: CID[] = []
     let blocks = 0
-    const lines = this.#rpc.values<{ readonly Key?: { readonly '/': string }; readonly Error?: string }>('repo/gc', {
-      query: { 'stream-errors': true },
-      idleTimeoutMs: GARBAGE_MS,
-      signal: options.signal,
-    })
+    const call = { query: { 'stream-errors': true }, idleTimeoutMs: READ_DAG_MS, signal: options.signal }
+    const lines = this.#rpc.values<{ Key?: { '/': string }; Error?: string }>('repo/gc', call)
     let failure: string | undefined
     try {
       for await (const { Key, Error: error } of lines) {
@@ -189,15 +179,11 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   readonly ownPins: IpfsConnector['ownPins'] = (options = {}) =>
     this.#parts.pins.ownPins((wrapper) => this.#parts.leases.found(wrapper), options)
 
-  readonly findPins: IpfsConnector['findPins'] = async (cids, options = {}) => {
-    await this.#checkPinNames(options)
-    return await this.#parts.pins.find(cids, options)
-  }
+  readonly findPins: IpfsConnector['findPins'] = (cids, options = {}) =>
+    this.#checkPinNames(options).then(() => this.#parts.pins.find(cids, options))
 
-  readonly adopt: IpfsConnector['adopt'] = async (pins, options = {}) => {
-    await this.#checkPinNames(options)
-    return await this.#parts.pins.adopt(pins, options)
-  }
+  readonly adopt: IpfsConnector['adopt'] = (pins, options = {}) =>
+    this.#checkPinNames(options).then(() => this.#parts.pins.adopt(pins, options))
 
   readonly stat: IpfsConnector['stat'] = (cids, options) =>
     pLimit(PARALLEL_CALLS).map(cids, async (cid) => {
@@ -248,11 +234,7 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     this.#content.forgetBlocks()
   }
 
-  async #fetchOne(
-    pin: FetchedPin,
-    onProgress: (progress: PinProgress) => void,
-    signal: AbortSignal,
-  ): Promise<CompleteCopy> {
+  async #fetchOne(pin: FetchedPin, onProgress: FetchOptions['onProgress'], signal: AbortSignal): Promise<CompleteCopy> {
     const { cid, mode, name, origins = [] } = pin
     const { pins } = this.#parts
     signal.throwIfAborted()
@@ -260,23 +242,19 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
     const pinStored = async (as: PinMode): Promise<unknown> =>
       (await this.pinStored([{ cid, mode: as, name, mayWeaken: as !== mode }], { isThorough: true, signal }))[0]
     let before: NamedPin | undefined
-    return await this.#limit.pin(
-      {
-        run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
-        isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
-        pinStored: () => pinStored(mode),
-        undo: async () => void (await (before === undefined ? this.unpin([cid], { signal }) : pinStored(before.mode))),
-        declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
-      },
-      { signal },
-    )
+    return await this.#limit.pin({
+      run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
+      isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
+      pinStored: () => pinStored(mode),
+      undo: async () => void (await (before === undefined ? this.unpin([cid], { signal }) : pinStored(before.mode))),
+      declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
+      signal,
+    })
   }
 
   /** Returns a function that takes the progress of one pin, and reports the sum. */
-  #sumProgress(
-    pins: readonly FetchedPin[],
-    { onProgress, signal }: FetchOptions,
-  ): (at: number, progress: PinProgress) => void {
+  #sumProgress(pins: readonly FetchedPin[], options: FetchOptions): (at: number, progress: PinProgress) => void {
+    const { onProgress, signal } = options
     const latest = new Map<number, PinProgress>()
     const sum = { blocks: 0, bytes: 0 }
     let single = pins.length === 1 ? pins[0] : undefined
@@ -301,10 +279,9 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
   }
 
   async #storage({ signal }: AbortOptions = {}): Promise<IpfsStorage> {
-    const { RepoSize: usedBytes = 0, StorageMax = Infinity } = await this.#rpc.value<{
-      readonly RepoSize?: number
-      readonly StorageMax?: number
-    }>('repo/stat', { query: { 'size-only': true }, idleTimeoutMs: this.#limits.responseTimeoutMs, signal })
+    const call = { query: { 'size-only': true }, signal }
+    const stat = await this.#rpc.value<{ RepoSize?: number; StorageMax?: number }>('repo/stat', call)
+    const { RepoSize: usedBytes = 0, StorageMax = Infinity } = stat
     const maxBytes = Math.min(StorageMax, this.#limits.maxBytes, Number.MAX_SAFE_INTEGER)
     const setting = maxBytes === this.#limits.maxBytes ? undefined : "Kubo's setting Datastore.StorageMax"
     return { usedBytes, freeBytes: Math.max(0, maxBytes - usedBytes), limit: limitText(maxBytes, setting) }

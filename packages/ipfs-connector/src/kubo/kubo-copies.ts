@@ -27,12 +27,12 @@ import { KuboError } from './rpc-client.ts'
 
 export interface KuboCopiesComponents extends KuboUploadsComponents {
   readonly blocks: KuboBlocks
-  readonly pins: KuboPins
   readonly logger: Logger
 }
 
 /** Undefined: the copy is damaged. */
 type Checked = CompleteCopy | undefined
+type PinStoredOptions = NonNullable<Parameters<IpfsCopies['pinStored']>[1]>
 
 const REPAIR_MS = 10_000
 const EMPTY_DIRECTORY_BYTES = 4
@@ -74,7 +74,7 @@ export class KuboCopies {
   async fetch(pin: FetchedPin, options: KuboPinOptions): Promise<CompleteCopy> {
     const { cid, verified } = pin
     const { onProgress, signal } = options
-    if (pin.mayWeaken === true) await this.#weaken(pin, (await this.#pins.find([cid], options))[0], options)
+    if (pin.mayWeaken === true) await this.#weaken(pin, (await this.#pins.find([cid], options))[0], signal)
     const wasPinned = await this.#pins.pin(pin, options)
     if (wasPinned && verified !== undefined && !this.#damaged.has(cid.toString())) return verified
     const { copy, lost } = await this.#verify(pin, { sinceMs: 0, repairTimeoutMs: REPAIR_MS, signal, onProgress })
@@ -83,12 +83,11 @@ export class KuboCopies {
   }
 
   /** Stored content needs no space, so the storage limit does not apply. */
-  async pinStored(...[pins, options = {}]: Parameters<IpfsCopies['pinStored']>): ReturnType<IpfsCopies['pinStored']> {
+  async pinStored(pins: readonly PinToMake[], options: PinStoredOptions = {}): Promise<readonly Checked[]> {
     const found = await this.#find(pins, options)
     const { isThorough = false, signal } = options
-    const init = { budget: isThorough ? undefined : QUICK_CHECK, signal }
     return await pLimit(PARALLEL_CALLS).map(pins, (pin, at) =>
-      this.#pinStored(pin, found[at], init).catch(async (err: unknown) => {
+      this.#pinStored(pin, found[at], options).catch(async (err: unknown) => {
         // `fetch` reports why Kubo refuses this pin. But after a thorough call, the caller may give up the content.
         if (err instanceof KuboError && (!isThorough || (await this.#blocks.cannotPin(pin, signal)))) return undefined
         throw err
@@ -146,13 +145,10 @@ export class KuboCopies {
     return await this.#pins.find(cids, options)
   }
 
-  async #pinStored(
-    pin: PinToMake,
-    present: IpfsPin | undefined,
-    { budget, signal }: Pick<VerificationInit, 'budget' | 'signal'>,
-  ): Promise<Checked> {
+  async #pinStored(pin: PinToMake, present: IpfsPin | undefined, options: PinStoredOptions): Promise<Checked> {
+    const [budget, signal] = [options.isThorough === true ? undefined : QUICK_CHECK, options.signal]
     const { cid, mode, name, verified } = pin
-    const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, { signal }))
+    const isWeakened = pin.mayWeaken === true && (await this.#weaken(pin, present, signal))
     const isPinned = !isWeakened && covers(present, mode)
     if (isPinned && this.#damaged.has(cid.toString())) return undefined
     if (isPinned && verified !== undefined) return verified
@@ -162,7 +158,7 @@ export class KuboCopies {
     }
     // Without a pin, garbage collection may have deleted blocks since the last check.
     const init = { sinceMs: isPinned ? 0 : Date.now(), repairTimeoutMs: 0, budget, onDamage, signal }
-    const { copy } = await verifyOnKubo({ blocks: this.#blocks, checked: this.#checked }, pin, init)
+    const { copy } = await verifyOnKubo(this.#blocks, this.#checked, pin, init)
     if (copy === undefined) return undefined
     if (!isPinned) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
     this.#offerCanary(cid, copy.bytes)
@@ -170,11 +166,7 @@ export class KuboCopies {
   }
 
   /** Kubo cannot turn a recursive pin into a direct one in one call. @returns true if the recursive pin was removed. */
-  async #weaken(
-    { cid, mode, name }: PinToMake,
-    present: IpfsPin | undefined,
-    { signal }: AbortOptions,
-  ): Promise<boolean> {
+  async #weaken({ cid, mode, name }: PinToMake, present: IpfsPin | undefined, signal?: AbortSignal): Promise<boolean> {
     if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
     const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
     const change = async (): Promise<void> => {
@@ -206,8 +198,7 @@ export class KuboCopies {
     options: Omit<VerificationInit, 'onDamage'>,
   ): Promise<IpfsVerification & { readonly copy: Checked }> {
     const onDamage = (block: CID): void => this.#foundDamage(cid, block)
-    const parts = { blocks: this.#blocks, checked: this.#checked }
-    const result = await verifyOnKubo(parts, { cid, mode }, { ...options, onDamage })
+    const result = await verifyOnKubo(this.#blocks, this.#checked, { cid, mode }, { ...options, onDamage })
     if (result.copy === undefined) return result
     if (this.#damaged.delete(cid.toString()) && this.#damaged.size === 0) this.#reported.clear()
     this.#offerCanary(cid, result.copy.bytes)

@@ -30,15 +30,12 @@ export class KuboLeases {
     for (const timer of this.#abandoned.values()) clearTimeout(timer)
   }
 
-  pinName(): string {
-    return this.#pins.leaseName()
-  }
-
   /** Call this when the wrapper has its pin. */
   add(wrapper: CID, roots: readonly CID[]): Lease {
     const key = wrapper.toString()
     this.#inUse.add(key)
-    this.#forget(key)
+    clearTimeout(this.#abandoned.get(key))
+    this.#abandoned.delete(key)
     const abandon = (): void => {
       this.#inUse.delete(key)
       this.found(wrapper)
@@ -69,10 +66,5 @@ export class KuboLeases {
   postponeRemovals(): void {
     if (this.#isReconciled) this.#reconciled = Promise.withResolvers()
     this.#isReconciled = false
-  }
-
-  #forget(key: string): void {
-    clearTimeout(this.#abandoned.get(key))
-    this.#abandoned.delete(key)
   }
 }

@@ -48,12 +48,12 @@ export interface KuboPinsInit {
   readonly adopted: AdoptedPins
   /** The id of the cluster. Null while this peer does not belong to a cluster. */
   readonly clusterId: () => string | null
-  readonly responseTimeoutMs: number
   readonly stallMs: number
 }
 
 /** The options of `KuboPins.pin`. */
-export interface KuboPinOptions extends Pick<FetchOptions, 'onProgress' | 'signal'> {
+export interface KuboPinOptions extends AbortOptions {
+  readonly onProgress?: FetchOptions['onProgress']
   /** Fail if the first block is not stored. Kubo still fetches the blocks below it. @default false */
   readonly offline?: boolean
   /** Gets the errors of the connections to the origins, for the message of a pin that does not arrive. */
@@ -72,38 +72,23 @@ const OLDEST_KUBO_MINOR = 38
 
 export class KuboPins {
   readonly #rpc: RpcClient
-  readonly #adopted: AdoptedPins
-  readonly #clusterId: () => string | null
-  readonly #responseTimeoutMs: number
-  readonly #stallMs: number
+  readonly #init: KuboPinsInit
   /** Removals that the node has not finished, by CID. */
   readonly #removals = new Map<string, Promise<unknown>>()
 
-  constructor(rpc: RpcClient, { adopted, clusterId, responseTimeoutMs, stallMs }: KuboPinsInit) {
+  constructor(rpc: RpcClient, init: KuboPinsInit) {
     this.#rpc = rpc
-    this.#adopted = adopted
-    this.#clusterId = clusterId
-    this.#responseTimeoutMs = responseTimeoutMs
-    this.#stallMs = stallMs
+    this.#init = init
   }
 
   /** See `IpfsConnector.findPins`. Waits for the running removals of these CIDs. */
   async find(cids: readonly CID[], options: LookUpOptions): Promise<readonly (IpfsPin | undefined)[]> {
     await this.#removed(cids, options)
     const pins = await this.lookUp(cids, options)
-    const areAdopted = await this.#adopted.has(
-      cids,
-      pins.map((pin) => pin?.name === ''),
-      options,
-    )
-    return pins.map(
-      (pin, at) =>
-        pin && {
-          mode: pin.mode,
-          isOwn: this.#isOwnName(pin.name) || areAdopted[at] === true,
-          isAdoptable: pin.name === '',
-        },
-    )
+    const areUnnamed = pins.map((pin) => pin?.name === '')
+    const areAdopted = await this.#init.adopted.has(cids, areUnnamed, options)
+    const isOwn = ({ name }: NamedPin, at: number): boolean => this.#isOwnName(name) || areAdopted[at] === true
+    return pins.map((pin, at) => pin && { mode: pin.mode, isOwn: isOwn(pin, at), isAdoptable: pin.name === '' })
   }
 
   /** Pins a CID, but does not check its blocks. @returns true if the node had the pin already. @throws {NotArrivedError} */
@@ -144,11 +129,11 @@ export class KuboPins {
   /** Removes a pin, whoever has made it. */
   async remove(cid: CID): Promise<void> {
     try {
-      await this.#rpc.value('pin/rm', { query: { arg: cid.toString() }, idleTimeoutMs: this.#responseTimeoutMs })
+      await this.#rpc.value('pin/rm', { query: { arg: cid.toString() } })
     } catch (err) {
       if (!/not pinned/.test(messageOf(err))) throw err
     }
-    await this.#adopted.forget([cid])
+    await this.#init.adopted.forget([cid])
   }
 
   /** See `IpfsCopies.adopt`. */
@@ -156,16 +141,14 @@ export class KuboPins {
     const cids = pins.map(({ cid }) => cid)
     const found = await this.find(cids, options)
     const areAdopted = pins.map(({ mode }, at) => found[at]?.isAdoptable === true && found[at].mode === mode)
-    await this.#adopted.add(
-      cids.filter((_, at) => areAdopted[at]),
-      options,
-    )
+    const adopted = cids.filter((_, at) => areAdopted[at])
+    await this.#init.adopted.add(adopted, options)
     return areAdopted
   }
 
   /** See `IpfsCopies.ownPins`. @param onLease - called with the wrapper of each lease of this cluster. */
   async *ownPins(onLease: (wrapper: CID) => void, options: AbortOptions): AsyncGenerator<readonly CID[]> {
-    if (this.#clusterId() === null) return
+    if (this.#init.clusterId() === null) return
     const leaseName = this.leaseName()
     let page: CID[] = []
     for (const mode of MODES) {
@@ -177,7 +160,7 @@ export class KuboPins {
       }
     }
     if (page.length > 0) yield page
-    for await (const cids of this.#adopted.pages(options)) {
+    for await (const cids of this.#init.adopted.pages(options)) {
       const pins = await this.find(cids, options)
       yield cids.filter((_, at) => pins[at]?.isOwn === true && pins[at].isAdoptable)
     }
@@ -190,15 +173,8 @@ export class KuboPins {
 
   async #add({ cid, mode, name }: WantedPin, options: KuboPinOptions): Promise<void> {
     const { offline = false, originErrors = [], onProgress, signal } = options
-    const lines = this.#rpc.values<{
-      readonly Pins?: readonly string[]
-      readonly Progress?: number
-      readonly Bytes?: number
-    }>('pin/add', {
-      query: { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true, offline },
-      idleTimeoutMs: this.#responseTimeoutMs,
-      signal,
-    })
+    const query = { arg: cid.toString(), recursive: mode === 'recursive', name, progress: true, offline }
+    const lines = this.#rpc.values<{ Pins?: string[]; Progress?: number; Bytes?: number }>('pin/add', { query, signal })
     let blocks = 0
     let sinceMs = performance.now()
     let isPinned = false
@@ -209,8 +185,8 @@ export class KuboPins {
         blocks = Progress
         sinceMs = performance.now()
         onProgress?.({ blocks, bytes: Bytes })
-      } else if (performance.now() - sinceMs > this.#stallMs) {
-        const stall = `No block of ${cid.toString()} came for ${this.#stallMs / 1000} s.`
+      } else if (performance.now() - sinceMs > this.#init.stallMs) {
+        const stall = `No block of ${cid.toString()} came for ${this.#init.stallMs / 1000} s.`
         throw new NotArrivedError([stall, 'Maybe no IPFS node that can be reached has it.', ...originErrors].join(' '))
       }
     }
@@ -285,22 +261,17 @@ export class KuboPins {
     }
   }
 
-  #pinList(
-    type: PinMode,
-    { signal }: AbortOptions,
-    arg: readonly string[] = [],
-  ): AsyncGenerator<{ readonly Cid: string; readonly Name?: string }> {
-    const query = { arg, type, names: true, stream: true }
-    return this.#rpc.values('pin/ls', { query, idleTimeoutMs: this.#responseTimeoutMs, signal })
+  #pinList(type: PinMode, { signal }: AbortOptions, arg: string[] = []): AsyncIterable<{ Cid: string; Name?: string }> {
+    return this.#rpc.values('pin/ls', { query: { arg, type, names: true, stream: true }, signal })
   }
 
   #isOwnName(name: string): boolean {
-    const clusterId = this.#clusterId()
+    const clusterId = this.#init.clusterId()
     return clusterId !== null && `${name}/`.startsWith(`${prefixOf(clusterId)}/`)
   }
 
   #ownName(name: string): string {
-    const clusterId = this.#clusterId()
+    const clusterId = this.#init.clusterId()
     if (clusterId === null) throw noCluster()
     const text = Buffer.from(name === '' ? prefixOf(clusterId) : `${prefixOf(clusterId)}/${name}`)
     // If the limit cuts a character in two, its first half is left out.

@@ -20,7 +20,8 @@ import { Readable } from 'node:stream'
 import { importAndLease, type Imported, type Upload } from '../content/uploads.ts'
 import { incompleteDag } from '../errors.ts'
 import type { KuboLeases } from './kubo-leases.ts'
-import { KuboError, type RpcClient } from './rpc-client.ts'
+import type { KuboPins } from './kubo-pins.ts'
+import { KuboError, type RpcCall, type RpcClient } from './rpc-client.ts'
 
 /** Kubo sends nothing while it reads a DAG. */
 const READ_DAG_MS = 3_600_000
@@ -29,6 +30,7 @@ const ROOTS_PER_WRAPPER = 10_000
 
 export interface KuboUploadsComponents {
   readonly rpc: RpcClient
+  readonly pins: KuboPins
   readonly leases: KuboLeases
   readonly stallMs: number
 }
@@ -44,21 +46,17 @@ interface ImportLine {
  *
  * @throws {IncompleteDagError}
  */
-export async function importToKubo(
-  { rpc, leases, stallMs: idleTimeoutMs }: KuboUploadsComponents,
-  upload: Upload,
-): Promise<Imported> {
+export async function importToKubo(components: KuboUploadsComponents, upload: Upload): Promise<Imported> {
+  const { rpc, pins, leases, stallMs: idleTimeoutMs } = components
   const { isComplete, signal } = upload
-  const pinName = leases.pinName()
+  const pinName = pins.leaseName()
   let wrappers: readonly Block[] = []
-  async function* wrapperFile(root: CID): AsyncGenerator<Uint8Array> {
-    yield* [carHeader([root]), ...wrappers.flatMap((block) => carSection(block))]
-  }
   async function* files(): AsyncGenerator<AddEntry> {
-    yield { path: 'blocks.car', content: withoutRoots(upload.sections) }
+    yield { path: 'blocks.car', content: carFile([], upload.sections) }
     wrappers = wrappersOf(upload.roots())
     const last = wrappers.at(-1)
-    if (last !== undefined) yield { path: 'wrapper.car', content: wrapperFile(last.cid) }
+    const sections = wrappers.flatMap((block) => carSection(block))
+    if (last !== undefined) yield { path: 'wrapper.car', content: carFile([last.cid], sections) }
   }
   const boundary = randomUUID()
   const lines = rpc.values<ImportLine>('dag/import', {
@@ -76,7 +74,8 @@ export async function importToKubo(
     // The pin of `dag/import` has no name, so nobody would remove it.
     await callOffline(rpc, 'pin/add', { arg, name: pinName }, signal)
   }
-  return { ...without(wrappers, stats), lease: wrapper && leases.add(wrapper, upload.roots()) }
+  const blockBytes = wrappers.reduce((rest, { bytes }) => rest - bytes.length, stats.blockBytes)
+  return { blocks: stats.blocks - wrappers.length, blockBytes, lease: wrapper && leases.add(wrapper, upload.roots()) }
 }
 
 /** Runs `work` while a lease protects the first block of a CID, but not its links. Another pin must keep this block until then. */
@@ -106,7 +105,7 @@ export async function protectBlock(
 async function callOffline(
   rpc: RpcClient,
   command: string,
-  query: Readonly<Record<string, string | boolean>>,
+  query: RpcCall['query'],
   signal: AbortSignal,
 ): Promise<void> {
   try {
@@ -134,8 +133,8 @@ async function statsOf(rpc: RpcClient, lines: AsyncIterable<ImportLine>): Promis
   return stats
 }
 
-async function* withoutRoots(sections: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  yield carHeader([])
+async function* carFile(roots: CID[], sections: AsyncIterable<Uint8Array> | Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield carHeader(roots)
   yield* sections
 }
 
@@ -144,19 +143,8 @@ function wrappersOf(roots: readonly CID[]): Block[] {
   const wrappers: Block[] = []
   for (let at = 0; at < roots.length; at += ROOTS_PER_WRAPPER) {
     const links = [...roots.slice(at, at + ROOTS_PER_WRAPPER), ...wrappers.slice(-1).map(({ cid }) => cid)]
-    wrappers.push(jsonBlock([...links.map((cid) => ({ '/': cid.toString() })), randomUUID()]))
+    const bytes = Buffer.from(JSON.stringify([...links.map((cid) => ({ '/': cid.toString() })), randomUUID()]))
+    wrappers.push({ cid: cidOf(bytes, 'dag-json', 'sha2-256', 1), bytes })
   }
   return wrappers
-}
-
-function jsonBlock(value: unknown): Block {
-  const bytes = Buffer.from(JSON.stringify(value))
-  return { cid: cidOf(bytes, 'dag-json', 'sha2-256', 1), bytes }
-}
-
-function without(wrappers: readonly Block[], { blocks, blockBytes }: ImportStats): ImportStats {
-  return {
-    blocks: blocks - wrappers.length,
-    blockBytes: wrappers.reduce((rest, { bytes }) => rest - bytes.length, blockBytes),
-  }
 }

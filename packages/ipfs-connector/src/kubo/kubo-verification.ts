@@ -38,7 +38,8 @@ export class CheckedDags {
 
 /** `copy` is undefined if the DAG is incomplete. */
 export async function verifyOnKubo(
-  { blocks, checked }: { readonly blocks: KuboBlocks; readonly checked: CheckedDags },
+  blocks: KuboBlocks,
+  checked: CheckedDags,
   { cid: root, mode }: Omit<WantedPin, 'name'>,
   init: VerificationInit,
 ): Promise<IpfsVerification & { readonly copy: CompleteCopy | undefined }> {

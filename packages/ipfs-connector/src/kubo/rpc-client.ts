@@ -16,14 +16,15 @@ import {
 } from '@pinset/interface'
 import { hidePassword, readLines } from '@pinset/model'
 import { once } from 'node:events'
-import { Agent, request as httpRequest } from 'node:http'
-import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http'
-import { Agent as HttpsAgent, request as httpsRequest } from 'node:https'
+import { Agent, type ClientRequest, type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http'
+import { Agent as HttpsAgent } from 'node:https'
 import { urlToHttpOptions } from 'node:url'
 
 import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
 
+/** The idle timeout while Kubo reads whole DAGs, because it sends nothing meanwhile. */
+export const READ_DAG_MS = 24 * 3_600_000
 const MAX_LINE_CHARACTERS = 1 << 20
 const MAX_ERROR_BYTES = 64 << 10
 
@@ -33,8 +34,8 @@ export interface RpcCall {
   /** `arg` may be a list. */
   readonly query?: Readonly<Record<string, QueryValue>>
   readonly body?: { readonly contentType: string; readonly bytes: AsyncIterable<Uint8Array> }
-  /** The call fails after this time if the node neither sends nor receives anything. */
-  readonly idleTimeoutMs: number
+  /** The call fails after this time if the node neither sends nor receives anything. @default that of the client */
+  readonly idleTimeoutMs?: number
   /** The idle timeout after the whole body is sent. @default idleTimeoutMs */
   readonly idleAfterBodyMs?: number
   /** A possible reason for an idle timeout, added to the error message. */
@@ -51,20 +52,19 @@ export class KuboDeniedError extends IpfsError {}
 export class RpcClient {
   /** The address, for messages. */
   readonly api: string
-  readonly #send: (options: RequestOptions) => ClientRequest
   readonly #target: RequestOptions
   readonly #agent: Agent
+  readonly #idleTimeoutMs: number
   readonly #authorization: { readonly authorization?: string }
   readonly #running = new Set<(reason: unknown) => void>()
   #isClosed = false
 
   /** @throws {InvalidRequestError} when `api` is neither an `http:` or `https:` URL nor the path of a Unix socket. */
-  constructor(api: string, authSecret?: string) {
+  constructor(api: string, authSecret: string | undefined, idleTimeoutMs: number) {
+    this.#idleTimeoutMs = idleTimeoutMs
     const url = parseApi(api)
-    const isSecure = url?.protocol === 'https:'
     this.api = url?.origin ?? api
-    this.#send = isSecure ? httpsRequest : httpRequest
-    this.#agent = isSecure ? new HttpsAgent({ keepAlive: true }) : new Agent({ keepAlive: true })
+    this.#agent = url?.protocol === 'https:' ? new HttpsAgent({ keepAlive: true }) : new Agent({ keepAlive: true })
     this.#target = url === undefined ? { socketPath: api, path: '/' } : urlToHttpOptions(url)
     this.#authorization = authSecret === undefined ? {} : { authorization: authorizationOf(authSecret) }
   }
@@ -88,12 +88,8 @@ export class RpcClient {
     void upload(body, request, end)
     try {
       const [response] = (await once(request, 'response')) as [IncomingMessage]
-      return {
-        status: response.statusCode ?? 500,
-        headers: singleValues(response.headers),
-        bytes: response,
-        trailers: () => singleValues(response.trailers),
-      }
+      const trailers = (): Record<string, string> => singleValues(response.trailers)
+      return { status: response.statusCode ?? 500, headers: singleValues(response.headers), bytes: response, trailers }
     } catch (err) {
       signal?.throwIfAborted()
       closing.signal.throwIfAborted()
@@ -103,14 +99,9 @@ export class RpcClient {
 
   #request(command: string, headers: Readonly<Record<string, string>>, signal?: AbortSignal): ClientRequest {
     const path = `${(this.#target.path ?? '/').replace(/\/$/, '')}/api/v0/${command}`
-    const request = this.#send({
-      ...this.#target,
-      path,
-      method: 'POST',
-      agent: this.#agent,
-      headers: { ...headers, ...this.#authorization },
-      ...(signal === undefined ? {} : { signal }),
-    })
+    const options = { path, method: 'POST', headers: { ...headers, ...this.#authorization }, ...(signal && { signal }) }
+    // The agent decides between HTTP and HTTPS.
+    const request = httpRequest({ ...this.#target, ...options, agent: this.#agent })
     request.on('error', () => {}) // the response or `once` reports the same error
     return request
   }
@@ -133,10 +124,8 @@ export class RpcClient {
   }
 
   /** For responses with bytes. The node sends them only as fast as the caller reads. */
-  async *bytes(
-    command: string,
-    { query = {}, body, idleTimeoutMs, idleAfterBodyMs, idleHint, signal }: RpcCall,
-  ): AsyncGenerator<Buffer> {
+  async *bytes(command: string, call: RpcCall): AsyncGenerator<Buffer> {
+    const { query = {}, body, idleTimeoutMs = this.#idleTimeoutMs, idleAfterBodyMs, idleHint, signal } = call
     signal?.throwIfAborted()
     if (this.#isClosed) throw stopped()
     const headers = body === undefined ? {} : { 'content-type': body.contentType }

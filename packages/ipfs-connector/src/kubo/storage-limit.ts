@@ -14,7 +14,7 @@ const MIN_VALID_MS = 100
 const MAX_VALID_MS = 5_000
 
 /** One pin that may fetch blocks. */
-export interface LimitedPin<Result> {
+export interface LimitedPin<Result> extends AbortOptions {
   readonly run: (signal: AbortSignal) => Promise<Result>
   /** Pins the content without fetching. Undefined if blocks are missing. */
   readonly pinStored: () => Promise<unknown>
@@ -34,7 +34,8 @@ export class StorageLimit {
   }
 
   /** @throws {NoSpaceError} when the pin does not fit. */
-  async pin<Result>(pin: LimitedPin<Result>, { signal }: AbortOptions): Promise<Result> {
+  async pin<Result>(pin: LimitedPin<Result>): Promise<Result> {
+    const { signal } = pin
     const before = await raceSignal(this.#storage(), signal)
     const ended = new AbortController()
     const running = AbortSignal.any([ended.signal, ...(signal ? [signal] : [])])

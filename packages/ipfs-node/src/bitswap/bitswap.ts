@@ -4,7 +4,7 @@
  * Why not `@helia/bitswap`: it asks all peers for every block, never cancels a request, and does not limit its memory.
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
-import { checkHash, multihashOf } from '@pinset/dag'
+import { checkHash, multihashKey, multihashOf } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
@@ -16,8 +16,7 @@ import { Gateways } from './gateways.ts'
 import { readHashFunction } from './keys.ts'
 import { type BitswapMessage, bitswapMessage } from './messages.ts'
 import { HAVE, PROTOCOL, RemotePeer } from './remote-peer.ts'
-import { Wants } from './wants.ts'
-import type { BlockSource, Search, Session } from './wants.ts'
+import { type BlockSource, type Search, type Session, Wants } from './wants.ts'
 
 const MAX_MESSAGE_BYTES = 4 << 20
 /** Other implementations open a new stream for each message. */
@@ -52,18 +51,13 @@ export class Bitswap {
   constructor(components: BitswapComponents, init: { readonly search: Search }) {
     this.#components = components
     const { libp2p, access, logger } = components
-    this.#wants = new Wants(
-      { peers: this.#sources, access },
-      {
-        search: init.search,
-        onDead: (name) => {
-          const id = this.#peers.get(name)?.id
-          if (id === undefined) return
-          logger.info('An IPFS node no longer answers; the connection is closed.', { ipfsPeer: id.toString() })
-          for (const connection of libp2p.getConnections(id)) connection.abort(new Error('the peer does not answer'))
-        },
-      },
-    )
+    const onDead = (name: string): void => {
+      const id = this.#peers.get(name)?.id
+      if (id === undefined) return
+      logger.info('An IPFS node no longer answers; the connection is closed.', { ipfsPeer: name })
+      for (const connection of libp2p.getConnections(id)) connection.abort(new Error('the peer does not answer'))
+    }
+    this.#wants = new Wants({ peers: this.#sources, access }, { ...init, onDead })
     this.gateways = new Gateways({ ...components, wants: this.#wants, sources: this.#sources })
   }
 
@@ -184,7 +178,7 @@ export class Bitswap {
       const { code, length } = readHashFunction(prefix)
       const multihash = multihashOf(code, data, length)
       if (multihash === undefined) throw new NodeError('a block has an unknown hash function')
-      this.#wants.receiveBlock(name, Buffer.from(multihash.bytes).toString('latin1'), data)
+      this.#wants.receiveBlock(name, multihashKey(multihash), data)
     }
     for (const { cid, kind } of message.presences) this.#wants.receivePresence(name, cid, kind === HAVE)
     const { wantList } = message

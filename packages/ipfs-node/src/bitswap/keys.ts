@@ -1,10 +1,11 @@
 /** How Bitswap identifies blocks. */
+import { multihashKey } from '@pinset/dag'
 import { varint } from 'multiformats'
 import type { CID } from 'multiformats/cid'
 
 /** A block has the same key with every codec and CID version. */
 export function blockKey(cid: CID): string {
-  return Buffer.from(cid.multihash.bytes).toString('latin1')
+  return multihashKey(cid.multihash)
 }
 
 /** Bitswap sends this prefix with a block instead of the CID: the CID without the digest. */

@@ -39,13 +39,9 @@ export const bitswapMessage = createPlainCodec(
   {
     decode: ({ wantList, blocks, presences }): BitswapMessage => ({
       wantList: wantList && {
-        entries: wantList.entries.map(({ cid, priority, isCancelled, kind, sendDontHave }) => ({
-          cid: toCid(cid),
-          priority,
-          isCancelled,
-          kind,
-          sendDontHave,
-        })),
+        entries: wantList.entries.map(({ cid, priority, isCancelled, kind, sendDontHave }) => {
+          return { cid: toCid(cid), priority, isCancelled, kind, sendDontHave }
+        }),
         isFull: wantList.isFull,
       },
       blocks: blocks.map(({ prefix, data }) => ({ prefix, data })),

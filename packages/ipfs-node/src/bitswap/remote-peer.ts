@@ -9,6 +9,7 @@
  */
 import type { Connection, Libp2p, PeerId, Stream } from '@libp2p/interface'
 import type { Logger } from '@pinset/interface'
+import { cidKey } from '@pinset/model'
 import * as lengthPrefixed from 'it-length-prefixed'
 import type { CID } from 'multiformats/cid'
 import { Uint8ArrayList } from 'uint8arraylist'
@@ -169,7 +170,7 @@ export class RemotePeer {
   }
 
   #queue(entry: WantEntry): void {
-    this.#entries.set(Buffer.from(entry.cid.bytes).toString('latin1'), entry)
+    this.#entries.set(cidKey(entry.cid), entry)
     this.#send()
   }
 
@@ -255,9 +256,8 @@ export class RemotePeer {
     }
     this.#queuedBytes -= bytes
     const blocks = this.#blocks.splice(0, count)
-    return entries.length === 0
-      ? { wantList: null, blocks, presences }
-      : { wantList: { entries: entries.map(([, entry]) => entry), isFull: false }, blocks, presences }
+    const wantList = entries.length === 0 ? null : { entries: entries.map(([, entry]) => entry), isFull: false }
+    return { wantList, blocks, presences }
   }
 
   async #write(frame: Parameters<Stream['send']>[0]): Promise<void> {

@@ -16,8 +16,7 @@ import { raceSignal } from 'race-signal'
 
 import type { Access } from '../access.ts'
 import { blockKey } from './keys.ts'
-import type { RemotePeer } from './remote-peer.ts'
-import { WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
+import { type RemotePeer, WANT_BLOCK, WANT_HAVE } from './remote-peer.ts'
 
 /** Blocks of any size that a session has in flight. This limits its memory. Links with false sizes can add the extra slots of `Bitswap`. */
 const SESSION_SLOTS = 32

@@ -51,19 +51,14 @@ export class PinTable {
     })
   }
 
-  /** Reads one page at a time. A pin that changes meanwhile may be missing. */
-  *list(): Generator<Pin> {
-    for (let after: string | undefined = ''; after !== undefined;) {
-      const page: Row[] = this.#store.db.all('SELECT * FROM pins WHERE cid > ? ORDER BY cid LIMIT ?', after, PAGE_ROWS)
-      for (const { cid, isRecursive, owner } of page)
-        yield { cid: CID.parse(cid), isRecursive: isRecursive === 1, owner }
-      after = page.at(-1)?.cid
-    }
+  /** The CIDs of all pins. Reads one page at a time, so a pin that changes meanwhile may be missing. */
+  *list(): Generator<CID> {
+    for (let page: CID[] = []; (page = this.page(null, page.at(-1), PAGE_ROWS)).length > 0;) yield* page
   }
 
-  /** The CIDs of the next pins of this owner. */
-  page(owner: string, after: CID | undefined, limit: number): CID[] {
-    const sql = 'SELECT cid FROM pins WHERE cid > ? AND owner = ? ORDER BY cid LIMIT ?'
+  /** The CIDs of the next pins of this owner. Null: of all owners. */
+  page(owner: string | null, after: CID | undefined, limit: number): CID[] {
+    const sql = 'SELECT cid FROM pins WHERE cid > ? AND owner = coalesce(?, owner) ORDER BY cid LIMIT ?'
     return this.#store.db.all<Row>(sql, after?.toString() ?? '', owner, limit).map(({ cid }) => CID.parse(cid))
   }
 

@@ -5,7 +5,7 @@
  * blocks. Pinning it again fetches the lost blocks.
  */
 import { CidSet, RAW, storedLinks } from '@pinset/dag'
-import { IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
+import { type CompleteCopy, IpfsError, NoSpaceError, NotArrivedError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { setMaxListeners } from 'node:events'
 import { raceSignal } from 'race-signal'
@@ -50,15 +50,7 @@ export interface FetchOptions {
   readonly progress?: PinProgress | undefined
 }
 
-/** All blocks of a pin. */
-export interface Copy {
-  /** A block counts once for each block that links to it. */
-  readonly bytes: number
-  /** The hashes of all blocks were checked at this time or later, in Unix milliseconds. */
-  readonly checkedMs: number
-}
-
-export type Added = Copy | NoSpaceError | NotArrivedError | IpfsError
+export type Added = CompleteCopy | NoSpaceError | NotArrivedError | IpfsError
 
 export interface PinsComponents {
   readonly store: BlockStore
@@ -91,12 +83,12 @@ export class Pins {
     this.#onUnpin = init.onUnpin
   }
 
-  /** Undefined unless the store has all blocks that this pin would need. Reads no block. */
-  copy({ cid, isRecursive }: Omit<Pin, 'owner'>): Copy | undefined {
+  /** Undefined unless the store has all blocks that this pin would need. Reads no block. In `bytes`, a block counts once for each block that links to it. */
+  copy({ cid, isRecursive }: Omit<Pin, 'owner'>): CompleteCopy | undefined {
     const sql = isRecursive
       ? 'SELECT dagBytes AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND pending = 0'
       : 'SELECT length AS bytes, checkedMs FROM blocks WHERE multihash = ? AND codec = ? AND +pack IS NOT NULL AND NOT isDamaged'
-    const row = this.#components.store.db.get<Copy>(sql, cid.multihash.bytes, cid.code)
+    const row = this.#components.store.db.get<CompleteCopy>(sql, cid.multihash.bytes, cid.code)
     return row && { bytes: row.bytes, checkedMs: row.checkedMs }
   }
 
@@ -108,13 +100,14 @@ export class Pins {
    * @returns a result for each pin. @throws only the reason of the signal.
    */
   async addMany(pins: readonly PinToAdd[], options: FetchOptions & { readonly stallMs?: number }): Promise<Added[]> {
-    const { sources = [], progress, stallMs = STALL_MS } = options
+    const { sources = [], progress = { blocks: 0, bytes: 0 }, stallMs = STALL_MS } = options
     const stalled = new AbortController()
     const timer = setTimeout(() => stalled.abort(new NotArrivedError(`came for ${stallMs / 1000} s`)), stallMs)
     const signal = AbortSignal.any([options.signal, stalled.signal])
     setMaxListeners(0, signal)
     const onBlock = (bytes: number): void => {
-      count(progress, bytes)
+      progress.blocks += 1
+      progress.bytes += bytes
       if (!signal.aborted) timer.refresh()
     }
     const call = { signal, sources, progress, onBlock }
@@ -139,7 +132,7 @@ export class Pins {
   async addPresent(
     pins: readonly PinToAdd[],
     { isRestoring = false, signal }: { readonly isRestoring?: boolean; readonly signal?: AbortSignal } = {},
-  ): Promise<(Copy | undefined)[]> {
+  ): Promise<(CompleteCopy | undefined)[]> {
     const { store } = this.#components
     store.disk.addInline(pins.map(({ cid }) => cid))
     // Blocks that arrive during the sync are not durable yet.
@@ -187,7 +180,7 @@ export class Pins {
     if (known?.isRecursive === true && !pin.isRecursive && pin.mayWeaken === true) this.#onUnpin()
   }
 
-  async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(Copy | undefined)[]> {
+  async #addTogether(pins: readonly PinToAdd[], call: Call): Promise<(CompleteCopy | undefined)[]> {
     const { store, dagTransfer } = this.#components
     const transfer = store.begin(...pins.map(({ cid }) => cid))
     try {
@@ -217,13 +210,13 @@ export class Pins {
     }
   }
 
-  async #add(pin: PinToAdd, session: Session, call: Call): Promise<Copy> {
+  async #add(pin: PinToAdd, session: Session, call: Call): Promise<CompleteCopy> {
     const { store } = this.#components
     const { signal, progress } = call
     const transfer = store.begin(pin.cid)
     try {
       if (progress !== undefined) progress.session = session
-      let copy: Copy | undefined
+      let copy: CompleteCopy | undefined
       // A read or a failed sync may find new damage in the meantime.
       do {
         if (this.copy(pin) === undefined) await this.#fetch(pin, { ...call, transfer, session })
@@ -249,7 +242,7 @@ export class Pins {
       store.isComplete(cid) ? [] : storedLinks(cid, await this.#get(cid, fetch), fetch.session.smallBlocks)
     if (isRecursive) {
       await this.#pull(root, fetch)
-      await walkDag({ root, visited: new CidSet(), concurrency: FETCH_CONCURRENCY, visit })
+      await walkDag(root, FETCH_CONCURRENCY, visit)
     } else await this.#get(root, fetch)
     await fetch.transfer.flush()
     if (isRecursive && !store.isComplete(root) && store.index.missing(root, 1).length === 0)
@@ -303,10 +296,4 @@ export class Pins {
     fetch.onBlock(bytes.byteLength)
     return bytes
   }
-}
-
-function count(progress: PinProgress | undefined, bytes: number): void {
-  if (progress === undefined) return
-  progress.blocks += 1
-  progress.bytes += bytes
 }

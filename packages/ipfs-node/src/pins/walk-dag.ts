@@ -1,21 +1,15 @@
-/**
- * Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an error, no more blocks are visited.
- */
-import type { CidSet } from '@pinset/dag'
+/** Visits every block of a DAG once, several at a time. A block is visited after a block that links to it. After an error, no more blocks are visited. */
+import { CidSet } from '@pinset/dag'
 import type { CID } from 'multiformats/cid'
 
-export interface DagWalkInit {
-  readonly root: CID
-  /** Visited blocks. Blocks that are already in the set are skipped, with everything below them. */
-  readonly visited: CidSet
-  readonly concurrency: number
-  /** Resolves with the CIDs to visit next. */
-  readonly visit: (cid: CID) => Promise<readonly CID[]>
-}
-
-/** Resolves when every block was visited. */
-export async function walkDag({ root, visited, concurrency, visit }: DagWalkInit): Promise<void> {
-  if (!visited.add(root)) return
+/** Resolves when every block was visited. @param visit - resolves with the CIDs to visit next. */
+export async function walkDag(
+  root: CID,
+  concurrency: number,
+  visit: (cid: CID) => Promise<readonly CID[]>,
+): Promise<void> {
+  const visited = new CidSet()
+  visited.add(root)
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   const waiting: CID[] = [root]
   let running = 0

@@ -8,8 +8,7 @@
 import type { Connection, Libp2p, PeerId } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { isLoopback } from '@libp2p/utils'
-import { multiaddr } from '@multiformats/multiaddr'
-import type { Multiaddr } from '@multiformats/multiaddr'
+import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '@pinset/interface'
 import { type Endpoint, multiaddrToEndpoint } from '@pinset/libp2p'
 
@@ -130,13 +129,9 @@ export class Peering {
       target.hasMoved ||= force
       target.failures += 1
       const delayMs = Math.min(MAX_REDIAL_MS, MIN_REDIAL_MS * 2 ** Math.min(target.failures, 10))
-      this.#logger.debug('An IPFS node cannot be reached; trying again later.', {
-        ipfsPeer: target.id.toString(),
-        delayMs,
-        err,
-      })
-      if (this.#targets.get(target.id.toString()) === target)
-        this.#schedule(target, delayMs * (0.75 + Math.random() * 0.25))
+      const ipfsPeer = target.id.toString()
+      this.#logger.debug('An IPFS node cannot be reached; trying again later.', { ipfsPeer, delayMs, err })
+      if (this.#targets.get(ipfsPeer) === target) this.#schedule(target, delayMs * (0.75 + Math.random() * 0.25))
     }
   }
 }

@@ -20,7 +20,7 @@ const TIMEOUT_MS = 120_000
 export interface ReproviderComponents {
   readonly libp2p: { readonly contentRouting: Pick<ContentRouting, 'provide' | 'cancelReprovide'> }
   /** The pins of the node. `get` returns undefined for other CIDs. */
-  readonly table: { get(cid: CID): unknown; list(): Iterable<{ readonly cid: CID }> }
+  readonly table: { get(cid: CID): unknown; list(): Iterable<CID> }
   readonly access: Pick<Access, 'isPublic'>
   readonly logger: Logger
 }
@@ -35,7 +35,7 @@ export class Reprovider {
     const { table, logger } = components
     const worker = new Worker({ task: 'announce the pins', logger, firstAfterMs: FIRST_MS }, async () => {
       // Announce one old pin at a time, so that a new pin does not wait for all of them.
-      for (const { cid } of table.list()) await this.#provide(cid)
+      for (const cid of table.list()) await this.#provide(cid)
       return REPEAT_MS
     })
     void worker.runUntil(this.#stopped.signal)

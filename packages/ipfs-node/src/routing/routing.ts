@@ -18,8 +18,7 @@ import pLimit, { type LimitFunction } from 'p-limit'
 import type { Gateways } from '../bitswap/gateways.ts'
 import { toError } from '../errors.ts'
 import { checkAddresses, endpointToText, isPrivateHost } from './provider-addresses.ts'
-import { findProviders } from './routing-server.ts'
-import type { Provider } from './routing-server.ts'
+import { findProviders, type Provider } from './routing-server.ts'
 
 const MAX_SEARCHES = 8
 const MAX_DIALS = 8

@@ -44,15 +44,8 @@ export class ClusterUsers implements Users {
     this.#unapplied = unapplied
     this.#removal = removal
     this.#consensus = consensus
-    this.#local = {
-      name: LOCAL_USER,
-      scope: 'admin',
-      owner: '',
-      createdMs: Date.now(),
-      expireAtMs: null,
-      tokenHash: hashOf(localToken),
-      passwordSalt: null,
-    }
+    const local = { name: LOCAL_USER, scope: 'admin', owner: '', createdMs: Date.now(), expireAtMs: null } as const
+    this.#local = { ...local, tokenHash: hashOf(localToken), passwordSalt: null }
   }
 
   get count(): number {
@@ -87,10 +80,8 @@ export class ClusterUsers implements Users {
     const { token, passwordSalt } =
       password === undefined ? { token: createToken(), passwordSalt: null } : await hashNewPassword(password)
     const stored = { ...user, tokenHash: hashOf(token), passwordSalt }
-    const { outcome, revision } = await this.#consensus.logUserChange(
-      { kind: 'add-user', user: stored, quota, expired },
-      options,
-    )
+    const change = { kind: 'add-user', user: stored, quota, expired } as const
+    const { outcome, revision } = await this.#consensus.logUserChange(change, options)
     if (outcome.kind === 'done') return { user, token, revision }
     throw new RefusedError(`there is already a user ${JSON.stringify(name)}; remove it first, or choose another name`)
   }
@@ -116,9 +107,8 @@ export class ClusterUsers implements Users {
 
   async tokenOfPassword(name: string, password: string, address = ''): Promise<string | null> {
     const user = this.#consensus.users().byName.get(name)
-    return user === undefined || hasExpired(user, Date.now())
-      ? null
-      : await this.#passwords.check(user, password, address)
+    if (user === undefined || hasExpired(user, Date.now())) return null
+    return await this.#passwords.check(user, password, address)
   }
 
   authenticate(token: string): User | null {

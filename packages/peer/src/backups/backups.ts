@@ -21,6 +21,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createGzip } from 'node:zlib'
 
 import { syncDirectory } from '../repo/data-directory.ts'
+import { atEnd } from '../stop-all.ts'
 
 /** The pause after the start, after a failure, and while there are no pins. People often import a long list right after the first start. */
 const RETRY_MS = 600_000
@@ -98,15 +99,12 @@ async function write(directory: string, view: PinsetView, timeMs: number, signal
   if (bavail * bsize < RESERVED_BYTES + view.count * MAX_BYTES_PER_PIN)
     throw new NoSpaceError('the disk is nearly full; free some space, or run `pinset config backups.keep 2`')
   const temporary = join(directory, 'new')
-  try {
-    const file = createWriteStream(temporary, { mode: 0o600, flush: true })
-    await pipeline(linesOf(view, signal), createGzip(), file, { signal })
-    const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
-    await rename(temporary, join(directory, `pins-${time.replaceAll(':', '-')}.ndjson.gz`))
-    await syncDirectory(directory)
-  } finally {
-    await rm(temporary, { force: true })
-  }
+  await using _ = atEnd(() => rm(temporary, { force: true }))
+  const file = createWriteStream(temporary, { mode: 0o600, flush: true })
+  await pipeline(linesOf(view, signal), createGzip(), file, { signal })
+  const time = new Date(timeMs).toISOString().replace(/\.\d+Z$/u, 'Z')
+  await rename(temporary, join(directory, `pins-${time.replaceAll(':', '-')}.ndjson.gz`))
+  await syncDirectory(directory)
 }
 
 /** The oldest first. */

@@ -12,17 +12,9 @@ import {
   type PinTracker,
   withLinks,
 } from '@pinset/cluster'
-import type {
-  AbortOptions,
-  BackupStatus,
-  ClusterStatus,
-  Consensus,
-  IpfsStorage,
-  PeerId,
-  PinCounts,
-  PinStatus,
-} from '@pinset/interface'
+import type { AbortOptions, ClusterStatus, Consensus, PeerId, PinCounts, PinStatus } from '@pinset/interface'
 import { countByState, isSpare, UNFINISHED_STATUSES } from '@pinset/model'
+import type { StatsFs } from 'node:fs'
 import { statfs } from 'node:fs/promises'
 import { collectDefaultMetrics, Counter, Gauge, Registry } from 'prom-client'
 
@@ -48,19 +40,13 @@ export interface MetricsInit {
   readonly directory: string
 }
 
-/** What the peer knows now. Null: not known. */
-interface Reading {
+/** The parts of the peer, and the values that need a wait or some work. Null: not known. */
+interface Reading extends MetricsComponents {
   readonly init: MetricsInit
   readonly status: ClusterStatus
   readonly pins: { readonly total: number; readonly here: PinCounts } | null
-  readonly unplacedCopies: number | null
-  readonly backup: BackupStatus | undefined
-  readonly isIpfsUp: boolean
-  readonly damagedBlocks: number
-  readonly oldestCheckMs: number | null
-  readonly ipfsDisconnected: readonly PeerId[]
-  readonly ipfsStorage: IpfsStorage | null
-  readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | null
+  readonly health: { readonly error: string }
+  readonly disk: StatsFs | null
 }
 
 type Labels = Readonly<Record<string, string>>
@@ -77,7 +63,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_is_member: ['1 if this peer is a member of a cluster.', ({ status }) => status.relation === 'member'],
   pinset_is_leader: ['1 if this peer leads the cluster.', ({ status }) => status.role === 'leader'],
-  pinset_has_leader: ['1 if this peer knows a leader. Without a leader, nothing can be pinned.', hasLeader],
+  pinset_has_leader: [
+    '1 if this peer knows a leader. Without a leader, nothing can be pinned.',
+    ({ status }) => status.leader !== null,
+  ],
   pinset_has_halted: [
     '1 if this peer does not take part in the cluster any more, because something is broken. Its log and `pinset cluster status` give the reason.',
     ({ status }) => status.haltedReason !== null,
@@ -85,7 +74,10 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   pinset_term: ['The Raft term. Each election begins a new one.', ({ status }) => status.term],
   pinset_commit_index: ['The last log entry that this peer knows to be committed.', ({ status }) => status.commitIndex],
   pinset_applied_index: ['The last log entry that this peer has applied.', ({ status }) => status.appliedIndex],
-  pinset_voters: ['Number of voters in the cluster.', ({ status }) => votersOf(status)],
+  pinset_voters: [
+    'Number of voters in the cluster.',
+    ({ status }) => status.members.filter(({ suffrage }) => suffrage === 'voter').length,
+  ],
   pinset_voters_reachable: [
     'Number of voters that this peer hears, with itself.',
     ({ status }) => status.quorum.reachable,
@@ -101,11 +93,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_member_reachable: [
     '1 if this peer hears the member. A peer that may be away, and has no vote and no allocated pins, is missing here while it is off.',
-    ({ status }) =>
-      status.members.map((member) => [
-        labelsOf(member),
-        !member.reachable && isSpare(member) ? null : member.reachable,
-      ]),
+    ({ status }) => status.members.map((each) => [labelsOf(each), each.reachable || (isSpare(each) ? null : false)]),
   ],
   pinset_member_applied_index: [
     'The last log entry that the member has applied, as far as this peer knows. Members ask each other every 10 seconds.',
@@ -114,8 +102,7 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   pinset_pins: ['Number of pins in the pinset.', ({ pins }) => pins?.total],
   pinset_peer_pins: [
     'Number of pins by their status on this peer. "remote" pins are for other peers to hold.',
-    ({ pins }) =>
-      pins === null ? null : LOCAL_STATUSES.map((status) => [{ status }, pins.here.byStatus[status] ?? 0]),
+    ({ pins }) => pins && LOCAL_STATUSES.map((status) => [{ status }, pins.here.byStatus[status] ?? 0]),
   ],
   pinset_copies: [
     'Number of copies that this peer has to keep, by their state. The peer repairs damaged and missing copies from other peers.',
@@ -123,35 +110,38 @@ const GAUGES: Readonly<Record<string, readonly [help: string, read: (reading: Re
   ],
   pinset_oldest_check_time_seconds: [
     'When the copy with the oldest check was read and hashed, in Unix time. The scrub updates it at most every hour. Missing if the scrub is off.',
-    ({ oldestCheckMs }) => oldestCheckMs && oldestCheckMs / 1000,
+    ({ tracker: { oldestCheckMs } }) => oldestCheckMs && oldestCheckMs / 1000,
   ],
   pinset_unplaced_copies: [
     'Copies that a lost peer had to hold and that no other peer can take, although their pins have too few. Only the leader knows.',
-    ({ unplacedCopies }) => unplacedCopies,
+    ({ status, allocator }) => (status.role === 'leader' ? allocator.unplacedCopies : null),
   ],
   pinset_arriving_bytes: [
     'Bytes that have arrived of the pins that the IPFS node fetches now.',
     ({ pins }) => pins?.here.arrivingBytes,
   ],
-  pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ isIpfsUp }) => isIpfsUp],
+  pinset_ipfs_up: ['1 if the IPFS node of this peer answers.', ({ health }) => health.error === ''],
   pinset_ipfs_disconnected: [
     '1 if the IPFS nodes of this peer and of the member both run, but cannot connect. `pinset cluster status` names the ports.',
-    ({ init, status, ipfsDisconnected }) =>
+    ({ init, status, ipfsConnections: { own } }) =>
       status.members
         .filter(({ peerId }) => peerId !== init.peerId)
-        .map((member) => [labelsOf(member), ipfsDisconnected.includes(member.peerId)]),
+        .map((member) => [labelsOf(member), own.some(({ peerIds }) => peerIds.includes(member.peerId))]),
   ],
-  pinset_ipfs_used_bytes: ['Bytes that the IPFS node stores.', ({ ipfsStorage }) => ipfsStorage?.usedBytes],
-  pinset_ipfs_free_bytes: ['Bytes that the IPFS node can still store.', ({ ipfsStorage }) => ipfsStorage?.freeBytes],
-  pinset_data_free_bytes: ['Free bytes on the disk of the data directory.', ({ disk }) => disk?.freeBytes],
-  pinset_data_size_bytes: ['Size of the disk of the data directory.', ({ disk }) => disk?.sizeBytes],
+  pinset_ipfs_used_bytes: ['Bytes that the IPFS node stores.', ({ watch }) => watch.storage?.usedBytes],
+  pinset_ipfs_free_bytes: ['Bytes that the IPFS node can still store.', ({ watch }) => watch.storage?.freeBytes],
+  pinset_data_free_bytes: [
+    'Free bytes on the disk of the data directory.',
+    ({ disk }) => disk && disk.bavail * disk.bsize,
+  ],
+  pinset_data_size_bytes: ['Size of the disk of the data directory.', ({ disk }) => disk && disk.blocks * disk.bsize],
   pinset_backup_time_seconds: [
     'When the newest backup of the pinset on this peer was written, in Unix time.',
-    ({ backup }) => (backup?.lastMs === null || backup === undefined ? null : backup.lastMs / 1000),
+    ({ backups: { status } }) => status?.lastMs && status.lastMs / 1000,
   ],
   pinset_backup_failed: [
     '1 if the last backup of the pinset could not be written. The log of the peer and `pinset cluster status` give the reason.',
-    ({ backup }) => backup && backup.failure !== null,
+    ({ backups: { status } }) => status && status.failure !== null,
   ],
   pinset_clock_seconds: [
     'The clock of this peer, in Unix time. Compare it with the time of the measurement to find a wrong clock.',
@@ -164,38 +154,14 @@ export async function metricsText(
   init: MetricsInit,
   options?: AbortOptions,
 ): Promise<string> {
-  const texts = [
-    gaugesText(await read(components, init, options)),
-    components.counters.text(),
-    processRegistry().metrics(),
-  ]
-  return (await Promise.all(texts)).join('\n')
-}
-
-async function read(
-  { consensus, links, tracker, allocator, watch, ipfsConnections, backups }: MetricsComponents,
-  init: MetricsInit,
-  options?: AbortOptions,
-): Promise<Reading> {
-  const [pins, { identity }, disk] = await Promise.all([
-    countPins({ consensus, tracker }, init.peerId, options).catch(() => null),
-    watch.health(),
+  const [pins, health, disk] = await Promise.all([
+    countPins(components, init.peerId, options).catch(() => null),
+    components.watch.health(),
     statfs(init.directory).catch(() => null),
   ])
-  const status = withLinks(consensus.status(), links)
-  return {
-    init,
-    status,
-    pins,
-    unplacedCopies: status.role === 'leader' ? allocator.unplacedCopies : null,
-    backup: backups.status,
-    isIpfsUp: identity !== null,
-    damagedBlocks: watch.damagedBlocks,
-    oldestCheckMs: tracker.oldestCheckMs,
-    ipfsDisconnected: ipfsConnections.own.flatMap(({ peerIds }) => peerIds),
-    ipfsStorage: watch.storage,
-    disk: disk && { freeBytes: disk.bavail * disk.bsize, sizeBytes: disk.blocks * disk.bsize },
-  }
+  const status = withLinks(components.consensus.status(), components.links)
+  const gauges = gaugesText({ ...components, init, status, pins, health, disk })
+  return (await Promise.all([gauges, components.counters.text(), processRegistry().metrics()])).join('\n')
 }
 
 /** A new registry each time, so that a member that has left is not in the text any more. */
@@ -213,7 +179,7 @@ function gaugesText(reading: Reading): Promise<string> {
     name: 'pinset_damaged_blocks_total',
     help: 'Blocks that were found damaged or missing on the IPFS node, even if they were repaired at once. If this grows, check the disk.',
     registers: [registry],
-  }).inc(reading.damagedBlocks)
+  }).inc(reading.watch.damagedBlocks)
   return registry.metrics()
 }
 
@@ -224,14 +190,6 @@ function ownLinksOf({ init, status: { links = [], members } }: Reading): Value {
     const states = link === undefined ? [] : ['direct', 'relayed', 'down']
     return states.map((state) => [{ ...labelsOf(member), state }, state === link?.state] as const)
   })
-}
-
-function hasLeader({ status }: Reading): boolean {
-  return status.leader !== null
-}
-
-function votersOf({ members }: ClusterStatus): number {
-  return members.filter(({ suffrage }) => suffrage === 'voter').length
 }
 
 /** Several members may have the same name. */

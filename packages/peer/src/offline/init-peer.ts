@@ -30,14 +30,15 @@ import { hasPeer, newSettings, withInitSettings } from '../repo/config.ts'
 import {
   dataDirectory,
   type DataDirectory,
+  explainUnwritable,
   isErrno,
   makeDirectory,
   syncDirectory,
-  unwritable,
   writeFileAtomic,
 } from '../repo/data-directory.ts'
 import { createIdentity, readIdentity, parseSecret, writeClusterKey } from '../repo/keys.ts'
 import { preparedInvitation } from '../repo/prepared-secret.ts'
+import { atEnd } from '../stop-all.ts'
 import { ipfsHint } from './ipfs-hint.ts'
 
 /** How a new peer gets its cluster. */
@@ -127,31 +128,18 @@ export async function initPeer(options: InitPeerOptions): Promise<InitializedPee
     // Check this before taking the lock. A running peer has the lock, and nobody should stop that peer because of a wrong `pinset init`.
     if (options.force !== true && exists) throw occupied(directory, ['config.json'])
     const lock = await lockDirectory(directory.path)
-    try {
-      await undoInterrupted(directory)
-      const replacedPeerId = await tryReadPeerId(directory)
-      const { invitation } = made
-      const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
-      const movedAside = await clear(directory, { force: options.force === true, keepsContent })
-      const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
-      const peerId = await build(directory, made, mode)
-      const hint = await ipfsHint(directory, made.config)
-      return {
-        peerId,
-        directory: directory.path,
-        isNew: true,
-        movedAside,
-        keepsContent,
-        isSecond,
-        replacedPeerId,
-        ipfsHint: hint,
-      }
-    } finally {
-      await lock.release()
-    }
+    await using _ = atEnd(() => lock.release())
+    await undoInterrupted(directory)
+    const replacedPeerId = await tryReadPeerId(directory)
+    const { invitation } = made
+    const keepsContent = invitation !== null && (await formerCluster(directory)) === invitation.clusterId
+    const movedAside = await clear(directory, { force: options.force === true, keepsContent })
+    const isSecond = new Set(invitation?.addresses.map((address) => parseMultiaddr(address).peerId)).size === 1
+    const peerId = await build(directory, made, mode)
+    const advice = { isSecond, ipfsHint: await ipfsHint(directory, made.config) }
+    return { peerId, directory: directory.path, isNew: true, movedAside, keepsContent, replacedPeerId, ...advice }
   } catch (error) {
-    if (isErrno(error, 'EACCES', 'EPERM', 'EROFS', 'ENOSPC')) throw unwritable(directory.path, error)
-    throw error
+    throw explainUnwritable(directory.path, error)
   }
 }
 
@@ -161,14 +149,11 @@ export async function foundPrepared(
   { peerId, config, bootstrap }: { readonly peerId: PeerId; readonly config: Config; readonly bootstrap: Bootstrap },
 ): Promise<boolean> {
   const storage = await openStorage(new LevelEnvironment(path))
-  try {
-    if (!isEmpty(storage)) return false
-    const { storageId } = storage.identity
-    await storage.found(found(peerId, storageId, bootstrap.secret, config, [preparedInvitation(bootstrap)]))
-    return true
-  } finally {
-    await storage.close()
-  }
+  await using _ = atEnd(() => storage.close())
+  if (!isEmpty(storage)) return false
+  const { storageId } = storage.identity
+  await storage.found(found(peerId, storageId, bootstrap.secret, config, [preparedInvitation(bootstrap)]))
+  return true
 }
 
 interface NewPeer {
@@ -191,25 +176,15 @@ function prepare(options: InitPeerOptions, mode: InitMode, prepared: ConfigFile 
   const config = effectiveConfig(file, options.env ?? {})
   const settings = { file, isInPlace: file === prepared, config }
   for (const address of config.cluster.listen) parseMultiaddr(address)
-  switch (mode.kind) {
-    case 'found':
-      return { ...settings, secret: generateSecret(), invitation: null }
-    case 'join': {
-      const { mayBeAway = false, token } = mode
-      const invitation = { ...tokenToInvitation(token), mayBeAway }
-      return { ...settings, secret: invitation.secret, invitation }
-    }
-    case 'wait':
-      return { ...settings, secret: parseSecret(mode.secret), invitation: null }
-  }
+  if (mode.kind !== 'join')
+    return { ...settings, secret: mode.kind === 'wait' ? parseSecret(mode.secret) : generateSecret(), invitation: null }
+  const invitation = { ...tokenToInvitation(mode.token), mayBeAway: mode.mayBeAway ?? false }
+  return { ...settings, secret: invitation.secret, invitation }
 }
 
+/** Null if there is no peer, or its id is unreadable. */
 async function tryReadPeerId(directory: DataDirectory): Promise<PeerId | null> {
-  try {
-    return (await readIdentity(directory)).peerId
-  } catch {
-    return null // no peer, or its id is unreadable
-  }
+  return (await readIdentity(directory).catch(() => null))?.peerId ?? null
 }
 
 /** The cluster of the peer in this directory. */
@@ -282,27 +257,24 @@ async function build(
 ): Promise<PeerId> {
   const building = dataDirectory(directory.building)
   await mkdir(building.path, { mode: 0o700 })
-  try {
-    await writeClusterKey(building, secret)
-    if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
-    const { peerId } = await createIdentity(building)
-    const storageId = randomUUID()
-    await createStorage(new LevelEnvironment(building.path), {
-      storageId,
-      cluster: mode.kind === 'found' ? found(peerId, storageId, secret, config) : null,
-    })
-    await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
-    for (const piece of PIECES)
-      if (piece !== 'invitation' || invitation !== null)
-        await rename(join(building.path, piece), join(directory.path, piece))
-    // The peer exists as soon as this file is gone from the temporary directory.
-    await syncDirectory(directory.path)
-    await (isInPlace ? rm(building.config) : rename(building.config, directory.config))
-    for (const { path } of [building, directory]) await syncDirectory(path)
-    return peerId
-  } finally {
-    await undoInterrupted(directory)
-  }
+  await using _ = atEnd(() => undoInterrupted(directory))
+  await writeClusterKey(building, secret)
+  if (invitation !== null) await writeFileAtomic(building.invitation, `${invitationToToken(invitation)}\n`, 0o600)
+  const { peerId } = await createIdentity(building)
+  const storageId = randomUUID()
+  await createStorage(new LevelEnvironment(building.path), {
+    storageId,
+    cluster: mode.kind === 'found' ? found(peerId, storageId, secret, config) : null,
+  })
+  await writeConfigFile({ ...withSetting(file, { path: ['peerId'] }, peerId), path: building.config })
+  for (const piece of PIECES)
+    if (piece !== 'invitation' || invitation !== null)
+      await rename(join(building.path, piece), join(directory.path, piece))
+  // The peer exists as soon as this file is gone from the temporary directory.
+  await syncDirectory(directory.path)
+  await (isInPlace ? rm(building.config) : rename(building.config, directory.config))
+  for (const { path } of [building, directory]) await syncDirectory(path)
+  return peerId
 }
 
 function found(
@@ -312,18 +284,7 @@ function found(
   config: Config,
   invitations: readonly StoredInvitation[] = [],
 ): ReturnType<typeof foundCluster> & { epoch: number } {
-  const founding = foundCluster({
-    member: {
-      peerId,
-      storageId,
-      name: config.name,
-      site: config.tags['site'] ?? '',
-      addresses: [],
-      supportedVersion: OPERATION_VERSION,
-    },
-    secret,
-    invitations,
-    timeMs: Date.now(),
-  })
-  return { ...founding, epoch: 1 }
+  const labels = { name: config.name, site: config.tags['site'] ?? '' }
+  const member = { peerId, storageId, ...labels, addresses: [], supportedVersion: OPERATION_VERSION }
+  return { ...foundCluster({ member, secret, invitations, timeMs: Date.now() }), epoch: 1 }
 }

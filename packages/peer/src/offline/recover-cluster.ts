@@ -11,12 +11,13 @@ import {
   type StreamIdentity,
 } from '@pinset/interface'
 import { nameOf } from '@pinset/model'
-import { LevelEnvironment, lockDirectory, openStorage } from '@pinset/storage'
 import { createTransport } from '@pinset/transport'
 
+import { openStoppedPeer } from '../backups/stored-pins.ts'
 import { checkIdentity, readConfig } from '../repo/config.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
 import { type Identity, readIdentity } from '../repo/keys.ts'
+import { atEnd } from '../stop-all.ts'
 import { VERSION } from '../version.ts'
 
 /** The time for the other members to respond. Busy machines sometimes need more than 3 seconds. */
@@ -59,54 +60,40 @@ export interface RecoverClusterOptions {
  * @throws {RefusedError} when the cluster can go on without this, or was recovered on another peer.
  * @throws {CorruptError} when the data of this peer is damaged.
  */
-export async function recoverCluster({
-  directory: path,
-  env = {},
-  confirm,
-}: RecoverClusterOptions): Promise<RecoveryPlan> {
-  const directory = dataDirectory(path)
-  const { file, config } = await readConfig(directory, env)
-  const lock = await lockDirectory(directory.path)
-  try {
-    const identity = await readIdentity(directory)
-    checkIdentity(identity.peerId, file, directory)
-    const storage = await openStorage(new LevelEnvironment(directory.path), { mayReplace: false })
-    let isDamaged = false
-    storage.onFailure(() => (isDamaged = true))
-    try {
-      const { peerId } = identity
-      const { members, replication, secrets } = newestMembership(storage)
-      if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
-      const others = members.filter((member) => member.peerId !== peerId)
-      const { meta } = await readWholeLog(storage)
-      const responses = await askOthers(others, { identity, secrets, stream: storage.identity })
-      checkNeeded({ members, self: isDamaged ? null : peerId, responses, epoch: storage.identity.epoch })
-      const plan: RecoveryPlan = {
-        peerId,
-        name: config.name,
-        pins: meta.pinCount,
-        pinsElsewhere:
-          meta.allocatedPins -
-          (meta.allocatedPeers.find((allocatedPeer) => allocatedPeer.peerId === peerId)?.pins ?? 0),
-        lastChangeMs: meta.committedTimeMs,
-        lost: others.map(nameOf).sort(),
-        responding: responses.map(({ member }) => nameOf(member)).sort(),
-        newer: responses
-          .filter(({ appliedIndex }) => appliedIndex > meta.appliedIndex)
-          .sort((a, b) => b.appliedIndex - a.appliedIndex)
-          .map(({ member }) => nameOf(member)),
-        isDamaged,
-        replication,
-      }
-      await confirm(plan)
-      await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now() })
-      return plan
-    } finally {
-      await storage.close()
-    }
-  } finally {
-    await lock.release()
+export async function recoverCluster(options: RecoverClusterOptions): Promise<RecoveryPlan> {
+  const directory = dataDirectory(options.directory)
+  const { file, config } = await readConfig(directory, options.env ?? {})
+  const identity = await readIdentity(directory)
+  checkIdentity(identity.peerId, file, directory)
+  await using stopped = await openStoppedPeer(directory.path)
+  const { storage } = stopped
+  let isDamaged = false
+  storage.onFailure(() => (isDamaged = true))
+  const { peerId } = identity
+  const { members, replication, secrets } = newestMembership(storage)
+  if (storage.identity.clusterId === null || members.length === 0) throw emptyPeer(directory.consensus)
+  const others = members.filter((member) => member.peerId !== peerId)
+  const { meta } = await readWholeLog(storage)
+  const responses = await askOthers(others, identity, secrets, storage.identity)
+  checkNeeded(members, isDamaged ? null : peerId, responses, storage.identity.epoch)
+  const plan: RecoveryPlan = {
+    peerId,
+    name: config.name,
+    pins: meta.pinCount,
+    pinsElsewhere: meta.allocatedPins - (meta.allocatedPeers.find((each) => each.peerId === peerId)?.pins ?? 0),
+    lastChangeMs: meta.committedTimeMs,
+    lost: others.map(nameOf).sort(),
+    responding: responses.map(({ member }) => nameOf(member)).sort(),
+    newer: responses
+      .filter(({ appliedIndex }) => appliedIndex > meta.appliedIndex)
+      .sort((a, b) => b.appliedIndex - a.appliedIndex)
+      .map(({ member }) => nameOf(member)),
+    isDamaged,
+    replication,
   }
+  await options.confirm(plan)
+  await beginAlone(storage, { peerId, name: config.name, timeMs: Date.now() })
+  return plan
 }
 
 function emptyPeer(consensus: string): NotFoundError {
@@ -125,58 +112,38 @@ interface Reply {
 /** Asks the other members, in case they are not lost. */
 async function askOthers(
   members: readonly Member[],
-  {
-    identity,
-    secrets,
-    stream,
-  }: { readonly identity: Identity; readonly secrets: readonly Uint8Array[]; readonly stream: StreamIdentity },
+  { privateKey }: Identity,
+  secrets: readonly Uint8Array[],
+  stream: StreamIdentity,
 ): Promise<readonly Reply[]> {
   const nobody = { refusal: () => 'this peer does not run', isMember: () => false }
   const admission = { ...nobody, identity: () => stream, contacted: () => {}, duplicated: () => {} }
-  const transport = await createTransport(
-    { logger: silentLogger },
-    {
-      privateKey: identity.privateKey,
-      secrets,
-      listen: [],
-      electionTimeoutMs: 1_000,
-      release: VERSION,
-    },
-  )
-  try {
-    await transport.start(admission)
-    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
-    const responses = members.map(async (member): Promise<Reply> => {
-      const asked = member.addresses.map((address) =>
-        transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
-      )
-      const { clusterId, epoch, appliedIndex } = await Promise.any(asked)
-      if (clusterId !== stream.clusterId) throw new Error('a peer of another cluster has this address now')
-      return { member, epoch, appliedIndex }
-    })
-    return (await Promise.allSettled(responses)).flatMap((response) =>
-      response.status === 'fulfilled' ? response.value : [],
+  const init = { privateKey, secrets, listen: [], electionTimeoutMs: 1_000, release: VERSION }
+  const transport = await createTransport({ logger: silentLogger }, init)
+  await using _ = atEnd(() => transport.stop())
+  await transport.start(admission)
+  const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS)
+  const responses = members.map(async (member): Promise<Reply> => {
+    const asked = member.addresses.map((address) =>
+      transport.callAddress(address, CONSENSUS_METHODS.membership, null, { signal }),
     )
-  } finally {
-    await transport.stop()
-  }
+    const { clusterId, epoch, appliedIndex } = await Promise.any(asked)
+    if (clusterId !== stream.clusterId) throw new Error('a peer of another cluster has this address now')
+    return { member, epoch, appliedIndex }
+  })
+  return (await Promise.allSettled(responses)).flatMap((each) => (each.status === 'fulfilled' ? each.value : []))
 }
 
 /**
  * @param self - null if this peer cannot take part as it is.
  * @throws {RefusedError} when there would be two clusters.
  */
-function checkNeeded({
-  members,
-  self,
-  responses,
-  epoch,
-}: {
-  readonly members: readonly Member[]
-  readonly self: PeerId | null
-  readonly responses: readonly Reply[]
-  readonly epoch: number
-}): void {
+function checkNeeded(
+  members: readonly Member[],
+  self: PeerId | null,
+  responses: readonly Reply[],
+  epoch: number,
+): void {
   const later = responses.find((response) => response.epoch > epoch)
   if (later !== undefined)
     throw new RefusedError(

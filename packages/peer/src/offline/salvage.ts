@@ -13,17 +13,17 @@ import { createGunzip } from 'node:zlib'
 import { backupsIn } from '../backups/backups.ts'
 import { storedPins } from '../backups/stored-pins.ts'
 import { dataDirectory } from '../repo/data-directory.ts'
+import { atEnd } from '../stop-all.ts'
 
 const MAX_LINE_CHARACTERS = 16 << 20
 /** The parts of a data directory that `storedPins` reads. */
 const PINSET_FILES = ['consensus', 'cluster.json', 'cluster.abandoned.json']
 
+type SalvageOptions = AbortOptions & { readonly directory: string }
+
 /** The blocks in a folder of packs, such as `ipfs/blocks`. The caller disposes of the result. */
-export async function salvageBlocks({
-  directory,
-  signal,
-}: AbortOptions & { readonly directory: string }): ReturnType<typeof openReadOnlyStore> {
-  return await openReadOnlyStore(directory, signal)
+export function salvageBlocks({ directory, signal }: SalvageOptions): ReturnType<typeof openReadOnlyStore> {
+  return openReadOnlyStore(directory, signal)
 }
 
 /**
@@ -31,7 +31,7 @@ export async function salvageBlocks({
  *
  * @returns also the name of the backup, if the pins come from one.
  */
-export async function salvagePins({ directory, signal }: AbortOptions & { readonly directory: string }): Promise<{
+export async function salvagePins({ directory, signal }: SalvageOptions): Promise<{
   readonly pins: readonly ExportedRequest[]
   readonly backup?: string
 } | null> {
@@ -51,12 +51,9 @@ export async function salvagePins({ directory, signal }: AbortOptions & { readon
 /** LevelDB writes even if it is only read, so this opens a copy. */
 async function* pinsInCopy(directory: string, signal: AbortSignal | undefined): AsyncGenerator<ExportedRequest> {
   const copy = await mkdtemp(join(tmpdir(), 'pinset-'))
-  try {
-    for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
-    yield* storedPins({ directory: copy, ...(signal && { signal }) })
-  } finally {
-    await rm(copy, { recursive: true, force: true })
-  }
+  await using _ = atEnd(() => rm(copy, { recursive: true, force: true }))
+  for (const name of PINSET_FILES) await copyWritable(join(directory, name), join(copy, name))
+  yield* storedPins({ directory: copy, signal })
 }
 
 /** Unlike `cp`, this does not copy the permissions. */

@@ -38,26 +38,16 @@ const DEFAULT_IPFS_PORT = '4001'
  * machine can reach does not use public servers. The other HTTP APIs listen on loopback, a few ports above the REST API.
  */
 export function newSettings({ name, tags, listen = [], api, ipfs }: InitSettings): Readonly<Record<string, unknown>> {
-  return {
-    ...(name === undefined ? {} : { name }),
-    ...(tags === undefined ? {} : { tags }),
-    ...(listen.length === 0 ? {} : { cluster: { listen } }),
-    ...(api === undefined
-      ? {}
-      : {
-          api: {
-            listen: api,
-            ipfsProxy: localBeside(api, 1),
-            pinningService: localBeside(api, 3),
-            gateway: localBeside(api, 4),
-          },
-        }),
-    ...(ipfs !== undefined
-      ? { ipfs: { api: ipfs } }
-      : listen.length === 0
-        ? {}
-        : { ipfs: { listen: listen.map(ipfsListenBeside), ...(listen.every(isLocal) ? { routing: [] } : {}) } }),
+  const settings: Record<string, unknown> = { ...(name !== undefined && { name }), ...(tags && { tags }) }
+  if (listen.length > 0) settings['cluster'] = { listen }
+  if (api !== undefined) {
+    const [ipfsProxy, pinningService, gateway] = [1, 3, 4].map((distance) => localBeside(api, distance))
+    settings['api'] = { listen: api, ipfsProxy, pinningService, gateway }
   }
+  if (ipfs !== undefined) settings['ipfs'] = { api: ipfs }
+  else if (listen.length > 0)
+    settings['ipfs'] = { listen: listen.map(ipfsListenBeside), ...(listen.every(isLocal) && { routing: [] }) }
+  return settings
 }
 
 /** A prepared file with these options. A setting that is only derived from an option does not replace a prepared one. */

@@ -6,54 +6,35 @@ import { dirname, join, resolve } from 'node:path'
 
 export { isErrno, syncDirectory, tryReadFile, writeFileAtomic } from '@pinset/config'
 
-/** Paths of all files of a peer. */
-export interface DataDirectory {
-  readonly path: string
-  readonly config: string
-  readonly identity: string
-  readonly clusterKey: string
+const FILES = {
+  config: 'config.json',
+  identity: 'identity.json',
+  clusterKey: 'cluster.key',
   /** The invitation with which the peer joins. Deleted when it has joined. */
-  readonly invitation: string
+  invitation: 'invitation',
   /** `initPeer` creates the files here, and then moves them. */
-  readonly building: string
-  readonly consensus: string
-  readonly ipfs: string
+  building: '.initialising',
+  consensus: 'consensus',
+  ipfs: 'ipfs',
   /** Marker file: `ipfs` has had a store, and whether it was a mount point. */
-  readonly ipfsMarker: string
+  ipfsMarker: 'ipfs-folder.json',
   /** Backups of the pinset. */
-  readonly backups: string
-  readonly run: string
+  backups: 'backups',
+  run: 'run.json',
   /** The token of the administrator of this machine. */
-  readonly token: string
+  token: 'local.token',
   /** Marker file: this peer is out of its cluster. */
-  readonly removed: string
+  removed: 'removed',
   /** TCP ports that the system chose for addresses with port 0. The next start tries them first. */
-  readonly ports: string
-  /** The last good address of each member. */
-  readonly addresses: string
-  /** The time when the peer last ran. */
-  readonly clock: string
+  ports: 'ports.json',
 }
 
+/** The paths of the directory and of its files. */
+export type DataDirectory = Readonly<typeof FILES & { path: string }>
+
 export function dataDirectory(path: string): DataDirectory {
-  return {
-    path,
-    config: join(path, 'config.json'),
-    identity: join(path, 'identity.json'),
-    clusterKey: join(path, 'cluster.key'),
-    invitation: join(path, 'invitation'),
-    building: join(path, '.initialising'),
-    consensus: join(path, 'consensus'),
-    ipfs: join(path, 'ipfs'),
-    ipfsMarker: join(path, 'ipfs-folder.json'),
-    backups: join(path, 'backups'),
-    run: join(path, 'run.json'),
-    token: join(path, 'local.token'),
-    removed: join(path, 'removed'),
-    ports: join(path, 'ports.json'),
-    addresses: join(path, 'addresses.json'),
-    clock: join(path, 'clock.json'),
-  }
+  const paths = Object.entries(FILES).map(([key, name]) => [key, join(path, name)])
+  return { ...(Object.fromEntries(paths) as typeof FILES), path }
 }
 
 /** Creates a directory and its parents. @throws {InvalidRequestError} with the path and what to do. */
@@ -61,13 +42,10 @@ export async function makeDirectory(path: string): Promise<void> {
   // Create one directory at a time. The recursive `mkdir` of Node.js has hung instead of failing.
   const missing: string[] = []
   for (let each = resolve(path); !(await isThere(each)); each = dirname(each)) missing.push(each)
-  for (const each of missing.toReversed()) {
-    try {
-      await mkdir(each, { mode: 0o700 })
-    } catch (error) {
+  for (const each of missing.toReversed())
+    await mkdir(each, { mode: 0o700 }).catch((error: unknown) => {
       if (!isErrno(error, 'EEXIST')) throw unwritable(each, error)
-    }
-  }
+    })
   try {
     if (!(await stat(path)).isDirectory()) throw Object.assign(new Error('not a directory'), { code: 'ENOTDIR' })
   } catch (error) {
@@ -86,7 +64,12 @@ async function isThere(path: string): Promise<boolean> {
   }
 }
 
-export function unwritable(path: string, cause: unknown): InvalidRequestError {
+/** Adds advice to an error of a directory that refuses writes. Other errors stay as they are. */
+export function explainUnwritable(path: string, error: unknown): unknown {
+  return isErrno(error, 'EACCES', 'EPERM', 'EROFS', 'ENOSPC') ? unwritable(path, error) : error
+}
+
+function unwritable(path: string, cause: unknown): InvalidRequestError {
   const advice = isErrno(cause, 'ENOSPC')
     ? 'free some disk space, then run the command again'
     : 'choose another directory with --data, or make it writable'

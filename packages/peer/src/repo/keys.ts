@@ -22,23 +22,15 @@ export interface Identity {
 export async function createIdentity(directory: DataDirectory): Promise<Identity> {
   const privateKey = await generatePrivateKey()
   const peerId = peerIdOf(privateKey)
-  const text = JSON.stringify(
-    { id: peerId, private_key: Buffer.from(privateKeyToBytes(privateKey)).toString('base64') },
-    null,
-    2,
-  )
-  await writeFileAtomic(directory.identity, `${text}\n`, PRIVATE)
+  const identity = { id: peerId, private_key: Buffer.from(privateKeyToBytes(privateKey)).toString('base64') }
+  await writeFileAtomic(directory.identity, `${JSON.stringify(identity, null, 2)}\n`, PRIVATE)
   return { peerId, privateKey }
 }
 
 /** @throws {InvalidRequestError} when the file is missing or damaged, or its peer id does not belong to its key. */
 export async function readIdentity(directory: DataDirectory): Promise<Identity> {
-  const text = await tryReadFile(directory.identity)
-  if (text === undefined)
-    throw new InvalidRequestError(
-      `${directory.identity} is missing: this peer cannot prove who it is; restore the file from a backup`,
-    )
-  try {
+  const advice = 'this peer cannot prove who it is; restore the file from a backup'
+  return await readKeyFile(directory.identity, advice, (text) => {
     const { id, private_key: key } = JSON.parse(text) as { readonly id?: unknown; readonly private_key?: unknown }
     if (typeof key !== 'string') throw new Error('there is no "private_key"')
     const privateKey = privateKeyFromBytes(Buffer.from(key, 'base64'))
@@ -46,9 +38,7 @@ export async function readIdentity(directory: DataDirectory): Promise<Identity> 
     if (id !== undefined && id !== peerId)
       throw new Error(`"id" does not match the private key, which belongs to ${peerId}`)
     return { peerId, privateKey }
-  } catch (error) {
-    throw new InvalidRequestError(`${directory.identity}: ${messageOf(error)}`, { cause: error })
-  }
+  })
 }
 
 export async function writeClusterKey(directory: DataDirectory, secret: Uint8Array): Promise<void> {
@@ -57,13 +47,17 @@ export async function writeClusterKey(directory: DataDirectory, secret: Uint8Arr
 
 /** The secret of the cluster. */
 export async function readClusterKey(directory: DataDirectory): Promise<Uint8Array> {
-  const text = await tryReadFile(directory.clusterKey)
-  if (text === undefined)
-    throw new InvalidRequestError(`${directory.clusterKey} is missing: copy it from another peer of the cluster`)
+  return await readKeyFile(directory.clusterKey, 'copy it from another peer of the cluster', parseSwarmKey)
+}
+
+/** @param advice - for a missing file. */
+async function readKeyFile<Key>(path: string, advice: string, parse: (text: string) => Key): Promise<Key> {
+  const text = await tryReadFile(path)
+  if (text === undefined) throw new InvalidRequestError(`${path} is missing: ${advice}`)
   try {
-    return parseSwarmKey(text)
-  } catch (error) {
-    throw new InvalidRequestError(`${directory.clusterKey}: ${messageOf(error)}`, { cause: error })
+    return parse(text)
+  } catch (cause) {
+    throw new InvalidRequestError(`${path}: ${messageOf(cause)}`, { cause })
   }
 }
 
@@ -73,10 +67,8 @@ export function parseSecret(text: string): Uint8Array {
   if (/^[0-9a-fA-F]{64}$/.test(hex)) return Uint8Array.from(Buffer.from(hex, 'hex'))
   try {
     return parseSwarmKey(text)
-  } catch (error) {
-    const why = messageOf(error)
-    throw new InvalidRequestError(`the secret is neither a swarm key file (three lines) nor 64 hex digits: ${why}`, {
-      cause: error,
-    })
+  } catch (cause) {
+    const problem = 'the secret is neither a swarm key file (three lines) nor 64 hex digits'
+    throw new InvalidRequestError(`${problem}: ${messageOf(cause)}`, { cause })
   }
 }

@@ -30,15 +30,10 @@ export async function rememberPort(directory: DataDirectory, name: string, port:
 }
 
 /** Replaces port 0 in the addresses where other peers reach this peer. */
-export async function recallPorts(
-  directory: DataDirectory,
-  listen: readonly MultiaddrText[],
-): Promise<MultiaddrText[]> {
-  return await Promise.all(
-    listen.map(async (address) =>
-      PORT_ZERO.test(address) ? address.replace(PORT_ZERO, `/tcp/${await recallPort(directory, address)}`) : address,
-    ),
-  )
+export async function recallPorts(directory: DataDirectory, listen: readonly string[]): Promise<MultiaddrText[]> {
+  const recall = async (address: MultiaddrText): Promise<MultiaddrText> =>
+    PORT_ZERO.test(address) ? address.replace(PORT_ZERO, `/tcp/${await recallPort(directory, address)}`) : address
+  return await Promise.all(listen.map(recall))
 }
 
 /** @param actual - the addresses that the peer got. */

@@ -4,11 +4,11 @@
  * Only the time during which the peer runs is certain. So a shutdown or a suspend is a jump too: it looks the same as a start with a wrong clock. A file
  * keeps the time and the rest of the wait across restarts.
  */
+import type { StateFile } from '@pinset/cluster'
 import type { Clock } from '@pinset/consensus'
 import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
-
-import { tryReadFile, writeFileAtomic } from './data-directory.ts'
+import * as z from 'zod'
 
 const DAY_MS = 86_400_000
 /** Smaller jumps count at once. */
@@ -17,14 +17,15 @@ const TOLERANCE_MS = 300_000
 const MAX_WAIT_MS = { ahead: DAY_MS, back: 30 * DAY_MS }
 const SAVE_PAUSE_MS = 120_000
 
-interface Reading {
+const storedReading = z.object({
   /** Unix milliseconds. */
-  readonly timeMs: number
+  timeMs: z.number(),
   /** The jump that does not count yet. Negative: back. 0: none. */
-  readonly jumpMs: number
+  jumpMs: z.number(),
   /** How much longer the jump has to last. */
-  readonly waitMs: number
-}
+  waitMs: z.number(),
+})
+type Reading = Readonly<z.output<typeof storedReading>>
 
 export interface SteadyClock {
   /** Unix milliseconds. */
@@ -35,9 +36,13 @@ export interface SteadyClock {
 /** @param knownMs - the last time that this peer knows if there is no file. 0: none. */
 export async function startSteadyClock(
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-  { file, knownMs }: { readonly file: string; readonly knownMs: number },
+  { file, knownMs }: { readonly file: StateFile; readonly knownMs: number },
 ): Promise<SteadyClock> {
-  let reading = (await recall(file)) ?? { timeMs: knownMs || clock.wallMs(), jumpMs: 0, waitMs: 0 }
+  let reading = (await file.read((json) => storedReading.parse(json))) ?? {
+    timeMs: knownMs || clock.wallMs(),
+    jumpMs: 0,
+    waitMs: 0,
+  }
   let readAtMs = clock.nowMs()
   const nowMs = (): number => {
     const beforeMs = readAtMs
@@ -47,9 +52,7 @@ export async function startSteadyClock(
   }
   const save = async (): Promise<number> => {
     nowMs()
-    await writeFileAtomic(file, `${JSON.stringify(reading)}\n`).catch((err: unknown) =>
-      logger.debug('The time could not be written down', { err }),
-    )
+    await file.write(reading)
     return SAVE_PAUSE_MS
   }
   const worker = new Worker({ task: 'write down the time', clock, logger }, save)
@@ -70,13 +73,4 @@ function advance(before: Reading, elapsedMs: number, wallMs: number): Reading {
   const jumpMs = direction * Math.min(Math.abs(gapMs), Math.abs(before.jumpMs))
   const waitMs = before.waitMs - elapsedMs
   return waitMs > 0 ? { timeMs, jumpMs, waitMs } : advance({ timeMs: timeMs + jumpMs, jumpMs: 0, waitMs: 0 }, 0, wallMs)
-}
-
-async function recall(file: string): Promise<Reading | null> {
-  try {
-    const { timeMs, jumpMs, waitMs } = JSON.parse((await tryReadFile(file)) ?? '') as Reading
-    return [timeMs, jumpMs, waitMs].every(Number.isFinite) ? { timeMs, jumpMs, waitMs } : null
-  } catch {
-    return null
-  }
 }
