@@ -11,7 +11,8 @@ import {
   RefusedError,
   type RemovalProgress,
 } from '@pinset/interface'
-import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, nameOf, UNPINNING_STATUSES } from '@pinset/model'
+import { cidKey, countStatuses, FETCHING_STATUSES, hasCopy, inBatches, nameOf, UNPINNING_STATUSES } from '@pinset/model'
+import type { CID } from 'multiformats/cid'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { askLastSeen } from '../monitor/last-seen.ts'
@@ -92,8 +93,7 @@ async function checkCopies(components: StatusComponents, dead: Member, signal?: 
   const lastSeen = await askLastSeen(components, peerId, { signal })
   const names: string[] = []
   let count = 0
-  for await (const page of pinsWithoutOtherCopy(components, peerId, signal)) {
-    const cids = page.map(({ cid }) => cid)
+  for await (const cids of inBatches(pinsWithoutOtherCopy(components, peerId, signal), MAX_CIDS_PER_REQUEST)) {
     const responses = await askMembers(rpc, others, NEVER_FOUND, cids, { signal })
     others = others.filter((_, at) => responses[at]?.response !== null)
     const neverFound = new Set(responses.flatMap(({ response }) => response ?? []).map(cidKey))
@@ -121,27 +121,19 @@ function isMadeAfter({ modifiedIndex, createdIndex = modifiedIndex }: PinRecord,
   return index !== null && createdIndex > index
 }
 
-/** Pins that no other peer has, in pages. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
+/** Pins that no other peer has. They include pins that are allocated to other peers, because this peer may have uploaded or held them. */
 async function* pinsWithoutOtherCopy(
   components: StatusComponents,
   peerId: PeerId,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<readonly GlobalPinInfo[], void> {
+  signal?: AbortSignal,
+): AsyncGenerator<CID> {
   const listings = [{ infos: listStatuses(components, { statuses: FETCHING_STATUSES, signal }), isAllocated: false }]
   // The other peers may not look for the content of pins that this peer has to hold.
   if (await holdsPins(components.consensus, peerId))
     listings.push({ infos: listStatuses(components, { signal }), isAllocated: true })
-  let page: GlobalPinInfo[] = []
-  for (const { infos, isAllocated } of listings) {
-    for await (const info of infos) {
-      if (info.allocations.includes(peerId) !== isAllocated || isOnOther(info, peerId)) continue
-      page.push(info)
-      if (page.length < MAX_CIDS_PER_REQUEST) continue
-      yield page
-      page = []
-    }
-  }
-  if (page.length > 0) yield page
+  for (const { infos, isAllocated } of listings)
+    for await (const info of infos)
+      if (info.allocations.includes(peerId) === isAllocated && !isOnOther(info, peerId)) yield info.cid
 }
 
 async function holdsPins(consensus: Pick<Consensus, 'state'>, peerId: PeerId): Promise<boolean> {

@@ -5,7 +5,7 @@
  */
 import { Worker } from '@pinset/dag'
 import type { Consensus, IndexedRequest, LeaderTask, Logger, Pin, PinRequestId } from '@pinset/interface'
-import { findRequests, type FoundRequest, requestIdOf } from '@pinset/model'
+import { findRequests, type FoundRequest, requestIdOf, take } from '@pinset/model'
 
 import { splitList } from '../rpc/methods.ts'
 import { findRequest, setSuccessor } from '../versions/request-store.ts'
@@ -82,9 +82,7 @@ async function releaseVerified(components: OldVersionsComponents, before: Seen, 
 
 async function waitingRequests(consensus: Pick<Consensus, 'state'>, signal: AbortSignal): Promise<Waiting> {
   await using view = await consensus.state({ signal })
-  const requests: IndexedRequest[] = []
-  for await (const request of view.requests({ by: 'successor' }, { signal }))
-    if (requests.push(request) === MAX_REQUESTS_PER_ROUND) break
+  const requests = await Array.fromAsync(take(view.requests({ by: 'successor' }, { signal }), MAX_REQUESTS_PER_ROUND))
   return Map.groupBy(requests, ({ successor = '' }) => successor)
 }
 

@@ -11,7 +11,7 @@ import {
   type StoredRequest,
   type WriteOptions,
 } from '@pinset/interface'
-import { isWeaker, keepsLess, listRequests } from '@pinset/model'
+import { inBatches, isWeaker, keepsLess, listRequests } from '@pinset/model'
 
 import { setSuccessor, type VersionComponents } from './request-store.ts'
 
@@ -39,10 +39,8 @@ export async function* prune(
       yield version
     }
   }
-  const batch: Replacement[] = []
-  for await (const replacement of replacements(versions(), keep))
-    if (batch.push(replacement) === MAX_CONCURRENT_WRITES) yield* (await Promise.all(batch.splice(0).map(mark))).flat()
-  yield* (await Promise.all(batch.map(mark))).flat()
+  for await (const batch of inBatches(replacements(versions(), keep), MAX_CONCURRENT_WRITES))
+    yield* (await Promise.all(batch.map(mark))).flat()
   if (count === 0) throw noVersion(name)
 }
 
