@@ -65,6 +65,14 @@ describe('Worker', () => {
     expect([events, vi.getTimerCount()]).toEqual([['round', 'round', 'unsubscribed'], 0])
   })
 
+  it('lets work gather after a round, also if it is woken', async () => {
+    const { worker, starts } = await start(() => taking(10, Infinity), { minRestMs: () => 50 })
+    await vi.advanceTimersByTimeAsync(15)
+    worker.wake()
+    await vi.advanceTimersByTimeAsync(200)
+    expect(starts).toEqual([0, 60])
+  })
+
   it('aborts its round when it stops, and waits for it', async () => {
     let hasEnded = false
     const { worker, starts } = await start(async (signal) => {

@@ -29,6 +29,10 @@ type Received = Applied & { readonly isLive: boolean }
 /** While the pinset changes, each step uses at most this part of the time. Then writes come first, and batches fill. */
 const BUSY_SHARE = 0.1
 const BUSY_MS = 20
+/** Each step has a fixed cost. So in a steady stream of changes, they gather for this time, and then pass all steps together. */
+const GATHER_MS = 400
+/** A stream has at least about this many events in `GATHER_MS`. */
+const STREAM_EVENTS = 6
 const MAX_UNWRITTEN_CHANGES = 50_000
 
 export class Cursor {
@@ -40,6 +44,8 @@ export class Cursor {
   #events: Received[] = []
   #unwrittenChanges = 0
   #lastEventMs = -Infinity
+  /** The number of events at `#lastEventMs`, with exponential decay. */
+  #eventCount = 0
   /** The table has the changes up to this revision, except those in `#missed`. */
   #revision = 0
   #missed: { readonly after: number; readonly upTo: number } | null = null
@@ -52,7 +58,7 @@ export class Cursor {
     this.#settings = settings
     const { logger } = components
     const write = (): Promise<number> => this.flush().then(() => Infinity)
-    this.#writer = new Worker({ task: 'follow the pinset', logger, share: this.share }, write)
+    this.#writer = new Worker({ task: 'follow the pinset', logger, share: this.share, minRestMs: this.gatherMs }, write)
     this.#searcher = new Worker({ task: 'search the pinset for changes', logger }, (signal) => this.#findMissed(signal))
   }
 
@@ -79,6 +85,9 @@ export class Cursor {
 
   /** For `WorkerInit.share`. */
   readonly share = (): number => (performance.now() - this.#lastEventMs < BUSY_MS ? BUSY_SHARE : 1)
+
+  /** For `WorkerInit.minRestMs`. 0 unless the pinset changes in a steady stream. */
+  readonly gatherMs = (): number => (this.#countRecentEvents() >= STREAM_EVENTS ? GATHER_MS : 0)
 
   /** The cursor has missed changes, and still searches for them. */
   get isBehind(): boolean {
@@ -109,9 +118,14 @@ export class Cursor {
   #receive(event: Applied): void {
     this.#events.push({ ...event, isLive: this.#components.jobs.hasCaughtUp })
     this.#unwrittenChanges += event.changes.length + 1
+    this.#eventCount = this.#countRecentEvents() + 1
     this.#lastEventMs = performance.now()
     if (this.#unwrittenChanges > MAX_UNWRITTEN_CHANGES) this.#miss(event.revision)
     this.#writer.wake()
+  }
+
+  #countRecentEvents(): number {
+    return this.#eventCount * Math.exp((this.#lastEventMs - performance.now()) / GATHER_MS)
   }
 
   #collect({ pinned, moved, unpinned, changes, isLive }: Received, works: Map<string, NewWork>): void {

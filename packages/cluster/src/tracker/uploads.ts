@@ -18,7 +18,7 @@ export interface UploadsComponents {
   readonly consensus: Pick<Consensus, 'find' | 'ready'>
   readonly table: CopyTable
   readonly jobs: Pick<Jobs, 'firstQueue'>
-  readonly cursor: Pick<Cursor, 'flush' | 'isNew'>
+  readonly cursor: Pick<Cursor, 'flush' | 'gatherMs' | 'isNew'>
   readonly logger: Logger
 }
 
@@ -50,7 +50,8 @@ export class Uploads {
   constructor(components: UploadsComponents, signal: AbortSignal) {
     this.#components = components
     this.#signal = signal
-    const init = { task: 'end the leases of uploads', logger: components.logger, share: () => SHARE }
+    const { cursor, logger } = components
+    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minRestMs: cursor.gatherMs }
     this.#worker = new Worker(init, (round) => this.#look(round))
   }
 
@@ -84,7 +85,8 @@ export class Uploads {
   /**
    * Takes over the lease of an upload.
    *
-   * @returns a function for the end of the request. If the pinset wants none of the roots, it resolves after the end of the lease. It never rejects.
+   * @returns a function for the end of the request. If the pinset wants none of the roots, it resolves after the end of the lease,
+   * except in a stream of changes. It never rejects.
    */
   begin(lease: Lease): () => Promise<void> {
     for (const root of lease.roots) count(this.#roots, root, 1)
@@ -93,7 +95,7 @@ export class Uploads {
       const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
       this.#ended.add(ended)
       this.#worker.wake()
-      await ended.looked.promise
+      if (this.#components.cursor.gatherMs() === 0) await ended.looked.promise
     }
   }
 

@@ -24,6 +24,8 @@ export interface WorkerInit {
   readonly retryMs?: number
   /** The largest part of the time that rounds may take, from 0 to 1. Asked after each round. `wake` cannot shorten this rest. @default 1 */
   readonly share?: () => number
+  /** The shortest rest after a round, in which work gathers for the next one. Asked after each round. @default 0 */
+  readonly minRestMs?: () => number
 }
 
 /** A round that has waited for the network or a disk has not used the thread. So the rest for its share has a limit. */
@@ -93,7 +95,8 @@ export class Worker {
         if (!signal.aborted) logger[logLevel](`Cannot ${task}; trying again`, { err })
         return retryMs
       })
-      const restMs = Math.min((clock.nowMs() - startMs) * (1 / (this.#init.share?.() ?? 1) - 1), MAX_REST_MS)
+      const shareMs = Math.floor((clock.nowMs() - startMs) * (1 / (this.#init.share?.() ?? 1) - 1))
+      const restMs = Math.max(Math.min(shareMs, MAX_REST_MS), this.#init.minRestMs?.() ?? 0)
       await this.#sleep(restMs, { canWake: false })
       if (!this.#isDue) await this.#sleep(pauseMs - restMs, { canWake: true })
     }
@@ -102,10 +105,11 @@ export class Worker {
   async #sleep(delayMs: number, { canWake }: { readonly canWake: boolean }): Promise<void> {
     if (delayMs <= 0 || this.#stopped.signal.aborted) return
     const { promise, resolve } = Promise.withResolvers<void>()
-    const cancel = (this.#init.clock ?? SYSTEM_CLOCK).setTimer(Math.min(delayMs, MAX_PAUSE_MS), resolve)
+    const { clock = SYSTEM_CLOCK } = this.#init
+    const cancel = delayMs === Infinity ? undefined : clock.setTimer(Math.min(delayMs, MAX_PAUSE_MS), resolve)
     this.#sleeping = { end: resolve, canWake }
     await promise
     this.#sleeping = null
-    cancel()
+    cancel?.()
   }
 }
