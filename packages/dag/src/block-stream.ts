@@ -22,6 +22,7 @@ const LENGTH_BYTES = 4
 const MAX_REQUEST_BYTES = 4600
 const MAX_REQUEST_BLOCKS = 128
 const FIRST_GROUP_BLOCKS = 16
+const MISMATCH = new Error('the block does not match its hash')
 
 interface Read extends PromiseWithResolvers<Uint8Array> {
   readonly cid: CID
@@ -31,7 +32,9 @@ interface Read extends PromiseWithResolvers<Uint8Array> {
 export interface BlockReaderInit {
   /** Requests a block stream. The CIDs have version 1, which is quicker to write as text. */
   readonly request: (cids: readonly CID[]) => AsyncIterable<Uint8Array>
-  /** The source has just checked the hashes on this machine, so they are not computed again. */
+  /** Requests the stored bytes as they are, so that only the reader hashes them. `request` then gets only the blocks that do not match. */
+  readonly requestUnchecked?: BlockReaderInit['request'] | undefined
+  /** The source of `request` has just checked the hashes on this machine, so they are not computed again. */
   readonly isChecked?: boolean
   /** The error for a block that is missing or damaged. */
   readonly unreadable: (cid: CID) => Error
@@ -41,6 +44,15 @@ export interface BlockReaderInit {
 
 /** Joins the reads of one turn of the event loop into requests, and checks the hashes. The caller limits its reads. */
 export function createBlockReader(init: BlockReaderInit): GetBlock {
+  const { requestUnchecked, unreadable } = init
+  const getChecked = joinReads(init)
+  if (requestUnchecked === undefined) return getChecked
+  const getBlock = joinReads({ request: requestUnchecked, unreadable, broken: () => MISMATCH })
+  return (cid) =>
+    getBlock(cid).catch((err: unknown) => (err === MISMATCH ? getChecked(cid) : Promise.reject(err as Error)))
+}
+
+function joinReads(init: BlockReaderInit): GetBlock {
   const queue = new Map<string, Read>()
   let queuedBytes = 0
   const flush = (): void => {

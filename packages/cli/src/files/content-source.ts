@@ -43,6 +43,7 @@ export function runningSource(context: Context, client: PinsetClient, waitMs: nu
     reader: (pin) =>
       createBlockReader({
         request: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, signal })),
+        requestUnchecked: (cids) => freeAfterUse(client.blocks(cids, { pin, waitMs, unchecked: true, signal })),
         unreadable,
         broken: () => new CommandError('the download broke off; run the command again'),
       }),

@@ -195,6 +195,8 @@ export interface BlocksOptions extends AbortOptions {
   readonly pin?: CID | undefined
   /** The idle timeout for blocks that have to come from other nodes. */
   readonly waitMs?: number | undefined
+  /** The caller checks the hashes. So the peer may skip this check, and send a damaged block as it is. Ask for such a block again without this option. */
+  readonly unchecked?: boolean | undefined
   /** Only blocks of the DAG of this CID are read. Other blocks look like missing ones. */
   readonly within?: CID | undefined
 }

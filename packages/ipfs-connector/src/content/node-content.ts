@@ -33,7 +33,6 @@ export interface NodeContentInit {
 
 type ReadOptions = BlocksOptions & OpenOptions & Pick<SourceOptions, 'onDamaged'>
 
-const MISMATCH = new Error('the block does not match its hash')
 const UNREADABLE = new Error('the block is missing or damaged')
 
 export class NodeContent {
@@ -55,7 +54,8 @@ export class NodeContent {
   /** See `IpfsContent.blocks`. */
   async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
     const sourceOptions = this.#sourceOptions(options)
-    if (options.within === undefined) return yield* this.#sources.checked(cids, sourceOptions)
+    const { checked, unchecked = checked } = this.#sources
+    if (options.within === undefined) return yield* (options.unchecked === true ? unchecked : checked)(cids, sourceOptions)
     const getBlock = this.#createReader(options, () => UNREADABLE)
     const read = (cid: CID): Promise<Uint8Array | undefined> =>
       getBlock(cid).catch((err: unknown) => (err === UNREADABLE ? undefined : Promise.reject(err as Error)))
@@ -110,20 +110,13 @@ export class NodeContent {
   #createReader(options: ReadOptions, unreadable: (cid: CID) => Error): GetBlock {
     const { checked, unchecked } = this.#sources
     const sourceOptions = this.#sourceOptions(options)
-    const getChecked = createBlockReader({
+    return createBlockReader({
       request: (cids) => checked(cids, sourceOptions),
+      requestUnchecked: unchecked && ((cids) => unchecked(cids, sourceOptions)),
       isChecked: true,
       unreadable,
       broken: () => new IpfsError('The blocks from the IPFS node broke off. The log of the IPFS node may say why.'),
     })
-    if (unchecked === undefined) return getChecked
-    const getBlock = createBlockReader({
-      request: (cids) => unchecked(cids, sourceOptions),
-      unreadable,
-      broken: () => MISMATCH,
-    })
-    return (cid) =>
-      getBlock(cid).catch((err: unknown) => (err === MISMATCH ? getChecked(cid) : Promise.reject(err as Error)))
   }
 
   #sourceOptions(options: ReadOptions): SourceOptions {
