@@ -64,9 +64,9 @@ export const CONTENT_HANDLERS: Handlers<typeof CONTENT> = {
 
   list: ({ cluster, raw, signal }) => lines(entriesAt(cluster.content, contentPathFrom(raw.url ?? ''), signal)),
 
-  blocks({ cluster, query: { cids = [], pin, waitMs = 10_000 }, signal }) {
+  blocks({ cluster, query: { cids = [], pin, unchecked, waitMs = 10_000 }, signal }) {
     const headers = { 'content-type': 'application/octet-stream' }
-    return { kind: 'bytes', headers, chunks: cluster.content.blocks(cids, { pin, waitMs, signal }) }
+    return { kind: 'bytes', headers, chunks: cluster.content.blocks(cids, { pin, unchecked, waitMs, signal }) }
   },
 
   collectGarbage: ({ cluster, query, signal }) => slowLine(() => cluster.collectGarbage({ ...query, signal })),

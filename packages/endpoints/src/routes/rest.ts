@@ -254,6 +254,7 @@ export const CONTENT = {
     query: {
       cids: about(`At most ${MAX_BLOCKS_ASKED} CIDs, with commas between them`, BLOCK_CIDS),
       pin: about('The pin to check if a block is damaged', CID_TEXT),
+      unchecked: about('The client checks the hashes. Then the peer may send a damaged block as it is', FLAG),
       'wait-ms': about('The idle timeout for blocks from other nodes; 10000 by default', number(1, 600_000)),
     },
     response: bytes('application/octet-stream'),
