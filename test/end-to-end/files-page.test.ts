@@ -196,7 +196,7 @@ describe.skipIf(!hasBrowser)(`the files on the web page${hasBrowser ? '' : ' (sk
     await open('')
     await page.getByRole('searchbox').fill('log')
     // The page shows the list without the search for a moment, and that list ends with another name.
-    await expect.poll(async () => (await titles()).join(), WAIT).toMatch(/^(blog,)?log 000,.*,log 04\d$/u)
+    await expect.poll(async () => (await titles()).join(), WAIT).toMatch(/^(blog[^,]*,)?log 000,.*,log 04\d$/u)
     const [last = ''] = (await titles()).slice(-1)
     const rest = names.slice(names.indexOf(last) + 1)
     await button('Next').click()

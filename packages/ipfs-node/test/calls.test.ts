@@ -49,10 +49,13 @@ describe('frames', () => {
   it.each(MALFORMED)('the node answers a frame with %s with an error, and goes on', async (_, bytes) => {
     const node = await nodes.start()
     const cid = await node.add('kept')
-    const socket = connect(node.api)
-    onTestFinished(() => void socket.destroy())
-    socket.write(bytes)
-    expect(await new FrameSocket(socket).next()).toEqual({
+    const socket = new FrameSocket((onread) => {
+      const connected = connect({ path: node.api, onread })
+      connected.write(bytes)
+      return connected
+    })
+    onTestFinished(() => socket.close(null))
+    expect(await socket.next()).toEqual({
       kind: 'error',
       id: 0,
       error: expect.any(IpfsError) as unknown,
@@ -78,7 +81,8 @@ describe('frames', () => {
   })
 
   it('an unknown call and a wrong request fail alone', async () => {
-    const socket = new FrameSocket((await nodes.start()).api)
+    const { api: path } = await nodes.start()
+    const socket = new FrameSocket((onread) => connect({ path, onread }))
     onTestFinished(() => socket.close(null))
     for (const [at, name] of ['constructor', 'has', 'id'].entries())
       socket.send({ kind: 'call', id: at + 1, name: name as 'id', request: {} })

@@ -1,16 +1,17 @@
 /**
  * Reads the body of a request, chunk by chunk.
  *
- * - It reads nothing ahead. If the handler does not read, the sender has to wait.
+ * - It reads only a little ahead. If the handler does not read, the sender has to wait.
  * - The upload fails when the sender is silent for `uploadIdleMs`.
  * - No listener stays on the stream between two reads, so the server can discard the rest.
  */
 import { InvalidRequestError } from '@pinset/interface'
-import type { Readable } from 'node:stream'
 
 import type { Call } from '../endpoint.ts'
 import { TooLargeError } from '../failure.ts'
 import { boundaryOf, multipartParts, type Part } from './multipart.ts'
+
+const MAX_AHEAD_BYTES = 1 << 20
 
 /** What the readers of a body need of a call. */
 export type BodyCall = Pick<Call, 'headers' | 'raw' | 'settings' | 'signal'>
@@ -36,44 +37,43 @@ export async function readWhole(
   return Buffer.concat(all)
 }
 
-export async function* bodyChunks({ raw: stream, settings, signal }: BodyCall): AsyncGenerator<Uint8Array> {
-  const { maxUploadBytes: maxBytes, uploadIdleMs: idleMs } = settings
-  let bytes = 0
-  for (;;) {
+export async function* bodyChunks(call: BodyCall): AsyncGenerator<Uint8Array> {
+  const { raw: stream, settings, signal } = call
+  for (let bytes = 0; !stream.readableEnded;) {
     signal.throwIfAborted()
-    const chunk = stream.read() as Uint8Array | null
-    if (chunk !== null) {
-      bytes += chunk.length
-      if (bytes > maxBytes) throw new TooLargeError(`the body is larger than ${maxBytes} bytes`)
-      yield chunk
-    } else if (stream.readableEnded) {
-      return
-    } else if (stream.errored !== null || stream.destroyed) {
+    if (stream.errored !== null || stream.destroyed)
       throw stream.errored ?? new InvalidRequestError('the upload ended early; repeat it')
-    } else {
-      await moreOf(stream, idleMs, signal)
+    for (const chunk of await readChunks(call)) {
+      signal.throwIfAborted()
+      bytes += chunk.length
+      if (bytes > settings.maxUploadBytes)
+        throw new TooLargeError(`the body is larger than ${settings.maxUploadBytes} bytes`)
+      yield chunk
     }
   }
 }
 
-/** Resolves when there is more data, or the stream has ended or failed. */
-function moreOf(stream: Readable, idleMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const settle = (act: () => void): void => {
-      clearTimeout(timer)
-      for (const event of ['readable', 'end', 'close']) stream.off(event, changed)
-      stream.off('error', failed)
-      signal.removeEventListener('abort', aborted)
-      act()
-    }
-    const changed = (): void => settle(resolve)
-    const failed = (error: Error): void => settle(() => reject(error))
-    const aborted = (): void => settle(() => reject(signal.reason as Error))
-    const timer = setTimeout(() => {
-      settle(() => reject(new InvalidRequestError(`no data arrived for ${idleMs} ms; repeat the upload`)))
-    }, idleMs)
-    for (const event of ['readable', 'end', 'close']) stream.on(event, changed)
-    stream.on('error', failed)
-    signal.addEventListener('abort', aborted)
+/** The chunks that arrive in one turn of the event loop. None if the stream has ended or failed. One wait for each chunk would cost more than its bytes. */
+function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCall): Promise<readonly Uint8Array[]> {
+  const { promise, resolve, reject } = Promise.withResolvers<readonly Uint8Array[]>()
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  const finish = (): void => resolve(chunks)
+  const onData = (chunk: Uint8Array): void => {
+    if (chunks.push(chunk) === 1) setImmediate(finish)
+    if ((bytes += chunk.length) >= MAX_AHEAD_BYTES) stream.pause()
+  }
+  const onAbort = (): void => reject(signal.reason)
+  const onIdle = (): void =>
+    reject(new InvalidRequestError(`no data arrived for ${uploadIdleMs} ms; repeat the upload`))
+  const timer = setTimeout(onIdle, uploadIdleMs)
+  signal.addEventListener('abort', onAbort)
+  stream.on('data', onData).on('end', finish).on('close', finish).on('error', finish).resume()
+  return promise.finally(() => {
+    clearTimeout(timer)
+    signal.removeEventListener('abort', onAbort)
+    // After an abort, the server may already discard the rest.
+    if (!signal.aborted) stream.pause()
+    stream.off('data', onData).off('end', finish).off('close', finish).off('error', finish)
   })
 }

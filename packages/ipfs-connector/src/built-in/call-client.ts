@@ -6,6 +6,7 @@
 import { type AbortOptions, IpfsError } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { addAbortListener } from 'node:events'
+import { connect } from 'node:net'
 
 import { isConnectionError, silence, stopped, unreachable } from '../errors.ts'
 import { IdleTimeout } from '../idle-timeout.ts'
@@ -159,7 +160,8 @@ export class CallClient {
 
   #connect(): FrameSocket {
     if (this.#isClosed) throw stopped()
-    const socket = new FrameSocket(this.#init.api)
+    // The time limit of a call keeps the process alive. An idle connection does not.
+    const socket = new FrameSocket((onread) => connect({ path: this.#init.api, onread }).unref())
     this.#sockets.add(socket)
     socket.closed.addEventListener('abort', () => [this.#sockets, this.#idle].forEach((set) => set.delete(socket)))
     return socket

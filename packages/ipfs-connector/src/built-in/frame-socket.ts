@@ -6,7 +6,7 @@
  */
 import { release } from '@pinset/dag'
 import { IpfsError, messageOf } from '@pinset/interface'
-import { connect, type Socket } from 'node:net'
+import type { OnReadOpts, Socket } from 'node:net'
 
 import type { CallMessage } from './calls.ts'
 import { jsonToMessage, messageToJson } from './message-codec.ts'
@@ -17,8 +17,6 @@ const DATA_FLAG = 2 ** 31
 const MAX_MESSAGE_BYTES = 32 << 20
 /** A Unix socket gives about this much in one read. */
 const READ_BYTES = 256 << 10
-/** Larger chunks are freed at once. They would pile up until the next garbage collection. */
-const FREED_BYTES = 8 << 10
 const NO_BYTES = Buffer.alloc(0)
 
 export class FrameSocket {
@@ -28,34 +26,20 @@ export class FrameSocket {
   readonly #socket: Socket
   /** Received bytes that nobody has taken yet. The socket is paused until they are used up, so it does not overwrite them. */
   #chunk: Buffer = NO_BYTES
-  /** The memory of the last large chunk of an accepted connection. Node.js makes a new buffer for each chunk. */
-  #memory: ArrayBuffer | undefined
   #wake: (() => void) | undefined
   /** The rest of the data frame that is being read. */
   #dataBytes = 0
 
-  /** @param target - an accepted connection, or the path to connect to. */
-  constructor(target: Socket | string) {
+  /** @param open - returns a socket that reads with these options. */
+  constructor(open: (onread: OnReadOpts) => Socket) {
     this.closed = this.#closing.signal
-    const receive = (chunk: Buffer): false => {
-      this.#chunk = chunk
+    const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
+    const callback = (bytes: number): boolean => {
+      this.#chunk = buffer.subarray(0, bytes)
       this.#wake?.()
       return false
     }
-    if (typeof target === 'string') {
-      const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
-      const callback = (bytes: number): boolean => receive(buffer.subarray(0, bytes))
-      // The time limit of a call keeps the process alive. An idle connection does not.
-      this.#socket = connect({ path: target, onread: { buffer, callback } }).unref()
-    } else {
-      // Node.js has `onread` only for connections that it opens.
-      this.#socket = target.on('data', (chunk: Buffer) => {
-        target.pause()
-        if (chunk.length >= FREED_BYTES && chunk.length === chunk.buffer.byteLength)
-          this.#memory = chunk.buffer as ArrayBuffer
-        receive(chunk)
-      })
-    }
+    this.#socket = open({ buffer, callback })
     this.#socket.on('error', (err) => this.close(err))
     this.#socket.on('close', () => this.close(Object.assign(new Error('the socket is closed'), { code: 'ECONNRESET' })))
   }
@@ -154,8 +138,6 @@ export class FrameSocket {
   }
 
   async #fill(): Promise<void> {
-    this.#memory?.transfer(0)
-    this.#memory = undefined
     while (this.#chunk.length === 0) {
       this.closed.throwIfAborted()
       await new Promise<void>((resolve) => {

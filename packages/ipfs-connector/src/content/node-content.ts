@@ -55,7 +55,8 @@ export class NodeContent {
   async *blocks(cids: readonly CID[], options: BlocksOptions = {}): AsyncGenerator<Uint8Array> {
     const sourceOptions = this.#sourceOptions(options)
     const { checked, unchecked = checked } = this.#sources
-    if (options.within === undefined) return yield* (options.unchecked === true ? unchecked : checked)(cids, sourceOptions)
+    if (options.within === undefined)
+      return yield* (options.unchecked === true ? unchecked : checked)(cids, sourceOptions)
     const getBlock = this.#createReader(options, () => UNREADABLE)
     const read = (cid: CID): Promise<Uint8Array | undefined> =>
       getBlock(cid).catch((err: unknown) => (err === UNREADABLE ? undefined : Promise.reject(err as Error)))

@@ -9,6 +9,7 @@ import {
   FrameSocket,
   malformedFrame,
 } from '@pinset/ipfs-connector'
+import { withReadBuffer } from '@pinset/libp2p'
 import type { CID } from 'multiformats/cid'
 import { once } from 'node:events'
 import { chmod, rm } from 'node:fs/promises'
@@ -47,7 +48,7 @@ const CANCELLED = new Error('the peer has cancelled the call')
 export async function listenForCalls({ path, handlers, onDisconnect, logger }: CallServerInit): Promise<() => void> {
   const sockets = new Set<FrameSocket>()
   const server = createServer((accepted) => {
-    const socket = new FrameSocket(accepted)
+    const socket = new FrameSocket((onread) => withReadBuffer(accepted, onread))
     sockets.add(socket)
     void new Connection(socket, handlers).serve(logger).finally(() => {
       sockets.delete(socket)

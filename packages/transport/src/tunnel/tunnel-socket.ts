@@ -1,5 +1,6 @@
 /** One of the two sockets that a peer joins for a tunnel. */
-import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net'
+import { withReadBuffer } from '@pinset/libp2p'
+import type { Socket } from 'node:net'
 
 import { Leg, type Send } from './leg.ts'
 import type { Uplink } from './uplink.ts'
@@ -92,23 +93,4 @@ export class TunnelSocket {
     isBuffered = this.#socket.writableLength > 0
     return !isBuffered
   }
-}
-
-interface Handle {
-  reading: boolean
-  readStop(): void
-}
-
-/**
- * Moves a connection to a socket that reads into one buffer, instead of a new buffer of 64 KiB for each read. That almost halves the CPU time.
- * Node.js has the option `onread` only for new sockets, so this uses the private `_handle`.
- */
-function withReadBuffer(socket: Socket, onread: OnReadOpts): Socket {
-  const handle = Reflect.get(socket, '_handle') as Handle | null
-  if (handle === null) throw new Error('the connection is closed')
-  handle.readStop()
-  handle.reading = false
-  Reflect.set(socket, '_handle', null)
-  socket.destroy()
-  return new Socket({ handle, onread } as unknown as SocketConstructorOpts)
 }
