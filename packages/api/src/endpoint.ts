@@ -112,9 +112,9 @@ export interface FinishedRequest {
   readonly durationMs: number | null
 }
 
-/** A response with one value. @param at - gives the header `X-Pinset-Revision`. */
-export function json<Item>(value: Item, at: Partial<Written> = {}, headers?: ResponseHeaders): ApiResponse<Item> {
-  return { kind: 'json', headers: { ...revisionHeader(at), ...headers }, value }
+/** A response with one value. @param source - its revision becomes the header `X-Pinset-Revision`. */
+export function json<Item>(value: Item, source: Partial<Written> = {}, headers?: ResponseHeaders): ApiResponse<Item> {
+  return { kind: 'json', headers: { ...revisionHeader(source), ...headers }, value }
 }
 
 /** The response to a write that has no other result than its revision. */
@@ -123,8 +123,8 @@ export function done(written: Written): ApiResponse<never> {
 }
 
 /** A response with one line for each item. */
-export function lines<Item>(items: AsyncIterable<Item>, at: Partial<Written> = {}): ApiResponse<Item> {
-  return { kind: 'lines', headers: revisionHeader(at), items }
+export function lines<Item>(items: AsyncIterable<Item>, source: Partial<Written> = {}): ApiResponse<Item> {
+  return { kind: 'lines', headers: revisionHeader(source), items }
 }
 
 /** A response with one line that may take any time. A heartbeat keeps the connection open until then. */

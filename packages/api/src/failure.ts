@@ -4,7 +4,7 @@
  * After 4xx, 501, 502, 503 and 507 nothing has changed. After 500 and 504 a write may have taken effect.
  */
 import type { RouteDefinition } from '@pinset/endpoints'
-import { messageOf, withCode } from '@pinset/interface'
+import { messageOf, errorClass } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 
 /** A failed `write` may have taken effect, unless the error says otherwise. A `read` changes nothing. */
@@ -48,7 +48,7 @@ export const ERROR_STATUS: Readonly<Record<string, number>> = Object.freeze({
 })
 
 /** Somebody else has changed the pin. This request changed nothing. */
-export class ConflictError extends withCode('ConflictError', 'ERR_CONFLICT') {
+export class ConflictError extends errorClass('ConflictError', 'ERR_CONFLICT') {
   readonly modifiedIndex: number
   constructor(subject: CID | string, modifiedIndex: number) {
     const now = modifiedIndex === 0 ? 'it is not pinned' : `its modified index is ${modifiedIndex}`
@@ -58,7 +58,7 @@ export class ConflictError extends withCode('ConflictError', 'ERR_CONFLICT') {
 }
 
 /** The condition `if-newest` does not match. This request changed nothing. */
-export class NotNewestError extends withCode('NotNewestError', 'ERR_CONFLICT') {
+export class NotNewestError extends errorClass('NotNewestError', 'ERR_CONFLICT') {
   constructor(newest: CID | null) {
     const now = newest === null ? 'the name has no version' : `the newest version is ${newest.toString()}`
     super(`no version was added, because ${now}. Look at the versions again, then decide`)
@@ -66,7 +66,7 @@ export class NotNewestError extends withCode('NotNewestError', 'ERR_CONFLICT') {
 }
 
 /** The idempotency key is so old that the cluster may have forgotten it. The request changed nothing. */
-export class IdempotencyExpiredError extends withCode('IdempotencyExpiredError', 'ERR_IDEMPOTENCY_EXPIRED') {
+export class IdempotencyExpiredError extends errorClass('IdempotencyExpiredError', 'ERR_IDEMPOTENCY_EXPIRED') {
   constructor() {
     super(
       'this Idempotency-Key has expired. Check whether the change is there; if it is not, repeat the request with a new key',
@@ -75,10 +75,10 @@ export class IdempotencyExpiredError extends withCode('IdempotencyExpiredError',
 }
 
 /** The user may not do this, or the request comes from a web page of another origin. */
-export class ForbiddenError extends withCode('ForbiddenError', 'ERR_FORBIDDEN') {}
+export class ForbiddenError extends errorClass('ForbiddenError', 'ERR_FORBIDDEN') {}
 
 /** The IPFS node did not find the content in time. */
-export class ContentTimeoutError extends withCode('ContentTimeoutError', 'ERR_CONTENT_TIMEOUT') {
+export class ContentTimeoutError extends errorClass('ContentTimeoutError', 'ERR_CONTENT_TIMEOUT') {
   constructor(limitMs: number) {
     super(
       `no IPFS node that this peer can reach gave the content within ${limitMs / 1000} s; check the CID, and whether a node that has it is running`,
@@ -87,10 +87,10 @@ export class ContentTimeoutError extends withCode('ContentTimeoutError', 'ERR_CO
 }
 
 /** The body of the request is longer than the endpoint allows. */
-export class TooLargeError extends withCode('TooLargeError', 'ERR_TOO_LARGE') {}
+export class TooLargeError extends errorClass('TooLargeError', 'ERR_TOO_LARGE') {}
 
 /** This user, or somebody with this address, has sent too many requests. */
-export class TooManyRequestsError extends withCode('TooManyRequestsError', 'ERR_TOO_MANY_REQUESTS') {
+export class TooManyRequestsError extends errorClass('TooManyRequestsError', 'ERR_TOO_MANY_REQUESTS') {
   readonly retryAfterSeconds: number
   constructor(retryAfterSeconds: number) {
     super(`too many requests, or too many wrong tokens; try again in ${retryAfterSeconds} s`)
@@ -99,9 +99,9 @@ export class TooManyRequestsError extends withCode('TooManyRequestsError', 'ERR_
 }
 
 /** The path has an endpoint, but not for this method. */
-export class MethodNotAllowedError extends withCode('MethodNotAllowedError', 'ERR_METHOD_NOT_ALLOWED') {}
+export class MethodNotAllowedError extends errorClass('MethodNotAllowedError', 'ERR_METHOD_NOT_ALLOWED') {}
 
-export class NotReadyError extends withCode('NotReadyError', 'ERR_NOT_READY') {}
+export class NotReadyError extends errorClass('NotReadyError', 'ERR_NOT_READY') {}
 
 export interface Failure {
   readonly status: number

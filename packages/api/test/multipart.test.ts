@@ -1,6 +1,8 @@
+import { freeAfterUse } from '@pinset/dag'
 import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 
+import { readWhole } from '../src/upload/body-chunks.ts'
 import { boundaryOf, multipartParts } from '../src/upload/multipart.ts'
 
 const BOUNDARY = 'b0undary'
@@ -143,5 +145,20 @@ describe('multipart.ts', () => {
     for (const type of [undefined, '', 'text/plain', 'multipart/form-data', 'multipart/mixed; boundary=a']) {
       expect(() => boundaryOf(type)).toThrow(/multipart\/form-data/)
     }
+  })
+})
+
+describe('readWhole', () => {
+  it('keeps the pieces of a part whose chunks are freed after use', async () => {
+    const head = `--${BOUNDARY}\r\ncontent-type: application/symlink\r\n\r\n`
+    const target = 'a'.repeat(10_000) + 'b'.repeat(10_000)
+    async function* source(): AsyncGenerator<Uint8Array> {
+      for (const text of [head + target.slice(0, 10_000), `${target.slice(10_000)}\r\n--${BOUNDARY}--\r\n`])
+        yield Uint8Array.from(Buffer.from(text))
+    }
+    const read: string[] = []
+    for await (const { body } of multipartParts(freeAfterUse(source()), BOUNDARY, { maxParts: 1 }))
+      read.push(String(await readWhole(body, target.length, 'too long')))
+    expect(read).toEqual([target])
   })
 })

@@ -98,7 +98,7 @@ export class Http {
     return { revision: (await this.call(...request)).revision }
   }
 
-  /** The response as a stream of values. @param body - a function for an upload, because nothing may happen before the first read. */
+  /** The response as a stream of values. @param body - a function for an upload, so that its source is opened only when the caller reads the response. */
   async *lines<Path extends string, Query extends Options, Body, Item>(
     endpoint: RouteDefinition<Path, Query, Body, Item>,
     input?: NoInfer<Input<Path, Query>>,

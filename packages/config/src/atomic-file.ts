@@ -1,5 +1,5 @@
 /** Reads and writes small files as a whole, and explains the errors of the system. */
-import { InvalidRequestError } from '@pinset/interface'
+import { firstError, InvalidRequestError } from '@pinset/interface'
 import { readFileSync } from 'node:fs'
 import { open, readFile, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -55,7 +55,8 @@ function undefinedIfMissing(path: string, error: unknown): undefined {
   throw new InvalidRequestError(`cannot read ${path}: ${describeErrno(error)}${advice}`, { cause: error })
 }
 
-export function isErrno(error: unknown, ...codes: readonly string[]): boolean {
+export function isErrno(thrown: unknown, ...codes: readonly string[]): boolean {
+  const error = firstError(thrown)
   return error instanceof Error && 'code' in error && typeof error.code === 'string' && codes.includes(error.code)
 }
 
@@ -72,7 +73,8 @@ const ERRNO_WORDS: Readonly<Record<string, string>> = {
 }
 
 /** Explains a system error, without the path that Node adds to its message. */
-export function describeErrno(error: unknown): string {
+export function describeErrno(thrown: unknown): string {
+  const error = firstError(thrown)
   if (!(error instanceof Error)) return String(error)
   const code = 'code' in error && typeof error.code === 'string' ? error.code : ''
   return ERRNO_WORDS[code] ?? error.message

@@ -10,7 +10,7 @@ export abstract class PinsetError extends Error {
 }
 
 /** Creates the base class of the error with this name and code. */
-export function withCode<Name extends string, Code extends PinsetError['code']>(
+export function errorClass<Name extends string, Code extends PinsetError['code']>(
   name: Name,
   code: Code,
 ): new (message: string, options?: ErrorOptions) => PinsetError & { readonly name: Name; readonly code: Code } {
@@ -22,34 +22,34 @@ export function withCode<Name extends string, Code extends PinsetError['code']>(
 }
 
 /** The request is wrong. Nothing was proposed. */
-export class InvalidRequestError extends withCode('InvalidRequestError', 'ERR_INVALID_REQUEST') {}
+export class InvalidRequestError extends errorClass('InvalidRequestError', 'ERR_INVALID_REQUEST') {}
 
 /** The request has no token, or one that is not valid. */
-export class UnauthorizedError extends withCode('UnauthorizedError', 'ERR_UNAUTHORIZED') {}
+export class UnauthorizedError extends errorClass('UnauthorizedError', 'ERR_UNAUTHORIZED') {}
 
 /** The pin or peer does not exist. */
-export class NotFoundError extends withCode('NotFoundError', 'ERR_NOT_FOUND') {}
+export class NotFoundError extends errorClass('NotFoundError', 'ERR_NOT_FOUND') {}
 
 /** An offline read needs a block that the IPFS node of this peer does not store. */
-export class NotStoredError extends withCode('NotStoredError', 'ERR_NOT_STORED') {}
+export class NotStoredError extends errorClass('NotStoredError', 'ERR_NOT_STORED') {}
 
 /** There was no leader in time. Nothing was proposed, so it is safe to repeat the request. */
-export class NoLeaderError extends withCode('NoLeaderError', 'ERR_NO_LEADER') {}
+export class NoLeaderError extends errorClass('NoLeaderError', 'ERR_NO_LEADER') {}
 
 /** This peer or the leader has too many requests. Nothing was proposed, so it is safe to repeat the request later. */
-export class OverloadedError extends withCode('OverloadedError', 'ERR_OVERLOADED') {}
+export class OverloadedError extends errorClass('OverloadedError', 'ERR_OVERLOADED') {}
 
 /** The state of the cluster does not allow this change. Nothing was proposed. */
-export class RefusedError extends withCode('RefusedError', 'ERR_REFUSED') {}
+export class RefusedError extends errorClass('RefusedError', 'ERR_REFUSED') {}
 
 /** The pin or upload does not fit into the quota of its owner. Nothing was pinned. */
-export class QuotaExceededError extends withCode('QuotaExceededError', 'ERR_QUOTA_EXCEEDED') {}
+export class QuotaExceededError extends errorClass('QuotaExceededError', 'ERR_QUOTA_EXCEEDED') {}
 
 /** The change was proposed, but the result is unknown: it may have taken effect, or may still do so. Never report it as failed. */
-export class CommitOutcomeUnknownError extends withCode('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
+export class CommitOutcomeUnknownError extends errorClass('CommitOutcomeUnknownError', 'ERR_COMMIT_OUTCOME_UNKNOWN') {}
 
 /** This peer could not read a state that is new enough in time. */
-export class RevisionTimeoutError extends withCode('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {
+export class RevisionTimeoutError extends errorClass('RevisionTimeoutError', 'ERR_REVISION_TIMEOUT') {
   readonly appliedIndex: number
   constructor(message: string, appliedIndex: number, options?: ErrorOptions) {
     super(message, options)
@@ -58,13 +58,13 @@ export class RevisionTimeoutError extends withCode('RevisionTimeoutError', 'ERR_
 }
 
 /** This peer does not know all changes since this revision any more. List the pins again, and follow from the revision of the list. */
-export class RevisionGoneError extends withCode('RevisionGoneError', 'ERR_REVISION_GONE') {}
+export class RevisionGoneError extends errorClass('RevisionGoneError', 'ERR_REVISION_GONE') {}
 
 /** This peer has stopped, or does not take part any more. */
-export class StoppedError extends withCode('StoppedError', 'ERR_STOPPED') {}
+export class StoppedError extends errorClass('StoppedError', 'ERR_STOPPED') {}
 
 /** Another peer is unreachable, or the connection ended before its response. */
-export class PeerUnreachableError extends withCode('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {
+export class PeerUnreachableError extends errorClass('PeerUnreachableError', 'ERR_PEER_UNREACHABLE') {
   readonly peerId: PeerId | null
   constructor(message: string, peerId: PeerId | null, options?: ErrorOptions) {
     super(message, options)
@@ -73,33 +73,39 @@ export class PeerUnreachableError extends withCode('PeerUnreachableError', 'ERR_
 }
 
 /** The other peer refuses the connection: it belongs to another cluster, epoch or version, has another secret, or does not know this peer. */
-export class NotAdmittedError extends withCode('NotAdmittedError', 'ERR_NOT_ADMITTED') {}
+export class NotAdmittedError extends errorClass('NotAdmittedError', 'ERR_NOT_ADMITTED') {}
 
 /** Bytes from the network or the disk are invalid. */
-export class CorruptError extends withCode('CorruptError', 'ERR_CORRUPT') {}
+export class CorruptError extends errorClass('CorruptError', 'ERR_CORRUPT') {}
 
 /** The database of this peer has lost data that the peer had confirmed, or may have. The peer must not take part with it again. */
-export class DataLossError extends withCode('DataLossError', 'ERR_DATA_LOSS') {}
+export class DataLossError extends errorClass('DataLossError', 'ERR_DATA_LOSS') {}
 
 /** The data directory is in use by another process. */
-export class LockedError extends withCode('LockedError', 'ERR_LOCKED') {}
+export class LockedError extends errorClass('LockedError', 'ERR_LOCKED') {}
 
 /** The disk of this peer is full. The data was not stored. */
-export class NoSpaceError extends withCode('NoSpaceError', 'ERR_NO_SPACE') {}
+export class NoSpaceError extends errorClass('NoSpaceError', 'ERR_NO_SPACE') {}
 
 /** No block of a pin has come for a long time. The message says what was tried, but gives no advice. */
-export class NotArrivedError extends withCode('NotArrivedError', 'ERR_NOT_ARRIVED') {}
+export class NotArrivedError extends errorClass('NotArrivedError', 'ERR_NOT_ARRIVED') {}
 
 /** An upload lacks blocks of a root. The message names one of them. Its other blocks are stored until the next garbage collection. Nothing was pinned. */
-export class IncompleteDagError extends withCode('IncompleteDagError', 'ERR_INCOMPLETE_DAG') {}
+export class IncompleteDagError extends errorClass('IncompleteDagError', 'ERR_INCOMPLETE_DAG') {}
 
 /** The IPFS node failed or could not be reached. */
-export class IpfsError extends withCode('IpfsError', 'ERR_IPFS') {}
+export class IpfsError extends errorClass('IpfsError', 'ERR_IPFS') {}
 
 /** The request is valid, but this peer does not have the feature, such as IPNS with the built-in node. Repeating it does not help. */
-export class NotImplementedError extends withCode('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
+export class NotImplementedError extends errorClass('NotImplementedError', 'ERR_NOT_IMPLEMENTED') {}
+
+/** If a block with `using` and its clean-up both fail, JavaScript throws a `SuppressedError`. This returns the error of the block. */
+export function firstError(error: unknown): unknown {
+  return error instanceof Error && 'suppressed' in error ? firstError(error.suppressed) : error
+}
 
 /** The message of any thrown value. */
-export function messageOf(error: unknown): string {
+export function messageOf(thrown: unknown): string {
+  const error = firstError(thrown)
   return error instanceof Error ? error.message : String(error)
 }

@@ -238,6 +238,26 @@ describe('blocks', () => {
     await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
   })
 
+  it('of an upload become garbage if the peer gives up during the last sync', async () => {
+    const [node, block] = [await nodes.start(), leaf()]
+    await node.ipfs.id() // This connection stays, so the node does not end all leases.
+    const socket = new FrameSocket((onread) => connect({ path: node.api, onread }))
+    const { store: blocks } = must(node.running)
+    const synced = Promise.withResolvers<void>()
+    vi.spyOn(blocks, 'sync').mockImplementationOnce(async () => {
+      socket.close(new Error('the disk is too slow'))
+      const closeInNode = vi.spyOn(FrameSocket.prototype, 'close')
+      await until(() => closeInNode.mock.contexts.some((each) => each !== socket))
+      synced.resolve(blocks.sync())
+      await synced.promise
+    })
+    socket.send({ kind: 'call', id: 1, name: 'importBlocks', request: { lease: 'a' } })
+    await socket.write(carOf([], [block]))
+    socket.send({ kind: 'roots', id: 1, roots: [block.cid] })
+    await synced.promise
+    await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
+  })
+
   it('keep their lease until the peer disconnects', async () => {
     const [node, block] = [await nodes.start(), leaf()]
     const leases: Lease[] = []

@@ -238,7 +238,7 @@ export const KUBO_ROUTES: readonly RouteDefinition[] = [
   ...ADMIN_COMMANDS.map((name) => toRoute(name, { scope: 'admin', deadline: 'none' })),
 ]
 
-/** Without options, because only `withKuboOptions` and Kubo can read them. The handlers return the JSON of Kubo themselves. */
+/** Creates the route of a command. The route declares no options, because `withKuboOptions` or Kubo parses them. The handlers return the JSON of Kubo themselves. */
 export function toRoute(name: string, { query: _options, hasNoBody, ...policy }: Command): RouteDefinition {
   const body = hasNoBody ? {} : { body: 'upload' as const }
   return post(`${API_PATH}${name}`, { ...policy, ...body, summary: name, response: bytes('*/*') })

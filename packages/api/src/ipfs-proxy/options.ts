@@ -16,7 +16,7 @@ type OwnOptions<Name extends CommandName> = (typeof COMMANDS)[Name] extends { qu
   ? Own
   : {}
 
-/** One call of a command. `CommandCall<'version'>` has only the options of all commands. */
+/** One call of a command. Without a name, the call has only the options that all commands share. */
 export interface CommandCall<Name extends CommandName = 'version'> extends Call<
   string,
   typeof GLOBAL.query & OwnOptions<Name>

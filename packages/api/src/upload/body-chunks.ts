@@ -32,7 +32,8 @@ export async function readWhole(
   for await (const chunk of chunks) {
     bytes += chunk.length
     if (bytes > maxBytes) throw new InvalidRequestError(tooLarge)
-    all.push(chunk)
+    // Copy, because the source may free a chunk when the next one is requested.
+    all.push(Buffer.from(chunk))
   }
   return Buffer.concat(all)
 }
@@ -53,7 +54,7 @@ export async function* bodyChunks(call: BodyCall): AsyncGenerator<Uint8Array> {
   }
 }
 
-/** The chunks that arrive in one turn of the event loop. None if the stream has ended or failed. One wait for each chunk would cost more than its bytes. */
+/** Reads all chunks that arrive in one turn of the event loop, because a timer and listeners for each chunk are slow. None if the stream has ended or failed. */
 function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCall): Promise<readonly Uint8Array[]> {
   const { promise, resolve, reject } = Promise.withResolvers<readonly Uint8Array[]>()
   const chunks: Uint8Array[] = []
@@ -72,7 +73,7 @@ function readChunks({ raw: stream, settings: { uploadIdleMs }, signal }: BodyCal
   return promise.finally(() => {
     clearTimeout(timer)
     signal.removeEventListener('abort', onAbort)
-    // After an abort, the server may already discard the rest.
+    // Do not pause after an abort: the server may have resumed the stream to discard the rest.
     if (!signal.aborted) stream.pause()
     stream.off('data', onData).off('end', finish).off('close', finish).off('error', finish)
   })

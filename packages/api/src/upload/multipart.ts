@@ -1,7 +1,7 @@
 /**
  * Reads multipart/form-data as a stream of parts (RFC 7578, RFC 2046 §5.1).
  *
- * The parser is Dicer from @fastify/busboy. It gets the next chunk only when the reader needs it, so at most one chunk is in memory. The class
+ * The parser is Dicer from @fastify/busboy. It gets the next chunk only when the reader needs it, so it holds at most one chunk. The class
  * `Busboy` would read ahead without a limit, and would silently skip each part that is not a field of a form.
  *
  * - A part must be read before the next part. The rest of an unread part is skipped.

@@ -1,7 +1,7 @@
 /** Records a list of requests. Neighbours become one operation. A few operations run at the same time. */
+import { pause } from '@pinset/dag'
 import { InvalidRequestError, type ListedPin, type PinListOptions, type PinManyProgress } from '@pinset/interface'
 import { countText } from '@pinset/model'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 
 import { NO_ADOPTION, sumOfReports } from './adoption.ts'
 import { type GroupResult, type ListConsensus, ListWriter, type ListWriterComponents } from './list-writer.ts'
@@ -60,7 +60,7 @@ export async function* pinMany<Request extends ListedPin>(
       if (failures.length > 0) break
       signal?.throwIfAborted()
       underWay.push({ cids: group.byCid, result: writer.record(group) })
-      await nextTurn()
+      await pause()
     }
   } catch (error) {
     failures.push(error)

@@ -46,12 +46,19 @@ export class Uploads {
   /** The number of writes whose outcome is not known yet, by the key of their root. */
   readonly #writes = new Map<string, number>()
   readonly #ended = new Set<Ended>()
+  /** In a stream of changes, the worker rests until this time. As in `performance.now()`. */
+  #restsUntilMs = 0
 
   constructor(components: UploadsComponents, signal: AbortSignal) {
     this.#components = components
     this.#signal = signal
     const { cursor, logger } = components
-    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minRestMs: cursor.gatherMs }
+    const minRestMs = (): number => {
+      const restMs = cursor.gatherMs()
+      this.#restsUntilMs = performance.now() + restMs
+      return restMs
+    }
+    const init = { task: 'end the leases of uploads', logger, share: () => SHARE, minRestMs }
     this.#worker = new Worker(init, (round) => this.#look(round))
   }
 
@@ -95,7 +102,8 @@ export class Uploads {
       const ended = { lease, roots: lease.roots, isFresh: true, looked: Promise.withResolvers<void>() }
       this.#ended.add(ended)
       this.#worker.wake()
-      if (this.#components.cursor.gatherMs() === 0) await ended.looked.promise
+      const isGathering = this.#components.cursor.gatherMs() > 0 || performance.now() < this.#restsUntilMs
+      if (!isGathering) await ended.looked.promise
     }
   }
 

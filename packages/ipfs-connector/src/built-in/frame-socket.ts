@@ -53,7 +53,7 @@ export class FrameSocket {
 
   /** Call this when nobody reads the socket until its next use. Its end is still noticed. */
   rest(): void {
-    this.#socket.resume()
+    if (this.#chunk.length === 0) this.#socket.resume()
   }
 
   /**

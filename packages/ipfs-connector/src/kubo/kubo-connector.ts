@@ -246,7 +246,11 @@ export class KuboConnector implements IpfsConnector, IpfsRpc {
       run: (running) => this.#copies.fetch(pin, { onProgress, originErrors, signal: running }),
       isPinned: async () => covers((before = (await pins.lookUp([cid], { signal }))[0]), mode),
       pinStored: () => pinStored(mode),
-      undo: async () => void (await (before === undefined ? this.unpin([cid], { signal }) : pinStored(before.mode))),
+      undo: async () => {
+        if (before !== undefined) return void (await pinStored(before.mode))
+        const [result] = await this.unpin([cid], { signal })
+        if (result instanceof Error) throw result
+      },
       declaredBytes: async (running) => (await this.#declaredBytes(cid, running)) ?? 0,
       signal,
     })

@@ -170,7 +170,8 @@ export class KuboCopies {
     if (mode !== 'direct' || present?.mode !== 'recursive' || !present.isOwn) return false
     const isStored = typeof (await this.#blocks.read(cid, signal)) !== 'string'
     const change = async (): Promise<void> => {
-      await this.unpin([cid], { signal })
+      const [result] = await this.unpin([cid], { signal })
+      if (result instanceof Error) throw result
       if (isStored) await this.#pins.pin({ cid, mode, name }, { offline: true, signal })
     }
     await (isStored ? protectBlock(this.#components, cid, change, { signal }) : change())

@@ -1,4 +1,5 @@
 /** A node never gives out damaged bytes, and never calls a copy with known damage complete. */
+import { createBlockReader } from '@pinset/dag'
 import type { IpfsConnector, VerifyOptions } from '@pinset/interface'
 import type { CID } from 'multiformats/cid'
 import { describe, expect, it } from 'vitest'
@@ -93,6 +94,22 @@ export function describeDamage(kind: NodeKind): void {
       }
       expect(await damagedPins(impatient)).toContain(root.toString())
       expect(String(await read(ipfs, root, 'good'))).toBe('good')
+    })
+
+    it('gives a reader that hashes by itself no damaged block, and still records the damage', async () => {
+      const [sound, rotten] = [leaf(), leaf()]
+      const { cid: pin } = await storeAndPin(ipfs, parent(sound, rotten), sound, rotten)
+      node.damage(rotten.bytes)
+      const getBlock = createBlockReader({
+        request: (cids) => impatient.blocks(cids, { pin }),
+        requestUnchecked: (cids) => impatient.blocks(cids, { pin, unchecked: true }),
+        unreadable: () => new Error('unreadable'),
+        broken: () => new Error('broken'),
+      })
+      const [first, second] = await Promise.allSettled([getBlock(sound.cid), getBlock(rotten.cid)])
+      expect(first.status === 'fulfilled' && Buffer.compare(first.value, sound.bytes)).toBe(0)
+      expect(second).toMatchObject({ reason: { message: 'unreadable' } })
+      expect(await damagedPins(impatient)).toContain(pin.toString())
     })
 
     it('does not take another file for a name in a damaged directory', async () => {

@@ -140,12 +140,12 @@ class Connection {
   }
 
   async *#read(onRoots: (roots: readonly CID[]) => void): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const frame = await this.#socket.next()
-      if (Buffer.isBuffer(frame)) yield frame
-      else if (frame.kind === 'roots') return onRoots(frame.roots)
-      else throw malformedFrame('it is no part of an upload')
-    }
+    let frame = await this.#socket.next()
+    for (; Buffer.isBuffer(frame); frame = await this.#socket.next()) yield frame
+    if (frame.kind !== 'roots') throw malformedFrame('it is no part of an upload')
+    // The peer may still cancel the upload.
+    this.#socket.rest()
+    onRoots(frame.roots)
   }
 
   #abortAll(reason: unknown): void {

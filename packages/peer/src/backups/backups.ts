@@ -3,7 +3,7 @@
  *
  * An empty pinset is not written: after somebody has removed all pins, the old files are worth more.
  */
-import { Worker } from '@pinset/dag'
+import { pause, Worker } from '@pinset/dag'
 import { EXPORTED_REQUEST, exportedRequests } from '@pinset/endpoints'
 import {
   type BackupStatus,
@@ -17,7 +17,6 @@ import { createWriteStream } from 'node:fs'
 import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createGzip } from 'node:zlib'
 
 import { syncDirectory } from '../repo/data-directory.ts'
@@ -126,7 +125,7 @@ async function* linesOf(view: PinsetView, signal: AbortSignal): AsyncGenerator<s
     if (held.length < CHUNK_CHARACTERS) continue
     yield held
     held = ''
-    await nextTurn()
+    await pause()
   }
   yield held
 }
