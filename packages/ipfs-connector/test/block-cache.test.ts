@@ -51,14 +51,14 @@ describe('BlockCache', () => {
 
   it('holds at most 16 MiB', async () => {
     const { open, isCached } = setUp()
-    for (const cid of cids(40)) await open(MIB)(cid)
-    expect((await Promise.all(cids(40).map(isCached))).filter(Boolean)).toHaveLength(15)
+    for (const cid of cids(40)) await open(MIB / 2)(cid)
+    expect((await Promise.all(cids(40).map(isCached))).filter(Boolean)).toHaveLength(31)
   })
 
   it('keeps small files during a large download', async () => {
     const { open, isCached } = setUp()
     await open()(CID_A)
-    const download = open(MIB)
+    const download = open(MIB / 2)
     for (const cid of cids(40)) await download(cid)
     expect(await isCached(CID_A)).toBe(true)
   })

@@ -153,7 +153,8 @@ describe('simulatePeers, with a broken storage', () => {
           })
         },
       })
-    expect(await findings(mixing)).toBe('pinset')
+    // A snapshot reads its rows from a view too, so it can get requests that are applied later.
+    expect(await findings(mixing)).toBeOneOf(['pinset', 'exactly once'])
   })
 
   it('merged-snapshot: rows of the old state outlive the switch to a received one', async () => {

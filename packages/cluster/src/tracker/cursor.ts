@@ -28,7 +28,10 @@ type Received = Applied & { readonly isLive: boolean }
 
 /** While the pinset changes, each step uses at most this part of the time. Then writes come first, and batches fill. */
 const BUSY_SHARE = 0.1
+/** The pinset counts as changing for this time after an event. An import has few events, so each change adds to the time. */
 const BUSY_MS = 20
+const BUSY_MS_PER_CHANGE = 0.5
+const MAX_BUSY_MS = 1_000
 /** Each step has a fixed cost. So in a steady stream of changes, they gather for this time, and then pass all steps together. */
 const GATHER_MS = 400
 /** A stream has at least about this many events in `GATHER_MS`. */
@@ -44,6 +47,7 @@ export class Cursor {
   #events: Received[] = []
   #unwrittenChanges = 0
   #lastEventMs = -Infinity
+  #busyUntilMs = 0
   /** The number of events at `#lastEventMs`, with exponential decay. */
   #eventCount = 0
   /** The table has the changes up to this revision, except those in `#missed`. */
@@ -84,7 +88,7 @@ export class Cursor {
   }
 
   /** For `WorkerInit.share`. */
-  readonly share = (): number => (performance.now() - this.#lastEventMs < BUSY_MS ? BUSY_SHARE : 1)
+  readonly share = (): number => (performance.now() < this.#busyUntilMs ? BUSY_SHARE : 1)
 
   /** For `WorkerInit.minRestMs`. 0 unless the pinset changes in a steady stream. */
   readonly gatherMs = (): number => (this.#countRecentEvents() >= STREAM_EVENTS ? GATHER_MS : 0)
@@ -120,6 +124,7 @@ export class Cursor {
     this.#unwrittenChanges += event.changes.length + 1
     this.#eventCount = this.#countRecentEvents() + 1
     this.#lastEventMs = performance.now()
+    this.#busyUntilMs = this.#lastEventMs + Math.min(BUSY_MS + event.changes.length * BUSY_MS_PER_CHANGE, MAX_BUSY_MS)
     if (this.#unwrittenChanges > MAX_UNWRITTEN_CHANGES) this.#miss(event.revision)
     this.#writer.wake()
   }

@@ -41,6 +41,8 @@ interface Source {
 }
 
 const SMALL_BYTES = 64 << 10
+/** A member that lacks a block rarely gets it without a change of the pin, or a restart. Both end the pause. So the pauses grow fast. */
+const MEMBER_PAUSE_FACTOR = 4
 /** An origin gives no sign when it is back, so it is asked more often than members. */
 const MAX_ORIGIN_PAUSE_MS = 30_000
 /** The least time between two ends of all pauses, as a part of the longest pause. */
@@ -127,7 +129,10 @@ export class Sources {
   nextAskMs({ changedMs }: Row, { origins }: Pin): number {
     const { retryDelayMs, maxRetryDelayMs } = this.#settings
     const ageMs = Date.now() - changedMs
-    const pauseMs = origins.length > 0 ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS) : 2 * Math.max(ageMs, retryDelayMs)
+    const pauseMs =
+      origins.length > 0
+        ? Math.min(ageMs / 4, MAX_ORIGIN_PAUSE_MS)
+        : MEMBER_PAUSE_FACTOR * Math.max(ageMs, MEMBER_PAUSE_FACTOR * retryDelayMs)
     return this.#components.table.nowMs + Math.ceil(Math.min(Math.max(pauseMs, retryDelayMs), maxRetryDelayMs))
   }
 

@@ -9,7 +9,7 @@ import { LRUCache } from 'lru-cache'
 const MAX_BYTES = 16 << 20
 /** The heap for the key and the object of one block. */
 const ENTRY_BYTES = 384
-/** A reader that has added this much adds no more, so a large download does not evict the files of a web site. */
+/** A reader adds at most this much, so a large download does not evict the files of a web site. */
 const MAX_BYTES_PER_READER = 1 << 20
 /** The IPFS node can delete unpinned blocks without telling the peer. */
 const MAX_AGE_MS = 30_000
@@ -40,8 +40,8 @@ export class BlockCache {
       const cached = this.#blocks.get(key)
       if (cached !== undefined) return cached
       const block = await getBlock(cid)
-      if (generation !== this.#generation || addedBytes >= MAX_BYTES_PER_READER) return block
       addedBytes += block.byteLength + ENTRY_BYTES
+      if (generation !== this.#generation || addedBytes > MAX_BYTES_PER_READER) return block
       // The block may be a view of a larger buffer, which the cache must not keep alive.
       const copy = Buffer.allocUnsafeSlow(block.byteLength)
       copy.set(block)

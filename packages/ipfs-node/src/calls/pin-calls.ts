@@ -73,7 +73,13 @@ export function createQuestionHandlers(node: IpfsNode): Handlers<Questions> {
       return wanted.map((pin) => findCopy(node, pin, owner))
     },
     ownPins: ({ owner, after }) => pins.table.page(owner, after, PAGE_PINS),
-    stat: ({ cids }) => pLimit(PARALLEL_READS).map(cids, (cid) => estimate(node, cid)),
+    async stat({ cids }) {
+      // Members ask about the same missing blocks again and again, so these must cost little.
+      const stored = cids.filter((cid) => store.size(cid) !== undefined)
+      const sizes = await pLimit(PARALLEL_READS).map(stored, (cid) => estimate(node, cid))
+      const byCid = new Map(stored.map((cid, at) => [cid, sizes[at]]))
+      return cids.map((cid) => byCid.get(cid))
+    },
     askOrigins: ({ pins: wanted }, { signal }) => pins.askOrigins(wanted, signal),
     async sizes({ pins: wanted }, call) {
       call.report()
