@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 
 import { hasKubo, TestKubo } from '../kubo/test-kubo.ts'
 import { packFiles } from '../pack-files.ts'
-import { TestCluster, type TestPeer, until } from './harness.ts'
+import { inlineCidOf, TestCluster, type TestPeer, until } from './harness.ts'
 
 function fileOf(cluster: TestCluster, name: string, content: number | Uint8Array): string {
   const path = join(cluster.directory, name)
@@ -61,6 +61,28 @@ it('the built-in node keeps its limit, and fetches a pin that does not fit only 
   await small.stop()
   await small.start({ PINSET_IPFS_STORAGE_MAX: '50MB' })
   await becomes(small, film, 'pinned')
+})
+
+it('the built-in node makes no space by deleting removed content that was just pinned again', async () => {
+  await using cluster = await TestCluster.of(1)
+  const peer = cluster.peer(1)
+  await peer.stop()
+  await peer.start({ PINSET_IPFS_STORAGE_MAX: '10MB' })
+  await cluster.leader()
+  const removed = await add(peer, fileOf(cluster, 'removed', 3e6))
+  await add(peer, fileOf(cluster, 'other', 6e6))
+  await peer.must('pin', 'rm', removed)
+  await becomes(peer, removed, 'unpinned')
+
+  // In a stream of pins, the tracker passes them on to the node only after a while.
+  const pin = async (cid: string): Promise<unknown> =>
+    await (await peer.fetch(`/pins/${cid}`, { method: 'POST' })).text()
+  for (let n = 0; n < 40; n += 1) await pin(inlineCidOf(`pin ${n}`))
+  const body = new FormData()
+  body.append('file', new Blob([randomBytes(2e6)]), 'upload')
+  await pin(removed)
+  expect((await peer.fetch('/add', { method: 'POST', body })).status).toBe(507)
+  await becomes(peer, removed, 'pinned')
 })
 
 it.skipIf(!hasKubo)("a Kubo keeps its own limit and Pinset's, also for pins of all peers", async () => {

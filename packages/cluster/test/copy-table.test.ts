@@ -1,5 +1,5 @@
 import * as fc from 'fast-check'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -41,6 +41,23 @@ describe('CopyTable', () => {
     expect(await table.take('unpin', 10)).toEqual([])
     await table.finish([[row, { queue: null, mode: 'recursive' }]])
     expect(await table.take('unpin', 10)).toMatchObject([{ mode: null, status: 'unpinning' }])
+  })
+
+  it.each([
+    ['a CID', Buffer.from(cidOf('a').bytes)],
+    ['its schema', Buffer.from('eckedMs INTEGER')],
+  ])('begins empty again after a flipped bit in %s', async (_, damaged) => {
+    await table.begin([work('a')])
+    await table.close()
+    const file = join(directory, 'copies.sqlite')
+    const bytes = await readFile(file)
+    for (let at = bytes.indexOf(damaged); at >= 0; at = bytes.indexOf(damaged)) bytes[at + 3] = Number(damaged[3]) ^ 1
+    await writeFile(file, bytes)
+    await open()
+    await expect(Array.fromAsync(table.pages())).rejects.toMatchObject({ code: 'ERR_CORRUPT' })
+    await table.close()
+    await open()
+    expect(await Array.fromAsync(table.pages())).toEqual([])
   })
 
   it('keeps a row in its queue if its work has begun anew there', async () => {

@@ -169,7 +169,7 @@ export class CopyTable {
       .flat()
       .sort((a, b) => (a.key < b.key ? -1 : 1))
       .slice(0, limit)
-      .map(withCid)
+      .map(this.#withCid)
   }
 
   /** All rows in the order of their CIDs. Each page is read when the caller asks for it. */
@@ -180,7 +180,7 @@ export class CopyTable {
         after,
         PAGE_ROWS,
       )
-      if (rows.length > 0) yield rows.map(withCid)
+      if (rows.length > 0) yield rows.map(this.#withCid)
       after = rows[PAGE_ROWS - 1]?.key
     }
   }
@@ -216,7 +216,7 @@ export class CopyTable {
   async take(queue: Queue, limit: number): Promise<readonly Row[]> {
     if (this.waitMs(queue) > 0) return []
     const sql = `UPDATE copies SET takenFrom = ?1 WHERE id IN (SELECT id ${DUE}) RETURNING ${ROW}`
-    return (await this.#write<StoredRow>([sql, queue, this.nowMs, limit])).map(withCid)
+    return (await this.#write<StoredRow>([sql, queue, this.nowMs, limit])).map(this.#withCid)
   }
 
   /** Gives taken rows back. A change counts only if its row is still in the same queue, and its work has not begun anew. */
@@ -229,7 +229,9 @@ export class CopyTable {
 
   /** The searched rows whose members and origins are to be asked again. They are not taken, because an attempt may run. */
   async dueAsks(limit: number): Promise<readonly Row[]> {
-    return (await this.#select(`${SEARCHED} AND askMs <= ? ORDER BY askMs LIMIT ?`, this.nowMs, limit)).map(withCid)
+    return (await this.#select(`${SEARCHED} AND askMs <= ? ORDER BY askMs LIMIT ?`, this.nowMs, limit)).map(
+      this.#withCid,
+    )
   }
 
   /** Changes rows that the caller has not taken, on the same conditions as `finish`. */
@@ -240,6 +242,14 @@ export class CopyTable {
   get #database(): SqliteThread {
     if (this.#thread === null) throw new Error('this peer is starting or stopping, and does not know its pins')
     return this.#thread
+  }
+
+  readonly #withCid = (row: StoredRow): Row => {
+    try {
+      return Object.assign(row, { cid: CID.decode(Buffer.from(row.key, 'hex')) })
+    } catch {
+      throw this.#database.reportDamage(`the key ${row.key} is not a CID`)
+    }
   }
 
   async #open(): Promise<void> {
@@ -285,10 +295,6 @@ export class CopyTable {
 /** The key of a CID in a `Row`. */
 function rowKey({ bytes }: CID): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
-}
-
-function withCid(row: StoredRow): Row {
-  return Object.assign(row, { cid: CID.decode(Buffer.from(row.key, 'hex')) })
 }
 
 /** One statement for each set of changed columns. @param more - further assignments. */

@@ -1,4 +1,5 @@
 /** Makes the IPFS node follow the pinset, and knows the status of each pin on this peer. */
+import { Worker } from '@pinset/dag'
 import type {
   Consensus,
   IpfsConnector,
@@ -65,6 +66,7 @@ export class PinTracker implements Startable {
   readonly #settings: TrackerSettings
   readonly #parts: StepComponents & { readonly verifier: Verifier }
   readonly #steps: Steps
+  readonly #collectionGuard: Worker
   /** Pins whose content arrives, has arrived, or was removed, and pins that have failed. */
   readonly #changed = new ChangedPins()
   readonly #stopped = new AbortController()
@@ -102,6 +104,12 @@ export class PinTracker implements Startable {
     this.#parts = { ...base, sources, attempts, reconciler, verifier, scrubber }
     this.#steps = createSteps(this.#parts, settings)
     this.uploads = new Uploads(base, signal)
+    const { ipfs, logger } = components
+    this.#collectionGuard = new Worker({ task: 'prepare a garbage collection', logger }, async (round) => {
+      await ipfs.nextCollection({ signal: round })
+      await this.reconciled(round)
+      return 0
+    })
   }
 
   async start(): Promise<void> {
@@ -118,7 +126,7 @@ export class PinTracker implements Startable {
         if (watch.error !== null) void attempts.abort(new Error(watch.error))
       }),
     )
-    for (const part of [reconciler, cursor, this.#steps, this.uploads]) await part.start()
+    for (const part of [reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard]) await part.start()
     void watch.health()
     this.#catchingUp = this.#catchUp()
   }
@@ -128,7 +136,7 @@ export class PinTracker implements Startable {
     for (const unsubscribe of this.#unsubscribe.splice(0)) unsubscribe()
     const reason = new Error('the pin tracker is stopping')
     this.#stopped.abort(reason)
-    await Promise.all([reconciler, cursor, this.#steps, this.uploads].map((part) => part.stop()))
+    await Promise.all([reconciler, cursor, this.#steps, this.uploads, this.#collectionGuard].map((part) => part.stop()))
     await Promise.all([attempts.abort(reason), verifier.ended(), this.#catchingUp])
     await table.close()
   }

@@ -20,13 +20,17 @@ export interface SqliteInit {
   readonly onFailure: (error: SqliteError) => void
 }
 
-/** https://sqlite.org/rescode.html */
+const SQLITE_CORRUPT = 11
+/** https://sqlite.org/rescode.html. SQLite has no checksums, so damage can also look like a wrong statement (1) or value (19, 20). */
 const CODES = new Map<number, SqliteError['code']>([
+  [1, 'ERR_CORRUPT'],
   [8, 'EIO'],
   [10, 'EIO'],
-  [11, 'ERR_CORRUPT'],
+  [SQLITE_CORRUPT, 'ERR_CORRUPT'],
   [13, 'ENOSPC'],
   [14, 'EIO'],
+  [19, 'ERR_CORRUPT'],
+  [20, 'ERR_CORRUPT'],
   [26, 'ERR_CORRUPT'],
 ])
 
@@ -85,6 +89,11 @@ export class SqliteThread {
     this.#thread?.worker.postMessage(null)
     this.#thread = null
     await this.#exited
+  }
+
+  /** Call this for a row that makes no sense. The database then counts as failed. @returns the error to throw. */
+  reportDamage(message: string): SqliteError {
+    return this.#fail({ message, errcode: SQLITE_CORRUPT })
   }
 
   #startThread(): Thread {

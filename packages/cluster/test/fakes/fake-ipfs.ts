@@ -150,6 +150,10 @@ export class FakeIpfs implements IpfsConnector {
 
   async stop(): Promise<void> {}
   async reconciled(): Promise<void> {}
+  async nextCollection({ signal }: { readonly signal: AbortSignal }): Promise<void> {
+    await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+  }
+
   async *add(): AsyncIterable<AddedEntry> {}
   async *blocks(): AsyncIterable<Uint8Array> {}
 

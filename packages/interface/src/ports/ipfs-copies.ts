@@ -148,4 +148,9 @@ export interface IpfsCopies {
    * @throws {IpfsError} when the built-in node has restarted since it had this `instance`.
    */
   reconciled(instance: string, options?: AbortOptions): Promise<void>
+  /**
+   * Resolves when the node is about to collect garbage by itself. The collection waits for the next call, at most 30 seconds. Meanwhile,
+   * pin the stored content that has to stay. Kubo gives no such notice, so with Kubo only the signal ends the call.
+   */
+  nextCollection(options: { readonly signal: AbortSignal }): Promise<void>
 }

@@ -21,6 +21,9 @@ import type { CallName, CallRequest, CallResult, NodePin } from './calls.ts'
 
 export type BuiltInConnectorInit = ConnectorInit & CallClientInit
 
+/** The longest delay of a timer. */
+const MAX_TIMER_MS = 2 ** 31 - 1
+
 export class BuiltInConnector implements IpfsConnector {
   readonly #client: CallClient
   readonly #content: NodeContent
@@ -131,6 +134,9 @@ export class BuiltInConnector implements IpfsConnector {
 
   readonly reconciled: IpfsConnector['reconciled'] = (instance, options) =>
     this.#call('reconciled', { instance }, options)
+
+  readonly nextCollection: IpfsConnector['nextCollection'] = ({ signal }) =>
+    this.#client.call('nextCollection', {}, { idleTimeoutMs: MAX_TIMER_MS, signal })
 
   // ---- content ----
 

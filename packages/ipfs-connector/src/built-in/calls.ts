@@ -56,6 +56,7 @@ export interface NodeCalls {
   sizes(request: Pins): readonly (number | undefined)[]
   verify(request: Owned<NodePin & Omit<VerifyOptions, 'signal'>>): IpfsVerification & { readonly copy: IpfsCopy }
   reconciled(request: { readonly instance: string }): void
+  nextCollection(request: object): void
   collectGarbage(request: object): IpfsGarbage
 
   has(request: Cids & { readonly blocks: boolean }): readonly boolean[]

@@ -18,7 +18,9 @@ type AccessCalls = 'setRoots' | 'provenance' | 'publicPins' | 'undecided'
 
 const UNDECIDED_WAIT_MS = 10_000
 
-export function createStoreHandlers(node: IpfsNode): Handlers<'id' | 'state' | 'reconciled' | 'collectGarbage'> {
+export function createStoreHandlers(
+  node: IpfsNode,
+): Handlers<'id' | 'state' | 'reconciled' | 'nextCollection' | 'collectGarbage'> {
   const { libp2p, store, pins, garbage } = node
   /** Differs after each start of the node. */
   const instance = randomUUID()
@@ -37,6 +39,7 @@ export function createStoreHandlers(node: IpfsNode): Handlers<'id' | 'state' | '
       if (request.instance !== instance) throw new IpfsError('The IPFS node has restarted; reconcile it again.')
       garbage.allow()
     },
+    nextCollection: (_, { signal }) => garbage.next(signal),
     async collectGarbage(_, call) {
       call.report()
       await store.check()

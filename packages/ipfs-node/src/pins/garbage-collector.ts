@@ -6,12 +6,14 @@
  * - Collections use at most a tenth of the time, except when a write does not fit and there is garbage for certain.
  * - The pins may be incomplete after a start: a crash can lose the newest, and a rebuilt index has none. So nothing is
  *   deleted before `allow`.
+ * - The peer may know pins that the node lacks still. So it gets notice of each collection that it has not asked for.
  * - A rebuilt index lacks the links of a lost block, so the rest of its pin looks like garbage. So while a pin is damaged,
  *   leases end only for a write that does not fit, and on request.
  */
 import { Worker } from '@pinset/dag'
 import type { Logger } from '@pinset/interface'
 import type { MultihashDigest } from 'multiformats/hashes/interface'
+import { raceSignal } from 'race-signal'
 
 import type { BlockStore } from '../blockstore/block-store.ts'
 import type { Collected, CollectOptions } from '../blockstore/collect-garbage.ts'
@@ -26,6 +28,8 @@ const TIME_SHARE = 10
 const MIN_LEASE_MS = 600_000
 /** A lease may last longer by this share, so that one collection ends many leases. */
 const LATE_SHARE = 0.01
+/** How long a collection waits for the peer after its notice. */
+const NOTICE_MS = 30_000
 
 type Goal = Omit<CollectOptions, 'signal' | 'onFreed'>
 
@@ -51,6 +55,10 @@ export class GarbageCollector {
   /** Whether a write that does not fit can get space. New blocks may all belong to pins. */
   #hasGarbage: 'yes' | 'maybe' | 'no' = 'maybe'
   #idleUntilMs = 0
+  /** Ends the open call of `next`. */
+  #giveNotice: (() => void) | undefined
+  /** Lets the collection begin that waits for the peer. */
+  #goOn: (() => void) | undefined
 
   constructor(components: GarbageCollectorComponents, leaseMs = Infinity) {
     this.#components = components
@@ -62,6 +70,7 @@ export class GarbageCollector {
 
   async stop(): Promise<void> {
     this.#stopped.abort(new Error('the IPFS node is stopping'))
+    this.#goOn?.()
     void this.#worker.stop() // A broken disk may never tell its free space.
     await this.#running
   }
@@ -73,6 +82,18 @@ export class GarbageCollector {
   /** Call this when the node has all pins that it should have. */
   allow(): void {
     this.#isAllowed = true
+  }
+
+  /** See `IpfsCopies.nextCollection`. */
+  async next(signal: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#giveNotice = resolve
+    this.#goOn?.()
+    try {
+      await raceSignal(promise, signal)
+    } finally {
+      if (this.#giveNotice === resolve) this.#giveNotice = undefined
+    }
   }
 
   blockAdded(): void {
@@ -159,6 +180,7 @@ export class GarbageCollector {
     const { signal } = this.#stopped
     if (signal.aborted || !this.#isAllowed) return false
     const { logger } = this.#components
+    await this.#waitForPeer()
     const sinceMs = performance.now()
     let blocks = 0
     let hasFreed = false
@@ -180,5 +202,15 @@ export class GarbageCollector {
         : 'The disk needs space, so the oldest unpinned blocks were deleted'
     if (blocks > 0) logger.info(message, { blocks, ms: Math.round(ms) })
     return hasFreed
+  }
+
+  async #waitForPeer(): Promise<void> {
+    if (this.#giveNotice === undefined) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const timer = setTimeout(resolve, NOTICE_MS)
+    this.#goOn = resolve
+    this.#giveNotice()
+    await promise
+    clearTimeout(timer)
   }
 }
