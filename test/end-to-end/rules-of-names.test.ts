@@ -232,6 +232,7 @@ describe('--private', () => {
     expect(stderr).not.toMatch(new RegExp(`album|${album}`, 'u'))
     await second.must('pin', 'set', 'album', '--private')
     expect(await as('alice', ...set)).toMatchObject({ code: 0 })
+    await expect.poll(() => client.visibility(cidText('photo')), { timeout: 60_000 }).toEqual({ visibility: 'private' })
   })
 
   it('is not the only option that another owner overrules: pin set prints the real number of copies', async () => {

@@ -51,7 +51,7 @@ describe('CopyTable', () => {
     await table.close()
     const file = join(directory, 'copies.sqlite')
     const bytes = await readFile(file)
-    for (let at = bytes.indexOf(damaged); at >= 0; at = bytes.indexOf(damaged)) bytes[at + 3] = Number(damaged[3]) ^ 1
+    for (let at = bytes.indexOf(damaged); at >= 0; at = bytes.indexOf(damaged)) bytes[at + 3] = damaged.readUint8(3) ^ 1
     await writeFile(file, bytes)
     await open()
     await expect(Array.fromAsync(table.pages())).rejects.toMatchObject({ code: 'ERR_CORRUPT' })

@@ -118,6 +118,15 @@ describe('the sentence at the top', () => {
 
   const spread = { pins: { pinned: 11, remote: 1 } }
 
+  it('counts the same pins without a copy as its list and the command', () => {
+    const attic = { off: true, mayBeAway: true, allocatedPins: 1 }
+    expect(said({ nas: spread, office: spread, attic }, { withoutCopy: 2, unreachable: 1 })).toEqual([
+      'problem',
+      '2 pins have no reachable copy',
+      '1 is kept only on machines that do not answer. Start attic again.',
+    ])
+  })
+
   it.each([true, false])('is red while a pin is only on a machine that is off (may be away: %s)', (mayBeAway) => {
     const attic = { off: true, mayBeAway, allocatedPins: 1 }
     expect(said({ nas: spread, office: spread, attic }, { withoutCopy: 1, unreachable: 1 })).toEqual([

@@ -255,6 +255,7 @@ describe('blocks', () => {
     await socket.write(carOf([], [block]))
     socket.send({ kind: 'roots', id: 1, roots: [block.cid] })
     await synced.promise
+    expect(storedBlocks(node)).toBe(1)
     await until(async () => (await node.collectGarbage(), storedBlocks(node) === 0))
   })
 

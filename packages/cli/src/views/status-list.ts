@@ -32,7 +32,7 @@ const SCRIPT_COLUMNS = COLUMNS.filter(({ title }) => title !== 'SIZE' && title !
 const PEER_COLUMNS: readonly Column<PinInfo>[] = [
   { title: 'PEER', least: 12, cell: nameOf },
   { title: 'STATUS', least: 9, cell: stateText },
-  { title: 'SINCE', least: 19, cell: ({ timestampMs }) => dateText(timestampMs) },
+  { title: 'SINCE', least: 19, cell: (peer) => (peer.status === 'cluster_error' ? '' : dateText(peer.timestampMs)) },
   { title: '', least: 20, cell: copyText },
 ]
 

@@ -27,7 +27,7 @@ export function clusterVisibility({ consensus, rpc }: VisibilityComponents, self
       // A member may be behind, so the pinset of this peer decides.
       const parent = await firstPublic(responses.flatMap(({ response }) => response ?? []))
       if (parent !== undefined) return { visibility: 'public', reason: 'parent', publicPin: parent }
-      const checked = new Set(responses.flatMap(({ peerId, response }) => (response === null ? [] : peerId)))
+      const checked = new Set(responses.flatMap(({ peerId, error }) => (error === '' ? peerId : [])))
       const unchecked = consensus.peers().membership.members.filter(({ peerId }) => !checked.has(peerId))
       return { visibility: 'private', ...(unchecked.length > 0 && { uncheckedPeers: unchecked.map(nameOf) }) }
     },

@@ -10,12 +10,13 @@ import {
   findSharedNodes,
   isSpare,
   nameOf,
+  numberText,
   type PeerOnNode,
   sharedNodeText,
   silentNames,
 } from '@pinset/model'
 
-import { allOf, byName, homeText, machinesText, oneOf, timeText, sentence } from './text.ts'
+import { allOf, byName, fullSentence, homeText, machinesText, oneOf, timeText } from './text.ts'
 
 /** `good`: nothing to do. `busy`: wait. `warning`: do something soon. `problem`: something does not work now. */
 export type Tone = 'good' | 'busy' | 'warning' | 'problem'
@@ -73,7 +74,7 @@ export function blocked(status: ClusterStatus): Summary | null {
   if (relation === 'joining')
     return problem('This machine is not in a cluster yet', 'The output of `pinset start` says what it waits for.')
   if (relation === 'removed' || isLeftBehind)
-    return problem('This machine is not in the cluster any more', `${sentence(absenceText(status) ?? '')}.`)
+    return problem('This machine is not in the cluster any more', fullSentence(absenceText(status) ?? ''))
   if (haltedReason !== null) return problem('This machine has stopped taking part', haltedReason)
   if (quorum.reachable >= quorum.size) return null
   const voters = members.filter(({ suffrage }) => suffrage === 'voter')
@@ -91,13 +92,15 @@ export function blocked(status: ClusterStatus): Summary | null {
 /** The case that some pins are only on machines that do not answer. */
 function unreachablePins({ members }: ClusterStatus, peers: Known['peers'], copies: Known['copies']): Summary | null {
   if (copies === null || copies.unreachable === 0) return null
-  const isOne = copies.unreachable === 1
+  const { withoutCopy, unreachable } = copies
+  const some = unreachable < withoutCopy ? numberText(unreachable) : undefined
+  const subject = unreachable === 1 ? `${some ?? 'It'} is` : `${some ?? 'They'} are`
   const needed = members.filter(({ peerId, reachable }) => !reachable || peers.get(peerId)?.ipfs === null)
   const advice = needed.map((member) => (member.reachable ? `the IPFS node of ${nameOf(member)}` : nameOf(member)))
   return {
     tone: 'problem',
-    title: `${copies.isExact ? '' : 'At least '}${countText(copies.unreachable, 'pin')} ${isOne ? 'has' : 'have'} no reachable copy`,
-    detail: `${isOne ? 'It is' : 'They are'} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${needed.length > 3 ? 'these machines' : allOf(advice)} again.`}`,
+    title: `${copies.isExact ? '' : 'At least '}${countText(withoutCopy, 'pin has', 'pins have')} no reachable copy`,
+    detail: `${subject} kept only on machines that do not answer.${needed.length === 0 ? '' : ` Start ${needed.length > 3 ? 'these machines' : allOf(advice)} again.`}`,
     isAboutPins: true,
   }
 }
@@ -122,7 +125,7 @@ function silent({ members }: ClusterStatus, peers: Known['peers']): Summary | nu
 
 function disconnected({ ipfsDisconnections: [first] = [] }: ClusterStatus): Summary | null {
   if (first === undefined) return null
-  return { tone: 'warning', title: 'Some machines cannot exchange files', detail: `${sentence(first.message)}.` }
+  return { tone: 'warning', title: 'Some machines cannot exchange files', detail: fullSentence(first.message) }
 }
 
 function damaged({ members }: ClusterStatus, peers: Known['peers']): Summary | null {

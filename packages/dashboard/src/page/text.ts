@@ -72,6 +72,11 @@ export function reasonOf(error: unknown): string {
   return sentence(messageOf(error))
 }
 
+/** Begins with a capital letter, and ends with a full stop unless it is a question. */
+export function fullSentence(text: string): string {
+  return `${sentence(text)}${text.endsWith('?') ? '' : '.'}`
+}
+
 /** Begins with a capital letter. */
 export function sentence(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`

@@ -9,7 +9,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 
 import { withCode } from '../parts/elements.tsx'
-import { byName, sentence } from '../text.ts'
+import { byName, fullSentence } from '../text.ts'
 import type { Condition } from './conditions.ts'
 import { type Edge, edgesOf } from './link-graph.ts'
 
@@ -59,7 +59,7 @@ export function LinkPicture({ status, conditions }: Props): JSX.Element {
       <Legend edgeKinds={edges.map(({ kind }) => kind)} nodeKinds={[...kinds.values()]} />
       <ul id="link-sentences" class="link-sentences">
         {sentences.map((text) => (
-          <li key={text}>{withCode(sentence(text))}.</li>
+          <li key={text}>{withCode(fullSentence(text))}</li>
         ))}
       </ul>
     </section>

@@ -121,7 +121,7 @@ function RemoveButtons({
         isDangerous
         run={removeAll}
       >
-        <p>All machines delete the content, unless another pin keeps it. You cannot undo this.</p>
+        <p>The machines delete the content later, unless another pin keeps it. This page cannot bring it back.</p>
         {domains.length > 0 && <p>Visitors of {allOf(domains.map(({ domain }) => domain))} will get an error.</p>}
       </Form>,
     )
