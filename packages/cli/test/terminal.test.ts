@@ -274,9 +274,7 @@ describe('a terminal window', () => {
       expect.stringMatching(/^photos .* 0 of 1 +unknown +p0 does not answer$/u),
       '1 pin: 1 incomplete; 1 pin has no reachable copy; p0 does not answer',
     ])
-    expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual([
-      'p0    does not answer  2026-01-01 00:00:00',
-    ])
+    expect((await terminal.run('pinset status photos')).split('\n').slice(2)).toEqual(['p0    does not answer'])
   })
 
   it('shortens the CID before the reason why a pin is incomplete', async () => {
