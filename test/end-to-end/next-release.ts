@@ -1,7 +1,7 @@
 /**
  * Builds the next release of Pinset, as it may look one day, so that tests can run two releases in one cluster.
  *
- * It is this code with the rules of docs/decisions/upgrades.md applied: the next operation version, and `unpin` in another form.
+ * It is this code with the rules of docs/decisions/formats.md applied: the next operation version, and `unpin` in another form.
  */
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'

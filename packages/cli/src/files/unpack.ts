@@ -1,5 +1,5 @@
 /**
- * Writes a file or folder to disk, from its blocks. `docs/decisions/get.md` gives the reasons.
+ * Writes a file or folder to disk, from its blocks. `docs/decisions/files.md` gives the reasons.
  *
  * - An entry that cannot be read or written is reported, and the others are saved.
  * - Content that is on the disk already is compared with its hashes, and not fetched. Only `replace` changes it.

@@ -1,5 +1,5 @@
 /**
- * Chooses the version of a published name that this peer serves. `docs/decisions/domains.md` explains the rule.
+ * Chooses the version of a published name that this peer serves. `docs/decisions/gateway.md` explains the rule.
  *
  * A cached choice is never older than the applied pinset. Only what it says about copies may be up to a second old.
  */

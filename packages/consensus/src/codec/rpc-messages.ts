@@ -26,7 +26,7 @@ export interface ProposedOperation extends Omit<Envelope, 'timeMs'> {
 
 /**
  * The operation version of each request that version 1 did not have. The cluster refuses the request until all members know that version. There is no
- * such request yet; `docs/decisions/upgrades.md` says how to add one.
+ * such request yet; `docs/decisions/formats.md` says how to add one.
  */
 export const ADDED_IN_VERSION: Readonly<
   Partial<Record<ProposedOperation['request']['kind'] | MembershipChange['kind'], number>>

@@ -1,5 +1,5 @@
 /**
- * Chooses the voters. A pure function; `docs/decisions/voters.md` has the reasons.
+ * Chooses the voters. A pure function; `docs/decisions/raft.md` has the reasons.
  *
  * A vote moves in two steps: a sixth voter is promoted, and then one of the six is demoted. Six voters tolerate as many failures as five, so neither
  * step lowers this number.

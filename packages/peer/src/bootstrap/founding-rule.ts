@@ -1,5 +1,5 @@
 /**
- * Decides what a peer without data does. docs/decisions/unattended-start.md has the reasons.
+ * Decides what a peer without data does. docs/decisions/joining.md has the reasons.
  *
  * Only the peer at the first address creates a cluster, and only if all listed peers were empty at the same moment.
  */
