@@ -3,7 +3,7 @@
  *
  * A link keeps the order of its messages, unless the seed asks for reordering. A reset loses all messages that are on their way.
  */
-import type { NodeId } from '@pinset/raft'
+import type { NodeId, UnreachableCause } from '@pinset/raft'
 
 import type { Random } from './random.ts'
 
@@ -33,7 +33,7 @@ export interface NetworkHost<Carried extends Cargo> {
   deliver(cargo: Carried): void
   /** It does not arrive, or not once more; nobody is told by this. */
   lost?(cargo: Carried): void
-  reportUnreachable(reporter: NodeId, node: NodeId): void
+  reportUnreachable(reporter: NodeId, node: NodeId, cause: UnreachableCause): void
   count(what: string): void
 }
 
@@ -127,12 +127,37 @@ export class Network<Carried extends Cargo> {
   reset(random: Random): string {
     const { from, to, link, name } = this.#anyLink(random)
     link.resets++
-    this.#host.reportUnreachable(from, to)
+    this.#host.reportUnreachable(from, to, 'closed')
     if (random.chance(0.5)) {
       this.#link(to, from).resets++
-      this.#host.reportUnreachable(to, from)
+      this.#host.reportUnreachable(to, from, 'closed')
     }
     return name
+  }
+
+  /** Close the connection between two nodes until `open` is called. Both notice it at once. */
+  cut(a: NodeId, b: NodeId): void {
+    for (const [from, to] of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      this.#link(from, to).blocked = true
+      this.#link(from, to).resets++
+      this.#host.reportUnreachable(from, to, 'closed')
+    }
+  }
+
+  /** The process has ended, and its system closes the connections. The other nodes notice this after its last messages. */
+  closeAll(node: NodeId): void {
+    const { now } = this.#host
+    for (const other of this.#nodes) {
+      const link = this.#link(node, other)
+      if (!link.blocked) {
+        link.lastAt = Math.max(now + this.delay(link.random), link.clearAt, link.lastAt)
+        this.#lastArrival = Math.max(this.#lastArrival, link.lastAt)
+        this.#host.schedule(link.lastAt - now, () => this.#host.reportUnreachable(other, node, 'closed'))
+      }
+    }
   }
 
   /** Lose all that is on its way from or to this node. */
@@ -186,7 +211,7 @@ export class Network<Carried extends Cargo> {
   #lost({ random }: Link, message: Carried): void {
     this.#host.lost?.(message)
     if (random.chance(this.#options.lossReported)) {
-      this.#host.schedule(this.delay(random), () => this.#host.reportUnreachable(message.from, message.to))
+      this.#host.schedule(this.delay(random), () => this.#host.reportUnreachable(message.from, message.to, 'dropped'))
     }
   }
 

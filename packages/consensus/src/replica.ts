@@ -169,7 +169,7 @@ export class Replica {
         if (this.#canRead(message)) this.driver.input({ kind: 'message', message })
       },
       onSnapshot: (message: InstallSnapshot) => this.#reception.offer(message),
-      onUnreachable: (node: NodeId) => this.driver.input({ kind: 'unreachable', node }),
+      onUnreachable: (node: NodeId, cause) => this.driver.input({ kind: 'unreachable', node, cause }),
     })
   }
 

@@ -7,7 +7,7 @@ import { handlePropose } from './appending.ts'
 import { canApply, handleApplied, handOut, loadForApply } from './applying.ts'
 import { advanceCommit } from './commit.ts'
 import { describeCore } from './describe.ts'
-import { checkQuorum, countSelfVote, preCampaign, tickElection } from './election.ts'
+import { checkQuorum, countSelfVote, handleClosed, preCampaign, tickElection } from './election.ts'
 import { halt } from './halt.ts'
 import { invariant } from './invariant.ts'
 import { checkAlways, checkEverything } from './invariants.ts'
@@ -98,6 +98,7 @@ function createCore(init: RaftInit, boot: RaftBoot): Core {
     nextLoad: 0,
     receipt: null,
     handover: null,
+    lostLeader: null,
     emittedSoft: { role: 'follower', term: hardState.term, leader: null },
     emittedMembership: log.memberships.current,
   }
@@ -253,6 +254,7 @@ function dispatch(core: Core, input: Input): void {
       return
     case 'unreachable':
       handleUnreachable(core, input.node)
+      if (input.cause === 'closed') handleClosed(core, input.node)
   }
 }
 

@@ -110,6 +110,9 @@ export function describeCore(core: Core): string {
   for (const [request, load] of core.loads)
     lines.push(`loading ${request} [${load.from}, ${load.to}] for ${load.node ?? 'apply'}`)
   if (core.handover) lines.push(`handover context=${core.handover.context} ticksLeft=${core.handover.ticksLeft}`)
+  const { lostLeader } = core
+  if (lostLeader)
+    lines.push(`lost leader=${lostLeader.id} term=${lostLeader.term} elapsed=${core.now - lostLeader.tick}`)
   for (const progress of statusOf(core).progress) lines.push(describeProgress(progress))
   return lines.join('\n')
 }

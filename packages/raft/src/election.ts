@@ -115,9 +115,36 @@ export function tickElection(core: Core, isPassive: boolean): void {
   const { role } = core
   if (role.role === 'leader' || role.role === 'halted') return
   role.elapsedTicks += 1
-  if (role.elapsedTicks < role.timeoutTicks) return
+  if (role.elapsedTicks < role.timeoutTicks && !hasEarlyTurn(core)) return
   if (!isPassive && mayCampaign(core)) preCampaign(core)
   else core.role = { role: 'follower', leader: null, elapsedTicks: 0, timeoutTicks: drawTimeout(core) }
+}
+
+/**
+ * The connection to this node has closed. If it is the leader, its process has probably ended, so do not wait for the election timeout.
+ *
+ * If only this connection has failed, the other voters still hear the leader and ignore the pre-vote (P23).
+ */
+export function handleClosed(core: Core, node: NodeId): void {
+  const { role } = core
+  if (role.role !== 'follower' || role.leader !== node) return
+  role.leader = null
+  core.lostLeader = { id: node, term: core.term, tick: core.now }
+}
+
+/**
+ * All voters notice the end of a leader at the same time. If they all campaigned, each would vote for itself. So they take turns in the order of their
+ * ids, one heartbeat interval apart. The first voter begins at its next tick.
+ *
+ * The turns repeat, because another voter may notice the loss later, or only by its timeout.
+ */
+function hasEarlyTurn(core: Core): boolean {
+  const { lostLeader, settings } = core
+  if (lostLeader?.term !== core.term || leaderOf(core) !== null) return false
+  const waitedTicks = core.now - lostLeader.tick - 1
+  if (waitedTicks >= 2 * settings.electionTicks || waitedTicks % settings.heartbeatTicks !== 0) return false
+  const voters = votersOf(core).filter((id) => id !== lostLeader.id)
+  return voters[(waitedTicks / settings.heartbeatTicks) % voters.length] === core.id
 }
 
 /** Step down if no majority of the voters has responded within an election timeout. */

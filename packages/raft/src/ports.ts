@@ -1,5 +1,5 @@
 /** What a host must provide: a log on disk, and a network. */
-import type { Entry, Index, InstallSnapshot, Message, NodeId, PersistOp, RaftBoot } from './types.ts'
+import type { Entry, Index, InstallSnapshot, Message, NodeId, PersistOp, RaftBoot, UnreachableCause } from './types.ts'
 
 /** The log on disk, with term and vote. Only one host may write it. */
 export interface RaftLogStore {
@@ -34,7 +34,7 @@ export interface RaftTransportHandler {
   onMessage(message: Message): void
   onSnapshot(message: InstallSnapshot): Promise<SnapshotResponse>
   /** Messages to this node were dropped, or its connection was lost. */
-  onUnreachable(node: NodeId): void
+  onUnreachable(node: NodeId, cause: UnreachableCause): void
 }
 
 export type SnapshotSendResult = { readonly kind: 'received' } | { readonly kind: 'refused'; readonly reason: string }

@@ -114,6 +114,8 @@ export interface Core {
   receipt: SnapshotReceipt | null
   /** This node has transferred its leadership, and waits to learn who leads now. */
   handover: { readonly context: number; ticksLeft: number } | null
+  /** The last time that the connection to the leader has closed. */
+  lostLeader: { readonly id: NodeId; readonly term: Term; readonly tick: number } | null
   emittedSoft: SoftState
   emittedMembership: MembershipAt | null
 }

@@ -157,8 +157,10 @@ export type Input =
   /** The whole snapshot is on disk, next to the state in use. */
   | { readonly kind: 'snapshotReceived'; readonly snapshot: SnapshotMeta }
   | { readonly kind: 'snapshotReceiveFailed'; readonly snapshot: SnapshotMeta }
-  /** Messages to `node` were lost. */
-  | { readonly kind: 'unreachable'; readonly node: NodeId }
+  | { readonly kind: 'unreachable'; readonly node: NodeId; readonly cause: UnreachableCause }
+
+/** `dropped`: messages to the node were lost. `closed`: also, there is no connection to the node now. */
+export type UnreachableCause = 'dropped' | 'closed'
 
 // ---- effects ----
 

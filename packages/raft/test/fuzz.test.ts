@@ -86,7 +86,7 @@ class Chaos {
       if (node.up)
         node.step({ kind: 'compact', index: Math.max(1, node.status.appliedIndex - Math.floor(cluster.random() * 4)) })
     } else if (dice < 0.98) this.snapshots(rates.loss)
-    else if (dice < 0.985) node.step({ kind: 'unreachable', node: this.pick(MEMBERS) })
+    else if (dice < 0.985) node.step({ kind: 'unreachable', node: this.pick(MEMBERS), cause: 'closed' })
     else if (dice < 0.99) node.step({ kind: 'campaign' })
     else if (cluster.random() < rates.crash) {
       if (node.up && cluster.random() < 0.2) this.failDisk(node)

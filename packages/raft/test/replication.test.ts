@@ -177,7 +177,7 @@ describe('replication', () => {
     bench.receive(ack('b', 2, 2))
     bench.cluster.propose('a', 'x')
     bench.sent()
-    bench.step({ kind: 'unreachable', node: 'b' })
+    bench.step({ kind: 'unreachable', node: 'b', cause: 'dropped' })
     expect(progress(bench)).toMatchObject({ state: 'probe', matchIndex: 2, nextIndex: 3, inflight: 0 })
   })
 

@@ -7,6 +7,7 @@ import type {
   RaftTransportHandler,
   SnapshotResponse,
   SnapshotSink,
+  UnreachableCause,
 } from '@pinset/raft'
 
 import type { StreamedMessage } from '../src/index.ts'
@@ -75,6 +76,8 @@ export class FakeSink implements SnapshotSink {
 export class FakeHandler implements RaftTransportHandler {
   readonly messages: Message[] = []
   readonly unreachable: NodeId[] = []
+  /** The unreachable nodes that had no connection. */
+  readonly closed: NodeId[] = []
   readonly snapshots: InstallSnapshot[] = []
   respond: (message: InstallSnapshot) => Promise<SnapshotResponse> = async () => ({
     kind: 'refused',
@@ -92,8 +95,9 @@ export class FakeHandler implements RaftTransportHandler {
     return await this.respond(message)
   }
 
-  onUnreachable(node: NodeId): void {
+  onUnreachable(node: NodeId, cause: UnreachableCause): void {
     this.unreachable.push(node)
+    if (cause === 'closed') this.closed.push(node)
   }
 }
 

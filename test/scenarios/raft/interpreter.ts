@@ -54,7 +54,11 @@ class RaftWords {
     ['read', (command) => this.#read(command)],
     ['transfer', (command) => this.#transfer(command)],
     ['compact', (command) => this.#step(command, (to) => ({ kind: 'compact', index: command.toInteger(to('index')) }))],
-    ['unreachable', (command) => this.#step(command, (to) => ({ kind: 'unreachable', node: to('node') }))],
+    [
+      'unreachable',
+      (command) => this.#step(command, (to) => ({ kind: 'unreachable', node: to('node'), cause: 'dropped' })),
+    ],
+    ['closed', (command) => this.#step(command, (to) => ({ kind: 'unreachable', node: to('node'), cause: 'closed' }))],
     [
       'say-persisted',
       (command) => this.#step(command, (to) => ({ kind: 'persisted', seq: command.toInteger(to('seq')) })),

@@ -31,7 +31,7 @@ export function startFaults(world: World, operator: Operator): void {
   start('snapshot-break', faults.snapshotBreak, () => breakSnapshots(world))
 }
 
-/** A power cut, or only the end of the process. Then all written data survives. */
+/** A power cut, or only the end of the process. Then all written data survives, and the connections close. */
 function crash(world: World, peer: SimulatedPeer, random: Random): string | null {
   if (peer.process === null) {
     return null
@@ -40,6 +40,9 @@ function crash(world: World, peer: SimulatedPeer, random: Random): string | null
   const kept = random.pick(['none', 'some', 'all'] as const)
   world.count(`crash${how}`)
   peer.crash((_, unsynced) => (kept === 'none' ? 0 : kept === 'all' ? unsynced : random.int(unsynced + 1)))
+  if (kept === 'all') {
+    world.network.closeAll(peer.id)
+  }
   world.schedule(random.exponential(world.swarm.faults.downMean) + 1, () => peer.start())
   return `${peer.name}${how}, ${kept} of what was unsynced is kept`
 }

@@ -6,7 +6,14 @@
  * - A message for an old database of a peer never reaches its new one, once the sender has contacted the new one.
  */
 import type { Dialer, MultiaddrText, PeerAddresses, PeerId, StreamIdentity } from '@pinset/interface'
-import type { InstallSnapshot, Message, RaftTransport, RaftTransportHandler, SnapshotSendResult } from '@pinset/raft'
+import type {
+  InstallSnapshot,
+  Message,
+  RaftTransport,
+  RaftTransportHandler,
+  SnapshotSendResult,
+  UnreachableCause,
+} from '@pinset/raft'
 import { decodeRaftFrame, encodeRaftMessage, type StreamedMessage } from '@pinset/transport'
 
 import { Calls } from './calls.ts'
@@ -136,8 +143,8 @@ export class SimulatedTransport implements RaftTransport, Dialer {
     this.#heardMs.set(from, this.process.clock.nowMs())
   }
 
-  unreachable(node: PeerId): void {
-    this.process.when(() => this.handler?.onUnreachable(node), node)
+  unreachable(node: PeerId, cause: UnreachableCause): void {
+    this.process.when(() => this.handler?.onUnreachable(node, cause), node)
   }
 
   /** Calls and snapshots to that peer end, as well as calls from there. */

@@ -8,7 +8,7 @@
  */
 import { type ConsensusStorage, extendChain } from '@pinset/consensus'
 import { EMPTY_STATE_META, MAX_VOTERS, type Member, type PeerId } from '@pinset/interface'
-import type { NodeId } from '@pinset/raft'
+import type { NodeId, UnreachableCause } from '@pinset/raft'
 
 import { decodeMembershipEntry } from '../../../packages/consensus/src/codec/membership-codec.ts'
 import { checkVoterChange } from '../invariants/automatic-voters.ts'
@@ -234,16 +234,16 @@ export class World extends Timeline implements NetworkHost<Parcel>, ProcessHost 
   }
 
   /** A reset connection takes the calls and snapshot streams with it. */
-  reportUnreachable(reporter: NodeId, node: NodeId): void {
+  reportUnreachable(reporter: NodeId, node: NodeId, cause: UnreachableCause): void {
     const transport = this.transportOf(reporter)
     if (transport !== undefined && reporter !== node) {
-      transport.unreachable(node as PeerId)
+      transport.unreachable(node as PeerId, cause)
     }
   }
 
   /** After a while, as the other side of a refused stream hears of it. */
   tellUnreachable(reporter: NodeId, node: NodeId): void {
-    this.schedule(this.network.delay(), () => this.reportUnreachable(reporter, node))
+    this.schedule(this.network.delay(), () => this.reportUnreachable(reporter, node, 'dropped'))
   }
 
   /** Unique in this run. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 
+import type { Random } from '../random.ts'
 import { encodeMembership, membershipOf } from './membership-data.ts'
 import type { SimulatedNode } from './node.ts'
 import { productionCore } from './production-core.ts'
@@ -57,6 +58,27 @@ function change(
   expect(index).toBeGreaterThan(newest.index)
   run(world, electionTimeout)
   return index
+}
+
+/** Close connections of a minority of the voters, to the leader and to other nodes. Then open them, and wait only until all follow again. */
+function flap(world: World, leader: SimulatedNode, random: Random): void {
+  const followers = random.shuffle(world.nodes.filter((node) => node !== leader))
+  for (const { id } of followers.slice(0, random.between(1, Math.floor(followers.length / 2)))) {
+    world.network.cut(id, leader.id)
+  }
+  const [one, other] = random.shuffle(followers) as [SimulatedNode, SimulatedNode]
+  if (random.chance(0.5)) {
+    world.network.cut(one.id, other.id)
+  }
+  // Mostly there is no new entry, so that the logs of the minority are good enough to win.
+  if (random.chance(0.3)) {
+    propose(world, leader, random)
+  }
+  run(world, random.exponential(electionTimeout / 2))
+  world.network.open()
+  while (leader.role === 'leader' && followers.some((node) => node.leader !== leader.id)) {
+    world.advance()
+  }
 }
 
 const seeds = Array.from({ length: 10 }, (_, i) => i + 1)
@@ -162,6 +184,39 @@ describe('without faults', () => {
       const proposal = propose(world, leader, world.random)
       run(world, electionTimeout / 2)
       expect(world.checker.once.isApplied(proposal)).toBe(false)
+    }
+  })
+})
+
+describe('closed connections', () => {
+  it.each([3, 5, 7])(
+    'the leader crashes, and another leads within half a timeout, in the next term (N=%i, 10 seeds)',
+    (voters) => {
+      for (const seed of seeds) {
+        const world = build(seed, voters)
+        run(world, 4 * electionTimeout)
+        const first = leaderOf(world)
+        const { term } = first
+        first.crash()
+        world.network.closeAll(first.id)
+        run(world, electionTimeout / 2)
+        expect(leaderOf(world).term).toBe(term + 1)
+      }
+    },
+  )
+
+  it.each([3, 4, 5, 7])('flapping connections of a minority never depose the leader (N=%i, 10 seeds)', (voters) => {
+    for (const seed of seeds) {
+      const world = build(seed, voters)
+      run(world, 4 * electionTimeout)
+      const leader = leaderOf(world)
+      const { term } = leader
+      for (let flaps = 0; flaps < 20; flaps++) {
+        flap(world, leader, world.random)
+        expect(world.nodes.filter((node) => node.term !== term).map(({ id }) => id)).toEqual([])
+        expect(leaderOf(world)).toBe(leader)
+      }
+      expect(world.coverage.get('role: follower → pre-candidate')).toBeGreaterThan(5)
     }
   })
 })

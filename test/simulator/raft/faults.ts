@@ -62,6 +62,11 @@ function crash(world: World, node: SimulatedNode, random: Random, survivors?: nu
   const how = node.paused ? ', paused' : node.role === 'leader' ? ', leader' : ''
   world.count(`crash${how}`)
   node.crash(random, survivors)
+  // After a power cut, nothing closes the connections.
+  if (random.chance(0.5)) {
+    world.count(`connections closed${how}`)
+    world.network.closeAll(node.id)
+  }
   world.schedule(random.exponential(world.swarm.faults.downMean), () => {
     if (!node.running) {
       world.count('restart')

@@ -19,6 +19,7 @@ export const required: readonly string[] = [
   'fault: write-failure',
   'clock jumps back',
   'clock jumps forwards',
+  'connections closed, leader',
   'crash after a write',
   'crash before a write',
   'crash in a write',

@@ -3,7 +3,7 @@
  *
  * Everything comes from the seed. An event is an input of a node, or a fault. At most half of the counted events are ticks.
  */
-import type { Entry, Index, Message, NodeId } from '@pinset/raft'
+import type { Entry, Index, Message, NodeId, UnreachableCause } from '@pinset/raft'
 
 import { Checker } from '../invariants/checker.ts'
 import { Network } from '../network.ts'
@@ -112,10 +112,10 @@ export class World extends Timeline {
     this.nonsense.forget(node)
   }
 
-  reportUnreachable(reporter: NodeId, node: NodeId): void {
+  reportUnreachable(reporter: NodeId, node: NodeId, cause: UnreachableCause): void {
     if (reporter !== node) {
       const to = this.node(reporter)
-      to.when(to.run, () => to.input({ kind: 'unreachable', node }), node)
+      to.when(to.run, () => to.input({ kind: 'unreachable', node, cause }), node)
     }
   }
 

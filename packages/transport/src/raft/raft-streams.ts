@@ -86,7 +86,8 @@ export class RaftStreams {
       this.#reporting = null
       const peers = [...this.#unreachable]
       this.#unreachable.clear()
-      for (const lost of peers) this.#handler.onUnreachable(lost)
+      for (const lost of peers)
+        this.#handler.onUnreachable(lost, this.#context.links.link(lost) === null ? 'closed' : 'dropped')
     })
   }
 

@@ -125,6 +125,15 @@ export function raftSuite(createAdapter: () => TransportAdapter): void {
       expect(b.handler.messages).toEqual([])
     })
 
+    it('reports a closed connection, although nothing was sent', async () => {
+      const [a, b] = await lab.pair()
+      b.transport.send(heartbeat(b.id, a.id, 1))
+      await until('the message is there', () => a.handler.messages.length === 1)
+      a.handler.closed.length = 0
+      await b.transport.stop()
+      await until('it is reported', () => a.handler.closed.includes(b.id))
+    })
+
     it('send() reaches the other side again after its restart, without being told', async () => {
       const [a, b] = await lab.pair()
       a.transport.send(heartbeat(a.id, b.id, 1))
