@@ -14,14 +14,13 @@ import {
   PrivateContent,
   PublicContent,
   releaseOldVersions,
-  StateFile,
 } from '@pinset/cluster'
 import { type Config, OFF } from '@pinset/config'
 import { type Clock, type JoinInit, PinsetConsensus } from '@pinset/consensus'
 import type { Cluster, IpfsRpc, LeaderTask, Logger, PeerId } from '@pinset/interface'
 import { BuiltInConnector, KuboConnector } from '@pinset/ipfs-connector'
 import { isAllocatedTo, parseDuration } from '@pinset/model'
-import { LevelEnvironment, openStorage, type Storage } from '@pinset/storage'
+import { LevelEnvironment, openStorage, StateFile, type Storage } from '@pinset/storage'
 import { createTransport, type Transport } from '@pinset/transport'
 import { randomInt } from 'node:crypto'
 import { join } from 'node:path'

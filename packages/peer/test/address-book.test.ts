@@ -1,6 +1,5 @@
-import { StateFile } from '@pinset/cluster'
 import { type PeerId, silentLogger } from '@pinset/interface'
-import { LevelEnvironment } from '@pinset/storage'
+import { LevelEnvironment, StateFile } from '@pinset/storage'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+import { parseSecret } from '@pinset/transport'
 import { once } from 'node:events'
 import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
@@ -7,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 import { newSettings, readConfig } from '../src/repo/config.ts'
 import { dataDirectory, type DataDirectory, writeFileAtomic } from '../src/repo/data-directory.ts'
-import { createIdentity, readClusterKey, readIdentity, parseSecret, writeClusterKey } from '../src/repo/keys.ts'
+import { createIdentity, readClusterKey, readIdentity, writeClusterKey } from '../src/repo/keys.ts'
 import { recallPort, recallPorts, rememberPort, rememberPorts } from '../src/repo/ports-file.ts'
 
 describe('the files of a data directory', () => {

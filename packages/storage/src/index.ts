@@ -17,5 +17,6 @@ export type {
 } from './key-value.ts'
 export { LevelEnvironment } from './level/level-environment.ts'
 export { lockDirectory } from './lock.ts'
-export { openStorage } from './open-storage.ts'
+export { hasStorage, openStorage } from './open-storage.ts'
+export { StateFile, type StateFileComponents } from './state-file.ts'
 export type { Storage } from './types.ts'

@@ -88,6 +88,11 @@ export async function openStorage(environment: KeyValueEnvironment, init: OpenSt
   }
 }
 
+/** Whether this directory has databases, or has lost them. If not, `createStorage` comes first. */
+export async function hasStorage(environment: KeyValueEnvironment): Promise<boolean> {
+  return (await environment.list(DIRECTORY)) !== null || (await ClusterFile.read(environment)).record !== null
+}
+
 /** The storage, or the reason why it must not be used. */
 async function tryOpen(context: OpenContext, file: ClusterRecord): Promise<Storage | string> {
   if (context.clusterFile.status !== 'in-use') return MAY_HAVE_LOST

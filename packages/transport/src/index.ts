@@ -14,6 +14,7 @@ export {
   generatePrivateKey,
   generateSecret,
   parsePeerId,
+  parseSecret,
   parseSwarmKey,
   secretToSwarmKey,
   peerIdOf,

@@ -2,7 +2,7 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { peerIdFromPrivateKey, peerIdFromString } from '@libp2p/peer-id'
-import { InvalidRequestError, type PeerId } from '@pinset/interface'
+import { InvalidRequestError, messageOf, type PeerId } from '@pinset/interface'
 import { randomBytes } from 'node:crypto'
 
 export type { PrivateKey } from '@libp2p/interface'
@@ -77,6 +77,18 @@ export function parseSwarmKey(text: string): Uint8Array {
     throw swarmKeyError(`its third line has ${secret.length} characters instead of 64`)
   if (lines.length > 3) throw swarmKeyError(`it has ${lines.length} lines instead of 3`)
   return Uint8Array.from(Buffer.from(secret, 'hex'))
+}
+
+/** Accepts a swarm key file or its 64 hex digits. @throws {InvalidRequestError} */
+export function parseSecret(text: string): Uint8Array {
+  const hex = text.trim()
+  if (/^[0-9a-fA-F]{64}$/.test(hex)) return Uint8Array.from(Buffer.from(hex, 'hex'))
+  try {
+    return parseSwarmKey(text)
+  } catch (cause) {
+    const problem = 'the secret is neither a swarm key file (three lines) nor 64 hex digits'
+    throw new InvalidRequestError(`${problem}: ${messageOf(cause)}`, { cause })
+  }
 }
 
 function swarmKeyError(what: string): InvalidRequestError {

@@ -18,7 +18,7 @@ import {
 import { foundCluster, OPERATION_VERSION } from '@pinset/consensus'
 import { InvalidRequestError, type PeerId, type StoredInvitation } from '@pinset/interface'
 import { createStorage, LevelEnvironment, lockDirectory, openStorage, readClusterFile } from '@pinset/storage'
-import { generateSecret, parseMultiaddr } from '@pinset/transport'
+import { generateSecret, parseMultiaddr, parseSecret } from '@pinset/transport'
 import { randomUUID } from 'node:crypto'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
@@ -36,7 +36,7 @@ import {
   syncDirectory,
   writeFileAtomic,
 } from '../repo/data-directory.ts'
-import { createIdentity, readIdentity, parseSecret, writeClusterKey } from '../repo/keys.ts'
+import { createIdentity, readIdentity, writeClusterKey } from '../repo/keys.ts'
 import { preparedInvitation } from '../repo/prepared-secret.ts'
 import { atEnd } from '../stop-all.ts'
 import { ipfsHint } from './ipfs-hint.ts'

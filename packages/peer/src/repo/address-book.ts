@@ -1,6 +1,6 @@
-/** `addresses.json`: the address at which this peer has reached each member the last time. The next start dials it first. */
-import type { StateFile } from '@pinset/cluster'
 import type { MultiaddrText, PeerId } from '@pinset/interface'
+/** `addresses.json`: the address at which this peer has reached each member the last time. The next start dials it first. */
+import type { StateFile } from '@pinset/storage'
 import { type AddressBook, parseMultiaddr } from '@pinset/transport'
 
 export async function openAddressBook(file: StateFile): Promise<AddressBook & { close(): Promise<void> }> {

@@ -60,15 +60,3 @@ async function readKeyFile<Key>(path: string, advice: string, parse: (text: stri
     throw new InvalidRequestError(`${path}: ${messageOf(cause)}`, { cause })
   }
 }
-
-/** Accepts a swarm key file or its 64 hex digits. @throws {InvalidRequestError} */
-export function parseSecret(text: string): Uint8Array {
-  const hex = text.trim()
-  if (/^[0-9a-fA-F]{64}$/.test(hex)) return Uint8Array.from(Buffer.from(hex, 'hex'))
-  try {
-    return parseSwarmKey(text)
-  } catch (cause) {
-    const problem = 'the secret is neither a swarm key file (three lines) nor 64 hex digits'
-    throw new InvalidRequestError(`${problem}: ${messageOf(cause)}`, { cause })
-  }
-}

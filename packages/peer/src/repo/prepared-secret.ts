@@ -1,8 +1,7 @@
 /** The secret that an operator gives to all machines in advance. The cluster stores only what is derived from it. */
 import { InvalidRequestError, PREPARED_INVITATION, type StoredInvitation, TICKET_BYTES } from '@pinset/interface'
+import { parseSecret } from '@pinset/transport'
 import { hash, hkdfSync } from 'node:crypto'
-
-import { parseSecret } from './keys.ts'
 
 /** Neither part can be computed from the other. So a copy of `cluster.key` or of an ordinary invitation does not contain the ticket. */
 export interface PreparedSecret {

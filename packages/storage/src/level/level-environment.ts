@@ -25,7 +25,7 @@ const MAX_UNCHECKED = 2
 /** LevelDB writes a table when this buffer is full. With the default of 4 MB, it merges tables twice as much while many pins are added. */
 const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
 /** Other users of the machine may be able to read the data directory. */
-const OWNER_ONLY = 0o700
+const OWNER_ONLY = { directory: 0o700, file: 0o600 }
 
 export interface LevelEnvironmentInit {
   /** Called after each synced write. */
@@ -59,8 +59,8 @@ export class LevelEnvironment implements KeyValueEnvironment {
     const openFile = join(path, OPEN_FILE)
     let unchecked = 0
     if (options.create) {
-      await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY })
-      await mkdir(path, { mode: OWNER_ONLY })
+      await mkdir(dirname(path), { recursive: true, mode: OWNER_ONLY.directory })
+      await mkdir(path, { mode: OWNER_ONLY.directory })
       await syncDirectory(dirname(path))
       await syncDirectory(dirname(dirname(path)))
     } else {
@@ -101,7 +101,7 @@ export class LevelEnvironment implements KeyValueEnvironment {
 
   async writeFile(name: string, content: Uint8Array): Promise<void> {
     const path = join(this.location, name)
-    await writeFile(`${path}.new`, content, { flush: true })
+    await writeFile(`${path}.new`, content, { flush: true, mode: OWNER_ONLY.file })
     await rename(`${path}.new`, path)
     await syncDirectory(dirname(path))
   }
